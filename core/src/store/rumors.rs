@@ -241,6 +241,12 @@ impl Store {
         let is_elsewhere = |store: &Self, dot: Dot| store.standing.get(&dot).is_some_and(|at| place < *at);
         let is_known = rumor.dots().all(|dot| is_seen(self, dot));
         if is_known && !rumor.writes.iter().any(|write| is_elsewhere(self, write.dot)) {
+            // A page speaks for its own keys only. The rumor says that these numbers belong to no other.
+            for dot in rumor.dots() {
+                if self.context.get(dot.writer).seen.parts() > 1 {
+                    self.see(dot);
+                }
+            }
             return false;
         }
         let gaps = rumor.dots().map(|dot| self.context.get(dot.writer).seen.len()).sum::<usize>();

@@ -493,3 +493,18 @@ fn names_that_were_used_once_cost_a_question_next_to_nothing() {
         assert_same(&a, &b);
     }
 }
+
+#[test]
+fn a_rumor_that_a_page_overtook_counts_for_all_keys() {
+    let mut from = Store::with_limits(writer("a", 1), Limits { page_bytes: 1, ..Limits::default() });
+    let mut to = store("b");
+    let rumors = [1, 2, 3, 4, 5, 6, 7, 8]
+        .map(|n| from.set(&key(&format!("{n:050}")), number(n), None, second(1)).expect("valid"));
+    let question = to.ask(Some(&from.ask(None)));
+    let page = answer(&from, &question);
+    assert!(to.merge(page, None, second(1)).expect("valid").more.is_some(), "the first of several pages");
+    for rumor in &rumors {
+        tell(rumor, &mut to, second(1));
+    }
+    assert_same(&from, &to);
+}
