@@ -9,6 +9,7 @@ use crate::membership::list::News;
 use crate::membership::{Claim, Due, Member, Status, Verdict};
 use crate::state::State;
 use crate::time::{Duration, Instant};
+use crate::transport::links::Target;
 use crate::wire::{Cause, CloseCode, JOINS, MemberUpdate, Refusal};
 
 /// How long a record stays that an operator wants gone, so that all others hear of it.
@@ -130,10 +131,26 @@ impl<S: State> Engine<S> {
             return None;
         }
         let is_news = self.merge_member(member.clone());
+        if member.status == Status::Alive && self.membership.list().status(&id) == Some(Status::Down) {
+            self.on_disputed_death(&id);
+        }
         if corrects {
             self.outbox(from).members.entry(id.clone()).or_insert(Cause::Correction);
         }
         is_news.then_some(id)
+    }
+
+    /// Another node holds a member to be alive that this one holds to be down. Only the member can settle that, by denying
+    /// it, so it is told: by its greeting, if there is no link. While the list changes, that news is likely on its way.
+    fn on_disputed_death(&mut self, id: &NodeId) {
+        if self.life != Life::Running || !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
+            return;
+        }
+        if self.links.preferred(id).is_some() {
+            self.outbox(id).members.insert(id.clone(), Cause::Correction);
+        } else if !self.links.is_linked(id) {
+            self.dial(Target::Peer(id.clone()), self.now);
+        }
     }
 
     /// Another node holds a member to be down that this one has not suspected: it is asked. Nobody can ask a page that is

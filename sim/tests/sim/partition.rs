@@ -48,6 +48,19 @@ fn every_node_is_equal_within_two_intervals_of_a_heal() {
     }
 }
 
+/// With these seeds a single node misses a denial that all others hear, or never needed.
+#[test]
+fn nobody_stays_alone_in_holding_a_living_member_down() {
+    for seed in [1, 2] {
+        let mut sim = start(Scenario { nodes: 100, seed, ..Scenario::default() });
+        run_for(&mut sim, 2_500);
+        apply(&mut sim, Act::Partition { groups: vec![(0..100).step_by(2).collect()] });
+        run_for(&mut sim, 12_000);
+        apply(&mut sim, Act::Heal);
+        within(&mut sim, 5_000, "of one mind on the members", members_agree);
+    }
+}
+
 #[test]
 fn random_gossip_without_a_tree_heals_too() {
     for seed in 1..=5 {
