@@ -114,14 +114,31 @@ const LEEWAY: u32 = 8;
 
 /// With whom a member keeps links, if it has these: with whoever is at these distances behind it, or near enough.
 pub(crate) fn kept(of: &NodeId, ring: &dyn Ring, linked: &[NodeId], distances: &[u32]) -> Vec<NodeId> {
+    choose(of, ring, linked, distances, |wanted, nearest| {
+        nearest.filter(|distance| distance.abs_diff(wanted) <= wanted / LEEWAY).or(Some(wanted))
+    })
+}
+
+/// Along which of its links a member tells others: for each of these distances the nearest. They are the same for every write
+/// and every range. So writes that wait for the limiter share messages, and have the same limit there.
+pub(crate) fn used(of: &NodeId, ring: &dyn Ring, linked: &[NodeId], distances: &[u32]) -> Vec<NodeId> {
+    choose(of, ring, linked, distances, |_, nearest| nearest)
+}
+
+/// The member at the distance that `pick` makes of each wanted one and the nearest at which there is a link.
+fn choose(
+    of: &NodeId,
+    ring: &dyn Ring,
+    linked: &[NodeId],
+    distances: &[u32],
+    pick: fn(u32, Option<u32>) -> Option<u32>,
+) -> Vec<NodeId> {
     let Some(at) = ring.position(of) else { return Vec::new() };
     let distance = |id: &NodeId| Some((ring.position(id)? + ring.count() - at) % ring.count());
     let linked: Vec<u32> = linked.iter().filter_map(distance).collect();
-    let kept = distances.iter().map(|wanted| {
-        let near = linked.iter().filter(|distance| distance.abs_diff(*wanted) <= wanted / LEEWAY);
-        near.min_by_key(|distance| distance.abs_diff(*wanted)).unwrap_or(wanted)
-    });
-    kept.filter_map(|distance| ring.at((at + distance) % ring.count())).cloned().collect()
+    let nearest = |wanted: u32| linked.iter().copied().min_by_key(|distance| distance.abs_diff(wanted));
+    let chosen = distances.iter().filter_map(|wanted| pick(*wanted, nearest(*wanted)));
+    chosen.filter_map(|distance| ring.at((at + distance) % ring.count())).cloned().collect()
 }
 
 /// May a member keep a link with this one?
@@ -299,6 +316,14 @@ mod tests {
                 assert_eq!(sender(distance), at, "{to:?}");
             }
         }
+    }
+
+    #[test]
+    fn links_that_others_keep_are_used_only_in_place_of_missing_ones() {
+        let members = list(0..100);
+        let used = |linked: [u32; 4]| used(&name(0), &members, &linked.map(name), &[1, 10, 20]);
+        assert_eq!(used([1, 10, 13, 20]), [1, 10, 20].map(name));
+        assert_eq!(used([1, 13, 20, 99]), [1, 13, 20].map(name));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::broadcast::plumtree::Plumtree;
 use crate::broadcast::ranges::{self, Ring, Role};
 use crate::broadcast::throttle::Pace;
 use crate::broadcast::tree::Tree;
-use crate::config::Strategy;
+use crate::config::{Mode, Strategy};
 use crate::id::NodeId;
 use crate::membership::{Member, Status};
 use crate::sort::sort;
@@ -25,8 +25,8 @@ use alloc::vec::Vec;
 const FORWARDED_RECORDS_MAX: usize = 32;
 const FORWARDED_SHARE: usize = 8;
 
-/// How many tokens a node should have for each member that it tells at one time. A guess.
-const TOKENS_FOR_ONE: u32 = 8;
+/// How many members a node tells what others are telling as well. A guess: one may be gone.
+const FEW: u32 = 2;
 
 /// How many links a node makes while a cluster forms. A guess.
 const FORMING: u32 = 4;
@@ -128,19 +128,30 @@ impl<S: State> Engine<S> {
         most: u32,
     ) -> Vec<(NodeId, NodeId)> {
         let members = self.membership.list();
-        let linked: Vec<NodeId> = self.links.peers().into_iter().collect();
         let role = |id: &NodeId| match members.status(id) {
             _ if Some(id) == from || *id == self.config.id => Role::Informed,
             Some(Status::Suspect) | None => Role::Receives,
             _ if about.contains(id) || !self.links.can(id, wire::RANGES) => Role::Receives,
             _ => Role::Forwards,
         };
-        ranges::divide(after, until, self.broadcast.zones.ring(after, members), &linked, role, most)
+        let ring = self.broadcast.zones.ring(after, members);
+        // Most who are told have nobody to tell.
+        if ring.distance(after, until) == Some(1) {
+            return Vec::new();
+        }
+        let mut linked: Vec<NodeId> = self.links.peers().into_iter().collect();
+        if *after == self.config.id {
+            linked.retain(|id| role(id) == Role::Forwards);
+            let distances = ranges::distances(ring.count(), self.config.tuning.links_max / 2);
+            linked = ranges::used(after, ring, &linked, &distances);
+        }
+        ranges::divide(after, until, ring, &linked, role, most)
     }
 
-    /// How many members this node tells at one time: fewer, if it may not send much more.
-    fn telling_max(&self) -> u32 {
-        self.pending.limiter().tokens(self.now).map_or(u32::MAX, |tokens| (tokens / TOKENS_FOR_ONE).max(2))
+    /// Does news wait for tokens? Then a repair overtakes rumors that are only late, and to tell others of it would take the
+    /// tokens for which those wait.
+    pub(super) fn is_congested(&self) -> bool {
+        self.tells_ranges() && self.pending.deadline().is_some()
     }
 
     /// Is there a link of the strategy's between this node and that one,
@@ -216,7 +227,7 @@ impl<S: State> Engine<S> {
         self.broadcast.recent.on_rumor(&news.writes);
         let targets = match self.config.tuning.strategy {
             Strategy::Random => return,
-            Strategy::Tree | Strategy::Hybrid => self.audience(until, from, &[], self.telling_max()),
+            Strategy::Tree | Strategy::Hybrid => self.audience(until, from, &[], u32::MAX),
             Strategy::Plumtree => {
                 self.broadcast.plumtree.on_news(&news, from, now);
                 let mut targets = self.attached(from);
@@ -239,7 +250,7 @@ impl<S: State> Engine<S> {
     /// A member cannot be reached: whoever comes after it tells those whom it was to tell.
     pub(super) fn take_over(&mut self, from: &NodeId, now: Instant) {
         for (news, until) in self.broadcast.take_back(from, now) {
-            let told = self.divide((from, &until), None, &[], self.telling_max());
+            let told = self.divide((from, &until), None, &[], u32::MAX);
             self.send_news(&news, told.into_iter().map(|(id, until)| (id, Some(until))).collect(), now);
         }
     }
@@ -260,7 +271,7 @@ impl<S: State> Engine<S> {
         if writes.is_empty() || self.config.tuning.strategy == Strategy::Random {
             return;
         }
-        if !self.broadcast.recent.on_repaired(writes, now) {
+        if !self.broadcast.recent.on_repaired(writes, now) && !self.is_congested() {
             self.offer(Some(from));
         }
     }
@@ -276,8 +287,13 @@ impl<S: State> Engine<S> {
         } else {
             Some(from.clone())
         };
-        if let Some(peer) = differs_from {
-            self.outbox(&peer).ask(PendingSummary { store: true, cause: Cause::Missed });
+        match differs_from {
+            // Few writes are named at a time, so to get them twice costs less than to wait for an answer that may be lost.
+            Some(peer) if self.tells_ranges() && self.repairs.is_up_to_date() => {
+                self.outbox(&peer).digest.get_or_insert(Mode::Push);
+            }
+            Some(peer) => self.outbox(&peer).ask(PendingSummary { store: true, cause: Cause::Missed }),
+            None => {}
         }
     }
 
@@ -296,9 +312,13 @@ impl<S: State> Engine<S> {
     /// Announces what is to be announced by now, and asks for what did not come.
     pub(super) fn spread_due(&mut self, now: Instant) {
         let repaired = self.broadcast.recent.due(now);
-        if !repaired.is_empty() {
-            let mut targets = self.neighbours();
-            targets.extend(self.attached(None));
+        if !repaired.is_empty() && !self.is_congested() {
+            // A range that was left out may lie on either side of this node.
+            let targets = if self.tells_ranges() {
+                self.linked_partners()
+            } else {
+                [self.neighbours(), self.attached(None)].concat()
+            };
             for target in targets {
                 self.outbox(&target).announce.extend(&repaired);
             }
@@ -346,9 +366,10 @@ impl<S: State> Engine<S> {
         self.broadcast.zones.follow(self.membership.list());
         let many = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
         let targets = if until.is_some() || self.tells_ranges() {
-            // What this node has seen of another one is seen by others as well.
-            let is_seen = from.is_none() && !ids.contains(&self.config.id);
-            self.audience(until, from, ids, if many || is_seen { 2 } else { self.telling_max() })
+            // What this node has seen of another one is seen by others as well, and who greets it greets them.
+            let is_greeting = until.is_none() && matches!(ids, [id] if Some(id) == from);
+            let is_seen = is_greeting || (from.is_none() && !ids.contains(&self.config.id));
+            self.audience(until, from, ids, if many || is_seen { FEW } else { u32::MAX })
         } else {
             let mut targets = self.attached(from);
             targets.extend(self.neighbours().into_iter().filter(|id| Some(id) != from));

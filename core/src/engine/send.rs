@@ -40,7 +40,7 @@ impl<S: State> Engine<S> {
     /// those to whom something is new.
     pub(super) fn flush(&mut self, now: Instant) {
         for id in self.repairs.take_put_off(self.state.version().hash, now) {
-            if self.links.preferred(&id).is_some() {
+            if self.links.preferred(&id).is_some() && !self.is_congested() {
                 self.outbox(&id).ask(PendingSummary { store: true, cause: Cause::Missed });
             }
         }

@@ -40,6 +40,11 @@ impl Repairs {
         self.under_way.as_ref().and_then(|repair| Some((&repair.peer, repair.progress?)))
     }
 
+    /// Does this node lack no more than a page, as far as it knows?
+    pub(crate) fn is_up_to_date(&self) -> bool {
+        self.has_caught_up && self.progress().is_none()
+    }
+
     /// Is no other peer busy with repairing this node's state?
     pub(crate) fn may_begin(&self, peer: &NodeId, now: Instant) -> bool {
         let is_other = |repair: &Repair| repair.peer != *peer && now < repair.until;

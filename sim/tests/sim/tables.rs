@@ -82,6 +82,13 @@ fn every_update_arrives_everywhere() {
     }
 }
 
+/// A node has 13 others to tell and 128 tokens a second, so each of the two hops waits for a tenth of a second at most.
+#[test]
+fn updates_that_wait_for_the_limiter_wait_for_no_repair() {
+    let arrival = arrival::run(50, 3_000, Strategy::Hybrid, 0, 1);
+    assert!(arrival.took.is_some_and(|took| took < Duration::from_millis(300)), "{arrival:?}");
+}
+
 /// Where a thousand nodes shared two processors, links and lists that served nothing left them no time to answer each other.
 #[test]
 fn three_hundred_that_join_at_once_make_few_links_and_say_little() {
