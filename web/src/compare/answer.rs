@@ -160,6 +160,17 @@ mod tests {
     }
 
     #[test]
+    fn plumtree_is_measured_with_a_grown_tree() {
+        let plans = crate::compare::cases::plans(&Default::default()).expect("a valid setup");
+        let mut queue = Queue::default();
+        queue.aim_at(plans.into_iter().step_by(Case::ALL.len()).collect(), 3);
+        crate::runs::queue::tests::work(&mut queue, 1);
+        let [hybrid, plumtree] = [0, 3].map(|plan| cell(queue.outcomes(plan)).expect("there are runs"));
+        assert!(hybrid.took_us < plumtree.took_us && hybrid.bytes < plumtree.bytes);
+        assert!(plumtree.bytes < 3 * hybrid.bytes, "its first write takes five messages for each node");
+    }
+
+    #[test]
     fn figures_are_medians_and_a_typical_run_can_be_played() {
         let outcomes = [5, 9, 7].map(|ms| Outcome { seed: ms, ..outcome(Some(ms * 1_000), 0, ms) });
         let mut cell = cell(&outcomes).expect("there are runs");

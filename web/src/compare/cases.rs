@@ -10,6 +10,11 @@ use rumormill_core::{Mode, Strategy};
 /// When the write is made, in microseconds: links are up by then.
 const WRITE_US: u64 = 500_000;
 
+/// Plumtree's first writes go along all links, which prunes them to a tree. So many come before the one that counts, so far
+/// apart in microseconds.
+const GROWING_WRITES: u64 = 3;
+const GROWING_US: u64 = 2_000_000;
+
 /// How long a cut lasts after the write, in microseconds.
 const CUT_US: u64 = 4_000_000;
 
@@ -70,8 +75,8 @@ impl Case {
         Setup { strategy, mode: Mode::PushPull, ..setup.clone() }.with(Field::Loss, loss)
     }
 
-    /// What is done when, to a cluster of so many nodes. Node 0 writes.
-    pub fn script(self, nodes: u32) -> Vec<(u64, Operation)> {
+    /// What is done when, to a cluster of so many nodes. Node 0 writes, and its last write counts.
+    pub fn script(self, nodes: u32, strategy: Strategy) -> Vec<(u64, Operation)> {
         let mut script = match self {
             Self::Crashes => {
                 // Of a few nodes the last one.
@@ -84,7 +89,13 @@ impl Case {
             ],
             Self::Calm | Self::Loss | Self::Cut => Vec::new(),
         };
-        script.push((WRITE_US, Operation::Write { node: 0, key: "rumor".into(), value: "true".into() }));
+        let write = |key: &str| Operation::Write { node: 0, key: key.into(), value: "true".into() };
+        script.push((WRITE_US, write("rumor")));
+        let before = if strategy == Strategy::Plumtree { GROWING_WRITES } else { 0 };
+        script.iter_mut().for_each(|(at_us, _)| *at_us += before * GROWING_US);
+        script.extend(
+            (0..before).map(|turn| (WRITE_US + turn * GROWING_US, write(&format!("warm-up/{turn}")))),
+        );
         script
     }
 }
@@ -98,7 +109,7 @@ pub fn plans(setup: &Setup) -> Result<Vec<Plan>, Errors> {
     for strategy in STRATEGIES {
         for case in Case::ALL {
             let scenario = case.setup(setup, strategy).scenario()?;
-            plans.push(Plan::new(&scenario, &case.script(scenario.nodes)));
+            plans.push(Plan::whole(&scenario, case.script(scenario.nodes, strategy)));
         }
     }
     Ok(plans)
@@ -127,13 +138,16 @@ mod tests {
     fn every_case_has_one_write_however_small_the_cluster() {
         for case in Case::ALL {
             for nodes in [1, 2, 100] {
-                let script = case.script(nodes);
+                let script = case.script(nodes, Strategy::Hybrid);
                 let writes =
                     script.iter().filter(|(_, operation)| matches!(operation, Operation::Write { .. }));
                 assert_eq!(writes.map(|(at_us, _)| *at_us).collect::<Vec<_>>(), [WRITE_US]);
             }
         }
-        assert_eq!([1, 2, 5, 100].map(|nodes| Case::Crashes.script(nodes).len()), [1, 2, 2, 11]);
+        assert_eq!(
+            [1, 2, 5, 100].map(|nodes| Case::Crashes.script(nodes, Strategy::Hybrid).len()),
+            [1, 2, 2, 11]
+        );
         let lossy = Setup::default().with(Field::Loss, "20");
         assert_eq!(
             [Setup::default(), lossy.clone()].map(|it| Case::Loss.title(&it)),

@@ -108,7 +108,7 @@ impl Component for Compare {
             Msg::Again => self.failed = None,
             Msg::Play(strategy, case, seed) => {
                 let setup = case.setup(&self.setup, strategy).with(Field::Seed, seed.to_string());
-                let script = case.script(setup.scenario().map_or(0, |scenario| scenario.nodes));
+                let script = case.script(setup.scenario().map_or(0, |scenario| scenario.nodes), strategy);
                 let name =
                     format!("{}: {}", title(strategy.as_str()), case.title(&self.setup).to_lowercase());
                 ctx.props().on_play.emit(Rc::new(Handover { name, setup, script, model_of: None }));

@@ -3,7 +3,7 @@
 use crate::lab::wire::protocol::{Frame, Sample, Spread};
 use crate::lab::wire::series::Series;
 
-/// How the first write of one run spread.
+/// How the write of one run spread.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
     /// The seed.
@@ -37,11 +37,12 @@ impl Default for Progress {
 }
 
 impl Progress {
-    /// Takes in what the worker reports.
-    pub fn take(&mut self, frame: Frame) {
+    /// Takes in what the worker reports of a run whose write is made at `write_us`.
+    pub fn take(&mut self, frame: Frame, write_us: u64) {
         self.series.extend(&frame.samples, &frame.done);
         self.frame = frame;
         if self.complete.is_none()
+            && self.frame.spread.since_us >= Some(write_us)
             && let Some(complete_us) = self.frame.spread.complete_us
         {
             // There is a point for each node that learned it: this is the last one's.
@@ -92,7 +93,7 @@ fn outcome(spread: &Spread, samples: &[Sample]) -> Outcome {
         steps.push((took_us, 1.0));
     }
     // Of several points with as many informed nodes the first one is when the last of them learned it.
-    let last = samples.partition_point(|sample| sample.informed < informed);
+    let last = after + samples[after..].partition_point(|sample| sample.informed < informed);
     let bytes = bytes(samples.get(last)).saturating_sub(bytes(samples.get(before.min(after))));
     Outcome { seed: 0, steps, took_us, missed, up, bytes }
 }
@@ -113,15 +114,15 @@ mod tests {
     fn it_costs_what_was_sent_from_the_write_until_all_had_it() {
         let mut run = Progress::default();
         let spread = Spread { since_us: Some(500), informed: 4, up: 10, owed: true, ..Spread::default() };
-        run.take(frame(vec![sample(400, 0, 90), sample(500, 0, 100), sample(500, 1, 130)], spread));
+        run.take(frame(vec![sample(400, 0, 90), sample(500, 0, 100), sample(500, 1, 130)], spread), 0);
         assert!(!run.is_complete() && !run.is_stuck());
         let complete = Spread { informed: 10, complete_us: Some(800), ..spread };
-        run.take(frame(vec![sample(700, 4, 200), sample(800, 10, 250), sample(900, 10, 999)], complete));
+        run.take(frame(vec![sample(700, 4, 200), sample(800, 10, 250), sample(900, 10, 999)], complete), 0);
         assert!(run.is_complete());
         let steps = vec![(0, 0.1), (200, 0.4), (300, 1.0)];
         let expected = Outcome { seed: 7, steps, took_us: Some(300), missed: 0, up: 10, bytes: 150 };
         assert_eq!(run.outcome(7), expected);
-        run.take(frame(vec![], Spread { informed: 10, up: 11, ..spread }));
+        run.take(frame(vec![], Spread { informed: 10, up: 11, ..spread }), 0);
         assert_eq!(run.outcome(7), expected, "who starts later does not count");
     }
 
@@ -129,7 +130,7 @@ mod tests {
     fn who_gets_nothing_any_more_was_missed() {
         let mut run = Progress::default();
         let spread = Spread { since_us: Some(0), informed: 7, up: 10, ..Spread::default() };
-        run.take(frame(vec![sample(0, 1, 0), sample(50, 7, 80), sample(90, 7, 300)], spread));
+        run.take(frame(vec![sample(0, 1, 0), sample(50, 7, 80), sample(90, 7, 300)], spread), 0);
         assert!(run.is_stuck() && !run.is_complete(), "nothing repairs it");
         let outcome = run.outcome(1);
         assert_eq!((outcome.took_us, outcome.missed, outcome.bytes), (None, 3, 80));

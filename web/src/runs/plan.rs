@@ -36,7 +36,18 @@ impl Plan {
             let write = Operation::Write { node: 0, key: "rumor".into(), value: "true".into() };
             script.push((WRITE_US, write));
         }
+        Self::whole(scenario, script)
+    }
+
+    /// From a script as it stands. Its last write is followed.
+    pub fn whole(scenario: &Scenario, script: Vec<(u64, Operation)>) -> Self {
         Self { scenario: Scenario { seed: 0, ..scenario.clone() }, script }
+    }
+
+    /// When the write is made that is followed.
+    pub fn write_us(&self) -> u64 {
+        let writes = self.script.iter().filter(|(_, operation)| is_write(operation));
+        writes.map(|(at_us, _)| *at_us).max().unwrap_or(0)
     }
 
     /// The run for a seed.
@@ -46,7 +57,7 @@ impl Plan {
 
     /// When a run that has not succeeded is over.
     pub fn end_us(&self) -> u64 {
-        let last_us = self.script.last().map_or(0, |(at_us, _)| *at_us).max(WRITE_US);
+        let last_us = self.script_end_us().max(WRITE_US);
         let interval_us = self.scenario.tuning.interval_us.as_micros();
         last_us.saturating_add((interval_us.saturating_mul(INTERVALS_MAX)).max(LENGTH_MIN_US))
     }

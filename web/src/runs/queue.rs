@@ -115,7 +115,7 @@ impl Queue {
         };
         let Some((plan, seed)) = slot.job else { return false };
         slot.waits = false;
-        slot.progress.take(frame);
+        slot.progress.take(frame, self.plans[plan].write_us());
         let (now_us, of) = (slot.progress.frame.now_us, &self.plans[plan]);
         let is_over = slot.progress.is_complete() && now_us >= of.script_end_us()
             || slot.progress.is_stuck() && now_us >= of.settled_us();
@@ -129,7 +129,7 @@ impl Queue {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::lab::simulation::worker::Machine;
     use crate::lab::wire::protocol::{Operation, Report};
@@ -145,7 +145,7 @@ mod tests {
         Plan::new(&scenario, &[])
     }
 
-    fn work(queue: &mut Queue, workers: usize) {
+    pub(crate) fn work(queue: &mut Queue, workers: usize) {
         let mut machines: Vec<Machine> = (0..workers).map(|_| Machine::new(|| 0.0)).collect();
         loop {
             let commands = queue.next(workers);
