@@ -33,9 +33,6 @@ pub const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Longest answer to the question whether a node is well.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
-/// Longest line of a watched stream: a value at its largest, escaped.
-const LINE_BYTES_MAX: usize = 1024 * 1024;
-
 /// How often a node shows those who watch it that it is there, if nothing changes. A guess.
 pub(crate) const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
 
@@ -272,11 +269,25 @@ impl Client {
     /// # Errors
     /// As [`ClientError`] says.
     pub async fn watch(&self, prefix: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
-        let path = format!("/api/v1/watch?prefix={}", escape(prefix, false));
+        self.follow(&format!("watch?prefix={}", query_value(prefix)), after).await
+    }
+
+    /// The same for any `GET /api/v1/{path}` that sends events. [`WatchStream::next_as`] reads them.
+    ///
+    /// # Errors
+    /// As [`ClientError`] says.
+    pub async fn follow(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
         let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
-        let response = self.answer(Method::GET, &path, headers.as_slice(), None).await?;
-        let (client, prefix, place) = (self.clone(), prefix.to_owned(), after.map(str::to_owned));
-        Ok(WatchStream { client, prefix, place, body: response.into_body(), buffer: Vec::new(), kind: None })
+        let response = self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
+        let (client, path, place) = (self.clone(), path.to_owned(), after.map(str::to_owned));
+        Ok(WatchStream {
+            client,
+            path,
+            place,
+            body: response.into_body(),
+            buffer: Vec::new(),
+            fields: Fields::default(),
+        })
     }
 
     /// A successful answer, or the error that stands for it.
@@ -424,22 +435,34 @@ pub enum WatchItem {
 #[derive(Debug)]
 pub struct WatchStream {
     client: Client,
-    prefix: String,
+    path: String,
     /// The id of the last event, or of the moment at which it began.
     place: Option<String>,
     body: Incoming,
     buffer: Vec<u8>,
-    /// The kind of the event whose lines are being read.
-    kind: Option<Vec<u8>>,
+    fields: Fields,
+}
+
+/// The event whose lines are being read.
+#[derive(Debug, Default)]
+struct Fields {
+    is_reset: bool,
+    id: Option<String>,
+    data: Option<Vec<u8>>,
 }
 
 impl WatchStream {
+    /// The id from which it would resume.
+    pub fn last_event_id(&self) -> Option<&str> {
+        self.place.as_deref()
+    }
+
     /// Asks again, for what has come since it broke off.
     ///
     /// # Errors
     /// As [`ClientError`] says. It can be tried again.
     pub async fn resume(&mut self) -> Result<(), ClientError> {
-        *self = self.client.watch(&self.prefix, self.place.as_deref()).await?;
+        *self = self.client.follow(&self.path, self.place.as_deref()).await?;
         Ok(())
     }
 
@@ -458,14 +481,17 @@ impl WatchStream {
     /// # Errors
     /// As [`next`](Self::next).
     pub async fn next_as<T: DeserializeOwned>(&mut self) -> Result<Option<Option<T>>, ClientError> {
+        let mut searched = 0;
         loop {
-            while let Some(end) = self.buffer.iter().position(|byte| *byte == b'\n') {
+            while let Some(at) = self.buffer[searched..].iter().position(|byte| *byte == b'\n') {
+                let end = std::mem::take(&mut searched) + at;
                 let line: Vec<u8> = self.buffer.drain(..=end).collect();
                 if let Some(told) = self.line(line.trim_ascii_end())? {
                     return Ok(Some(told));
                 }
             }
-            if self.buffer.len() > LINE_BYTES_MAX {
+            searched = self.buffer.len();
+            if searched > ANSWER_BYTES_MAX {
                 return Err(self.client.stranger("an event is too long".to_owned()));
             }
             let why = match timeout(SILENCE_MAX, self.body.frame()).await {
@@ -481,19 +507,25 @@ impl WatchStream {
         }
     }
 
-    /// A node's events have their kind before their data, and one line of data.
+    /// A node's events have one line of data, and end with an empty line.
     fn line<T: DeserializeOwned>(&mut self, line: &[u8]) -> Result<Option<Option<T>>, ClientError> {
         if let Some(kind) = line.strip_prefix(b"event:") {
-            self.kind = Some(kind.trim_ascii().to_vec());
+            self.fields.is_reset = kind.trim_ascii() == b"reset";
+        } else if let Some(id) = line.strip_prefix(b"id:") {
+            self.fields.id = Some(String::from_utf8_lossy(id.trim_ascii()).into_owned());
+        } else if let Some(data) = line.strip_prefix(b"data:") {
+            self.fields.data = Some(data.to_vec());
         }
-        if let Some(id) = line.strip_prefix(b"id:") {
-            self.place = Some(String::from_utf8_lossy(id.trim_ascii()).into_owned());
+        if !line.is_empty() {
+            return Ok(None);
         }
-        let Some(data) = line.strip_prefix(b"data:") else { return Ok(None) };
-        if self.kind.take().as_deref() == Some(b"reset") {
+        let Fields { is_reset, id, data } = std::mem::take(&mut self.fields);
+        self.place = id.or(self.place.take());
+        let Some(data) = data else { return Ok(None) };
+        if is_reset {
             return Ok(Some(None));
         }
-        let event = serde_json::from_slice(data);
+        let event = serde_json::from_slice(&data);
         let strange = |error| self.client.stranger(format!("an event reads badly: {error}"));
         event.map(|event| Some(Some(event))).map_err(strange)
     }

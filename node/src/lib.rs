@@ -34,6 +34,7 @@ pub mod address;
 mod clock;
 mod discovery;
 pub mod disk;
+pub mod draft;
 mod driver;
 mod log;
 mod revocation;

@@ -2,7 +2,8 @@
 //! stands in it is `key`'s business.
 
 use super::key::{InvalidKeys, Key, Keys};
-use std::fs::{self, File, OpenOptions};
+use crate::draft::{Draft, PRIVATE};
+use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use tracing::warn;
@@ -115,15 +116,13 @@ pub fn create(path: &Path) -> Result<(), KeyFileError> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(failed)?;
     }
-    let beside = write_beside(path, &described(&Key::random()))?;
+    let beside = write_beside(path, &described(&Key::random()), None)?;
     // Unlike renaming, this never takes the place of a file that somebody else made meanwhile, and none is half there.
-    let linked = fs::hard_link(&beside, path).or_else(|source| match source.kind() {
+    let linked = fs::hard_link(beside.path(), path).or_else(|source| match source.kind() {
         io::ErrorKind::AlreadyExists => Err(source),
         // Not every file system has links. One that is half there is no key, and nobody takes it.
-        _ => File::create_new(path).and_then(|mut file| file.write_all(&fs::read(&beside)?)),
+        _ => File::create_new(path).and_then(|mut file| file.write_all(&fs::read(beside.path())?)),
     });
-    // Whatever became of it, the name beside it is not needed any more.
-    let _ = fs::remove_file(&beside);
     linked.map_err(|source| match source.kind() {
         io::ErrorKind::AlreadyExists => KeyFileError::Exists(path.to_owned()),
         _ => failed(source),
@@ -140,9 +139,7 @@ pub fn add(path: &Path) -> Result<(), KeyFileError> {
     parsed(path, &new)?;
     // Behind a link lies the file that is meant.
     let path = fs::canonicalize(path).map_err(|source| cannot_write(path, source))?;
-    let beside = write_beside(&path, &new)?;
-    give_as(&path, &beside).map_err(|source| cannot_write(&path, source))?;
-    fs::rename(&beside, &path).map_err(|source| cannot_write(&path, source))
+    write_beside(&path, &new, Some(&path))?.replace(&path).map_err(|source| cannot_write(&path, source))
 }
 
 /// The keys of a file, which is made if it is not there.
@@ -162,36 +159,10 @@ fn described(key: &Key) -> String {
     format!("# A key of a Rumormill cluster: whoever has it is a member. One a line.\n{text}\n")
 }
 
-/// Writes a file of its own, for its owner only, in the same folder.
-fn write_beside(path: &Path, text: &str) -> Result<PathBuf, KeyFileError> {
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(format!(".new-{}", std::process::id()));
-    let beside = path.with_file_name(name);
-    // One may be left of a program that was stopped just then.
-    let _ = fs::remove_file(&beside);
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let written = options.open(&beside).and_then(|mut file| file.write_all(text.as_bytes()));
-    written.map_err(|source| cannot_write(path, source))?;
-    Ok(beside)
-}
-
-/// Whoever could read the old file can read the new one: often a node does so by its group.
-#[cfg(unix)]
-fn give_as(old: &Path, new: &Path) -> io::Result<()> {
-    use std::os::unix::fs::{MetadataExt, chown};
-    let (old, made) = (fs::metadata(old)?, fs::metadata(new)?);
-    if (old.uid(), old.gid()) != (made.uid(), made.gid()) {
-        chown(new, Some(old.uid()), Some(old.gid()))?;
-    }
-    fs::set_permissions(new, old.permissions())
-}
-
-#[cfg(not(unix))]
-fn give_as(_: &Path, _: &Path) -> io::Result<()> {
-    Ok(())
+/// Writes a file in the same folder: for those who could read the original, or else for its owner only.
+fn write_beside(path: &Path, text: &str, original: Option<&Path>) -> Result<Draft, KeyFileError> {
+    let beside = path.with_added_extension(format!("new-{}", std::process::id()));
+    Draft::write(beside, text, original, PRIVATE).map_err(|source| cannot_write(path, source))
 }
 
 fn cannot_write(path: &Path, source: io::Error) -> KeyFileError {

@@ -2,10 +2,10 @@
 //! or, with `--json`, as the node's own JSON.
 
 use crate::args::{Ask, Target};
-use crate::connect::{Method, client, explain, print_json};
+use crate::connect::{Method, client, explain, plain, print_json};
 use crate::exit::Exit;
 use crate::table::{print, table, unread};
-use crate::{backup, input, keyring};
+use crate::{backup, exec, input, keyring};
 use anyhow::anyhow;
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
@@ -43,8 +43,9 @@ pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
         }
         Ask::Del { key, target } => delete(&key, &target).await,
         Ask::Incr { counter, by, target } => increment(&counter, by, &target).await,
-        Ask::Watch { prefix, target } => tokio::select! {
-            ended = watch(&prefix, &target) => ended,
+        Ask::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
+        Ask::Watch(args) => tokio::select! {
+            ended = watch(&args.prefix, &args.target) => ended,
             () = unread() => Ok(()),
         },
         Ask::Revoke { revoked, target } => revoke(revoked, &target).await,
@@ -360,11 +361,6 @@ async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
         return print_json(&revoked);
     }
     print(&format!("the token {} is worth nothing from now on\n", revoked.token))
-}
-
-/// A value for people: text as it is, everything else as JSON.
-fn plain(value: &Json) -> String {
-    serde_json::from_str::<String>(value.0.get()).unwrap_or_else(|_| value.0.get().to_owned())
 }
 
 /// A value in one short line.

@@ -5,6 +5,7 @@ use crate::exit::Exit;
 use crate::keyfile;
 use crate::table::print;
 use anyhow::anyhow;
+use rumormill_api::exact::Json;
 use rumormill_node::client::{Client, ClientError};
 use serde::Serialize;
 
@@ -42,4 +43,9 @@ pub(crate) fn explain(error: ClientError) -> anyhow::Error {
 
 pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", serde_json::to_string(value)?))
+}
+
+/// A value for people: text as it is, everything else as JSON.
+pub(crate) fn plain(value: &Json) -> String {
+    serde_json::from_str::<String>(value.0.get()).unwrap_or_else(|_| value.0.get().to_owned())
 }

@@ -25,6 +25,10 @@ mod mishaps;
 mod figures;
 /// What is wrong on a command line, and what is said of it.
 mod usage;
+/// A command that runs when a key changes.
+mod exec;
+/// A node in a folder, and scripts that run there.
+mod scene;
 
 use crate::support::LIMIT;
 use rumormill_node::trust::file;

@@ -5,6 +5,7 @@ use crate::words;
 use clap::{Args as ClapArgs, Subcommand};
 use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::builder::DEFAULT_CLUSTER;
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// A question to a running node.
@@ -74,17 +75,12 @@ pub(crate) enum Ask {
     },
     /// Follow changes as they arrive, until stopped; it goes on after the node was started again
     #[command(
-        after_help = "Examples:\n  rumormill watch\n  rumormill watch app/ --json | jq .entry.value\n\n\
+        after_help = "Examples:\n  rumormill watch\n  rumormill watch app/ --json | jq .entry.value\n  \
+                      rumormill watch app/ --state app.state --exec systemctl reload app\n\n\
                       If the node cannot tell which changes were missed, --json prints {\"reset\":true} and then every current \
                       key. Discard what was printed before."
     )]
-    Watch {
-        /// Only keys that start with this
-        #[arg(default_value = "")]
-        prefix: String,
-        #[command(flatten)]
-        target: Target,
-    },
+    Watch(WatchArgs),
     /// Show which keys are in force at which nodes, to see whether an old one can go
     Keyring(Target),
     /// Make a token worth nothing, everywhere and for good
@@ -146,6 +142,26 @@ pub(crate) struct RestoreArgs {
     /// Say what would be written, and write nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct WatchArgs {
+    /// Only keys that start with this
+    #[arg(default_value = "")]
+    pub(crate) prefix: String,
+    /// Run a command, without a shell, for each key whose value differs from the one that it last ran for. All that
+    /// follows is the command. It gets RUMORMILL_KEY, RUMORMILL_VALUE, RUMORMILL_KIND and RUMORMILL_EVENT (change or
+    /// gone), and the entry as JSON on stdin
+    #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true, conflicts_with = "json")]
+    pub(crate) exec: Vec<OsString>,
+    /// Do not run it for what is there at the first start
+    #[arg(long, requires = "exec")]
+    pub(crate) only_new: bool,
+    /// Note in this file what it has run for, and go on from there after a restart
+    #[arg(long, value_name = "FILE", requires = "exec", value_parser = words::path_flag())]
+    pub(crate) state: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) target: Target,
 }

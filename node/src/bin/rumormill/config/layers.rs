@@ -5,7 +5,7 @@
 use super::keys::{self, Allowed, Key, known};
 use super::{Invalid, Paths};
 use crate::args::{LogFormat, RunArgs};
-use crate::input;
+use crate::{exec, input};
 use config::{FileFormat, Format, Map, Source, Value, ValueKind};
 use serde_saphyr::options;
 use std::ffi::{OsStr, OsString};
@@ -109,6 +109,11 @@ pub(crate) fn environment(
 ) -> Result<Layer, Invalid> {
     let keys = known();
     let mut layer = Layer::default();
+    let mut variables: Vec<_> = variables.into_iter().collect();
+    // The command of `watch --exec` may start a node. Anywhere else, `RUMORMILL_KEY` is a mistake to tell of.
+    if variables.iter().any(|(name, _)| name == exec::VARIABLES[0]) {
+        variables.retain(|(name, _)| exec::VARIABLES.iter().all(|given| name != given));
+    }
     for (variable, given) in variables {
         let Some(variable) = variable.to_str().map(str::to_owned) else { continue };
         let Some(name) = variable.strip_prefix(PREFIX) else { continue };

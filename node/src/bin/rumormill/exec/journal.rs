@@ -1,0 +1,161 @@
+//! For which value of each key the command last ran. The file of `--state` holds JSON lines: a [`Header`], then
+//! `[key, record]` before and after each run, with `null` for a key that is gone. A key's last line counts.
+
+use crate::exit::Exit;
+use crate::locked_file::LockedFile;
+use anyhow::{Context, ensure};
+use rumormill_api::exact::EntryView;
+use rumormill_core::Kind;
+use rumormill_node::draft::PRIVATE;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use xxhash_rust::xxh3::xxh3_128;
+
+const FORMAT: u32 = 1;
+
+/// The file is compacted after as many new lines as there are keys, and so many more. A guess.
+const SLACK_LINES: usize = if cfg!(test) { 4 } else { 1_000 };
+
+#[derive(Serialize, Deserialize)]
+struct Header {
+    rumormill_watch: u32,
+    prefix: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Record {
+    pub(super) kind: Kind,
+    /// The hash of the value.
+    done: Option<String>,
+}
+
+impl Record {
+    /// Equals no value: a run that fails or is cut off may have done half of its work.
+    pub(super) fn begun(kind: Kind) -> Self {
+        Self { kind, done: None }
+    }
+
+    pub(super) fn done(entry: &EntryView) -> Self {
+        Self { kind: entry.kind, done: Some(format!("{:032x}", xxh3_128(entry.value.0.get().as_bytes()))) }
+    }
+}
+
+pub(super) struct Journal {
+    prefix: String,
+    records: BTreeMap<String, Record>,
+    file: Option<LockedFile>,
+    is_new: bool,
+    /// How many lines may still be appended. None at first, because the file may end in half a line.
+    room: usize,
+}
+
+impl Journal {
+    pub(super) fn open(prefix: &str, file: Option<LockedFile>) -> anyhow::Result<Self> {
+        let mut records = None;
+        if let Some(path) = file.as_ref().map(LockedFile::path).filter(|path| path.exists()) {
+            let bytes = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+            let refuse =
+                |why| Exit::usage(format!("{}: {why}; name another file with --state", path.display()));
+            records = parse(prefix, &bytes).map_err(refuse)?;
+        }
+        let is_new = records.is_none();
+        Ok(Self { prefix: prefix.to_owned(), records: records.unwrap_or_default(), file, is_new, room: 0 })
+    }
+
+    /// Has no watcher left anything to go on from?
+    pub(super) fn is_new(&self) -> bool {
+        self.is_new
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
+        self.records.keys()
+    }
+
+    pub(super) fn record(&self, key: &str) -> Option<&Record> {
+        self.records.get(key)
+    }
+
+    /// Counts these as done.
+    pub(super) fn skip<'a>(&mut self, entries: impl Iterator<Item = &'a EntryView>) -> anyhow::Result<()> {
+        self.records.extend(entries.map(|entry| (entry.key.clone(), Record::done(entry))));
+        self.save(None)
+    }
+
+    pub(super) fn note(&mut self, key: &str, record: Option<Record>) -> anyhow::Result<()> {
+        let line = line(&(key, &record));
+        put(&mut self.records, key.to_owned(), record);
+        self.save(Some(&line))
+    }
+
+    /// Appends the line if there is one and it can, and else writes everything.
+    fn save(&mut self, new: Option<&str>) -> anyhow::Result<()> {
+        let Some(file) = &self.file else { return Ok(()) };
+        if self.room > 0 && new.is_some_and(|line| append(file, line).is_ok()) {
+            self.room -= 1;
+            return Ok(());
+        }
+        let mut text = line(&Header { rumormill_watch: FORMAT, prefix: self.prefix.clone() });
+        text.extend(self.records.iter().map(|record| line(&record)));
+        self.room = self.records.len() + SLACK_LINES;
+        let written = file.draft(&text, PRIVATE).and_then(|draft| draft.replace(file.path()));
+        written.with_context(|| format!("cannot write {}", file.path().display()))
+    }
+}
+
+fn append(file: &LockedFile, line: &str) -> io::Result<()> {
+    let mut file = File::options().append(true).open(file.path())?;
+    file.write_all(line.as_bytes())?;
+    file.sync_data()
+}
+
+fn line(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("records always encode") + "\n"
+}
+
+fn put(records: &mut BTreeMap<String, Record>, key: String, record: Option<Record>) {
+    match record {
+        Some(record) => records.insert(key, record),
+        None => records.remove(&key),
+    };
+}
+
+/// None for an empty file, as `mktemp` makes it.
+fn parse(prefix: &str, bytes: &[u8]) -> anyhow::Result<Option<BTreeMap<String, Record>>> {
+    let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
+    let Some(first) = lines.next() else { return Ok(None) };
+    let header: Header = serde_json::from_slice(first).context("it is not the state of a watcher")?;
+    ensure!(header.rumormill_watch == FORMAT, "a later version wrote it");
+    ensure!(header.prefix == prefix, "it is for the prefix '{}'", header.prefix);
+    let mut records = BTreeMap::new();
+    for (line, number) in lines.filter(|line| line.ends_with(b"\n")).zip(2..) {
+        let (key, record) =
+            serde_json::from_slice(line).with_context(|| format!("line {number} is damaged"))?;
+        put(&mut records, key, record);
+    }
+    Ok(Some(records))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_file_stays_short_and_opens_after_a_torn_write() {
+        let folder = std::env::temp_dir().join(format!("rumormill-journal-{}", std::process::id()));
+        fs::create_dir_all(&folder).expect("a folder");
+        let path = folder.join("state");
+        let stored = "{\"rumormill_watch\":1,\"prefix\":\"\"}\n[\"old\",{\"kind\":\"set\",\"done\":\"1\"}]\n[\"old\",nu";
+        fs::write(&path, stored).expect("written");
+        let mut journal = Journal::open("", Some(LockedFile::take(&path).expect("free"))).expect("it opens");
+        assert!(journal.record("old").is_some());
+        for run in 0..20 {
+            journal.note("key", (run % 2 == 0).then(|| Record::begun(Kind::Register))).expect("noted");
+            let text = fs::read_to_string(&path).expect("there");
+            assert_eq!(parse("", text.as_bytes()).expect("valid").as_ref(), Some(&journal.records));
+            assert!(text.lines().count() <= 5 + SLACK_LINES, "{text}");
+        }
+        fs::remove_dir_all(folder).expect("removed");
+    }
+}

@@ -1,0 +1,127 @@
+//! Runs the user's commands for `watch` and `render`: without a shell, one at a time, and to their end. It also takes the
+//! signals, so that a request to stop never falls between a command and the note that it has run.
+
+use crate::locked_file::{LockedFile, try_lock};
+use crate::signals::Ends;
+use anyhow::{Context, bail, ensure};
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::io::AsyncWriteExt;
+use tokio::process::Command;
+use tokio::time::{Instant, sleep, sleep_until};
+use tracing::warn;
+
+/// The pause after a first failure; it doubles with each further one. As consul-template.
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
+
+/// The longest pause. As consul-template.
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
+
+/// How often it looks whether the command of a killed process has ended. A guess.
+const LOCK_PAUSE: Duration = Duration::from_millis(50);
+
+pub(crate) struct Runner {
+    ends: Ends,
+    is_stopping: bool,
+    /// A file that is locked while a command runs. The command inherits the lock, so it holds even if this process is killed.
+    lock: Option<PathBuf>,
+}
+
+impl Runner {
+    /// Commands that belong to the same file do not overlap, also across restarts.
+    pub(crate) fn new(file: Option<&LockedFile>) -> anyhow::Result<Self> {
+        Ok(Self { ends: Ends::new()?, is_stopping: false, lock: file.map(|file| file.helper("running")) })
+    }
+
+    /// Waits for something. None if the program is to stop.
+    pub(crate) async fn unless_stopped<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+        if !self.is_stopping {
+            tokio::select! {
+                biased;
+                _ = self.ends.next() => self.is_stopping = true,
+                done = work => return Some(done),
+            }
+        }
+        None
+    }
+
+    /// Runs a command with `input` on its stdin. It has failed unless it ends with 0.
+    pub(crate) async fn run(&mut self, command: Command, input: &str) -> anyhow::Result<()> {
+        let Some(path) = self.lock.clone() else { return self.run_to_end(command, input).await };
+        let _lock = self.unless_stopped(lock(&path)).await.context("told to stop")??;
+        #[cfg(unix)]
+        rustix::io::fcntl_setfd(&_lock, rustix::io::FdFlags::empty())?;
+        let outcome = self.run_to_end(command, input).await;
+        // A daemon that the command has started keeps its lock, so the next command takes a new file.
+        let _ = fs::remove_file(path);
+        outcome
+    }
+
+    async fn run_to_end(&mut self, mut command: Command, input: &str) -> anyhow::Result<()> {
+        let program = command.as_std().get_program().display().to_string();
+        let child = command.stdin(Stdio::piped()).kill_on_drop(true).spawn();
+        let hint = if program.contains(' ') { " (there is no shell: give each word by itself)" } else { "" };
+        let mut child = child.with_context(|| format!("cannot start '{program}'{hint}"))?;
+        let mut stdin = child.stdin.take().expect("it is piped");
+        let feed = async move {
+            // A command need not read it.
+            let _ = stdin.write_all(input.as_bytes()).await;
+            drop(stdin);
+            std::future::pending().await
+        };
+        tokio::pin!(feed);
+        loop {
+            tokio::select! {
+                () = &mut feed => {}
+                status = child.wait() => {
+                    let status = status?;
+                    ensure!(status.success(), "'{program}' failed ({status})");
+                    return Ok(());
+                }
+                _ = self.ends.next() => {
+                    if std::mem::replace(&mut self.is_stopping, true) {
+                        bail!("'{program}' was killed");
+                    }
+                    warn!("stopping when '{program}' has ended; a second signal kills it");
+                }
+            }
+        }
+    }
+}
+
+/// A program with its arguments.
+pub(crate) fn command(words: &[impl AsRef<OsStr>]) -> Command {
+    let (program, arguments) = words.split_first().expect("empty commands are refused where they are read");
+    let mut command = Command::new(program);
+    command.args(arguments);
+    command
+}
+
+/// The pause before the next try, after a failure that followed the pause `last`.
+pub(crate) fn backoff(last: Duration) -> Duration {
+    (last * 2).clamp(BACKOFF_MIN, BACKOFF_MAX)
+}
+
+/// Comes back at that time; never if there is none.
+pub(crate) async fn alarm(at: Option<Instant>) {
+    match at {
+        Some(at) => sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}
+
+async fn lock(path: &Path) -> anyhow::Result<File> {
+    let mut has_warned = false;
+    loop {
+        if let Some(lock) = try_lock(path).with_context(|| format!("cannot lock {}", path.display()))? {
+            return Ok(lock);
+        }
+        if !std::mem::replace(&mut has_warned, true) {
+            warn!("waiting for a command from before the restart; remove {} to go on now", path.display());
+        }
+        sleep(LOCK_PAUSE).await;
+    }
+}

@@ -1,0 +1,94 @@
+use super::scene::Scene;
+use super::until;
+use serde_json::{Value, json};
+
+/// Prints what it runs for, waits while the file `hold` is there, and fails for the value `bad`.
+const ACT: &str = r#"echo "$RUMORMILL_KEY=${RUMORMILL_VALUE-$RUMORMILL_EVENT}"
+while [ -e hold ]; do sleep 0.02; done
+[ "$RUMORMILL_VALUE" != bad ]"#;
+
+fn scene(name: &str) -> Scene {
+    let scene = Scene::new(name, "");
+    scene.write("act", ACT);
+    scene
+}
+
+#[test]
+fn the_command_gets_its_words_the_variables_and_the_entry() {
+    let scene = Scene::new("exec-input", "");
+    scene.write("act", r#"rumormill run --print-config >/dev/null && cat >entry && echo "$* $RUMORMILL_EVENT $RUMORMILL_KIND ${RUMORMILL_VALUE-unset}""#);
+    let entry = || serde_json::from_str::<Value>(&scene.read("entry")).expect("JSON");
+    scene.run("rumormill set other 1; rumormill incr a/n 5");
+    let _watcher = scene.spawn("rumormill watch a/ --exec sh act --json -- '$HOME' --help");
+    scene.holds("out", "--json -- $HOME --help change counter 5\n");
+    assert_eq!(entry(), scene.node.ask(&["get", "a/n"]));
+    scene.run("rumormill del a/n");
+    scene.says("out", "gone counter unset");
+    assert_eq!(entry(), json!({ "key": "a/n", "kind": "counter", "gone": true }));
+    scene.run(r#"rumormill set a/n '"\u0000"' --value-json"#);
+    scene.says("out", "change register unset");
+    assert_eq!(entry()["value"], "\0");
+}
+
+#[test]
+fn a_failure_is_tried_again_until_a_newer_value_replaces_it() {
+    let scene = scene("exec-retry");
+    let _watcher = scene.spawn("rumormill set a good >/dev/null; rumormill watch --exec sh act");
+    scene.holds("out", "a=good\n");
+    scene.run("rumormill set a bad; rumormill set b 1");
+    scene.says("out", "b=1");
+    scene.says("log", "again in 250ms");
+    scene.says("log", "again in 500ms");
+    scene.run("rumormill set a good");
+    until("the failed run to be undone", || scene.read("out").ends_with("a=good\n").then_some(()));
+}
+
+#[test]
+fn a_restart_goes_on_where_it_stopped() {
+    let scene = scene("exec-state");
+    let watch = "exec rumormill watch --only-new --state state --exec sh act";
+    scene.run("for key in a b c; do rumormill set $key 1; done");
+    let watcher = scene.spawn(watch);
+    scene.says("log", "watching");
+    scene.fails(watch, 1, "another rumormill writes state");
+    scene.run("rumormill set b 1; rumormill set a 2");
+    scene.holds("out", "a=2\n");
+    watcher.stop();
+    scene.fails("rumormill watch x/ --state state --exec true", 2, "for the prefix ''");
+    scene.fails("rumormill watch --state act --exec true", 2, "not the state of a watcher");
+    scene.run("rumormill set a 2; rumormill del b; rumormill set d 1; rumormill set d 2");
+    let _watcher = scene.spawn(watch);
+    scene.holds("out", "a=2\nb=gone\nd=2\n");
+}
+
+#[test]
+fn the_command_of_a_killed_watcher_is_waited_for_and_does_not_count() {
+    let scene = scene("exec-kill");
+    let watch = "exec rumormill watch --state state --exec sh act";
+    scene.run("touch hold; rumormill set a 1");
+    let mut killed = scene.spawn(watch);
+    scene.holds("out", "a=1\n");
+    killed.kill();
+    scene.run("rumormill del a");
+    let _watcher = scene.spawn(watch);
+    scene.says("log", "waiting for a command from before the restart");
+    assert_eq!(scene.read("out"), "a=1\n");
+    scene.run("rm hold");
+    scene.holds("out", "a=1\na=gone\n");
+}
+
+#[test]
+fn a_node_that_comes_back_empty_is_no_deletion() {
+    let other = Scene::new("exec-other", "");
+    let mut scene = other.peer("exec-empty", "");
+    scene.write("act", ACT);
+    other.run("rumormill set a 1");
+    let _watcher = scene.spawn("rumormill watch --exec sh act");
+    scene.holds("out", "a=1\n");
+    super::signal("-STOP", other.node.running.0.id());
+    scene.restart_node();
+    scene.says("log", "has met nobody yet");
+    super::signal("-CONT", other.node.running.0.id());
+    other.run("rumormill set b 1");
+    scene.holds("out", "a=1\nb=1\n");
+}

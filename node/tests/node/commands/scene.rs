@@ -1,0 +1,123 @@
+//! What the tests of `--exec`, templates, checks and recipes share: a folder, a node, and programs that run there.
+
+use super::{Process, Running, free_ports, home, rumormill, terminate, text, until};
+use std::fs::{self, File};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+pub(super) struct Scene {
+    pub(super) folder: PathBuf,
+    pub(super) node: Process,
+    name: String,
+}
+
+/// A program in a process group of its own, which ends with this guard.
+pub(super) struct Group(pub(super) Running);
+
+impl Scene {
+    /// A node of this name, with this text as its `node.yaml`.
+    pub(super) fn new(name: &str, configuration: &str) -> Self {
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("scenes").join(name);
+        let _ = fs::remove_dir_all(&folder);
+        fs::create_dir_all(&folder).expect("a folder");
+        fs::write(folder.join("node.yaml"), configuration).expect("written");
+        Self { node: start(name, &free_ports(1), &folder), folder, name: name.to_owned() }
+    }
+
+    /// Another node of the same cluster.
+    pub(super) fn peer(&self, name: &str, configuration: &str) -> Self {
+        let peer = Self::new(name, &format!("join: [\"{}\"]\n{configuration}", self.node.url));
+        self.node.holds(name, "alive");
+        peer
+    }
+
+    pub(super) fn restart_node(&mut self) {
+        self.node.running.0.kill().expect("it ran");
+        self.node.running.0.wait().expect("it ends");
+        self.node = start(&self.name, self.node.listen(), &self.folder);
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let programs = Path::new(env!("CARGO_BIN_EXE_rumormill")).parent().expect("a folder").display();
+        let path = format!("{programs}:{}:/usr/sbin", std::env::var("PATH").expect("a PATH"));
+        let mut command = Command::new("sh");
+        command.args(["-ec", script]).current_dir(&self.folder).env("PATH", path).env("RUST_LOG", "info");
+        command.env("XDG_CONFIG_HOME", home()).env("RUMORMILL_URL", &self.node.url);
+        command
+    }
+
+    /// Runs a script that succeeds, and returns what it prints.
+    #[track_caller]
+    pub(super) fn run(&self, script: &str) -> String {
+        let output = self.shell(script).output().expect("a shell");
+        assert!(output.status.success(), "{script}: {}", text(&output.stderr));
+        text(&output.stdout)
+    }
+
+    #[track_caller]
+    pub(super) fn fails(&self, script: &str, code: i32, part: &str) {
+        let output = self.shell(script).output().expect("a shell");
+        let said = text(&output.stderr);
+        assert!(
+            output.status.code() == Some(code) && said.contains(part),
+            "{script}: {}: {said}",
+            output.status
+        );
+    }
+
+    /// Starts a script. What it prints is added to the file `out`, and its log replaces the file `log`.
+    pub(super) fn spawn(&self, script: &str) -> Group {
+        let out = File::options().append(true).create(true).open(self.folder.join("out")).expect("a file");
+        let log = File::create(self.folder.join("log")).expect("a file");
+        Group(Running(self.shell(script).stdout(out).stderr(log).process_group(0).spawn().expect("a shell")))
+    }
+
+    pub(super) fn write(&self, file: &str, text: &str) {
+        fs::write(self.folder.join(file), text).expect("written");
+    }
+
+    pub(super) fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.folder.join(file)).unwrap_or_default()
+    }
+
+    /// Waits until a file holds exactly this.
+    #[track_caller]
+    pub(super) fn holds(&self, file: &str, text: &str) {
+        until(&format!("{}/{file} to be {text:?}", self.name), || (self.read(file) == text).then_some(()));
+    }
+
+    /// Waits until a file holds this among other things.
+    #[track_caller]
+    pub(super) fn says(&self, file: &str, part: &str) {
+        until(&format!("{part:?} in {}/{file}", self.name), || self.read(file).contains(part).then_some(()));
+    }
+}
+
+fn start(name: &str, listen: &str, folder: &Path) -> Process {
+    let mut command = rumormill(&[]);
+    command.current_dir(folder);
+    Process::start_by(command, name, listen, &["--config", "node.yaml"])
+}
+
+impl Group {
+    /// Asks the program to stop, and waits until it has.
+    pub(super) fn stop(mut self) {
+        terminate(&self.0.0);
+        assert!(until("its end", || self.0.0.try_wait().expect("a child")).success());
+    }
+
+    /// Kills the program, but not what it has started.
+    pub(super) fn kill(&mut self) {
+        self.0.0.kill().expect("it ran");
+        self.0.0.wait().expect("it ends");
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        use rustix::process::{Pid, Signal, kill_process_group};
+        // All may have ended already.
+        let _ = kill_process_group(Pid::from_child(&self.0.0), Signal::KILL);
+    }
+}
