@@ -6,11 +6,13 @@
 #![forbid(unsafe_code)]
 
 pub mod http;
+pub mod cluster;
 pub mod observe;
 pub mod role;
 pub mod text;
 pub mod values;
 
+pub use cluster::{ClusterView, OwnerList};
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,

@@ -46,6 +46,9 @@ pub(crate) trait Listener<S: State>: Send + 'static {
     /// Something happened. Called in order, before the next input.
     fn on_event(&mut self, event: Event, engine: &Engine<S>, now: Instant);
 
+    /// All events so far were told. Some changes, such as those of tags, have none.
+    fn on_drained(&mut self, _engine: &Engine<S>) {}
+
     /// The engine took this long to take in a message.
     fn record_latency(&mut self, _span: std::time::Duration) {}
 
@@ -432,6 +435,7 @@ where
                 }
             }
         }
+        self.listener.on_drained(&self.engine);
     }
 
     fn note_end(&self, event: &Event) {

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use tokio::sync::{Notify, broadcast};
+use tokio::sync::{Notify, broadcast, watch};
 
 /// Records of the recent trace that are kept. A guess: some seconds of a busy
 /// node, a quarter of a megabyte.
@@ -169,6 +169,8 @@ pub(crate) struct Events {
     /// Until when the engine traces because someone asked for the trace.
     asked_until: Option<Instant>,
     subscriptions: Vec<Weak<Subscription>>,
+    /// Hash and length of the member list. Its receivers wake at every change of a member or a service.
+    cluster: watch::Sender<(u64, usize)>,
     /// Tells this node's numbers from those of others and of its other lives.
     life: u64,
     /// The last changes of keys, oldest first, numbered without a gap.
@@ -192,6 +194,7 @@ impl Events {
             survey_at: None,
             asked_until: None,
             subscriptions: Vec::new(),
+            cluster: watch::Sender::default(),
             life: RandomState::new().hash_one(std::process::id()),
             changes: VecDeque::new(),
             changed: 0,
@@ -281,6 +284,11 @@ impl Events {
         self.subscribe(Interest::Members)
     }
 
+    /// Follows members, their tags and their services.
+    pub(crate) fn watch_cluster(&self) -> watch::Receiver<(u64, usize)> {
+        self.cluster.subscribe()
+    }
+
     fn subscribe(&mut self, interest: Interest) -> Arc<Subscription> {
         self.subscriptions.retain(|subscription| subscription.strong_count() > 0);
         let (changes, changed) = (Mutex::default(), Notify::new());
@@ -362,11 +370,20 @@ impl Listener<Store> for Events {
                 disk.note_waiting(engine.state().unsaved());
             }
         }
+        // The hash leaves out members that are gone.
+        if matches!(event, Event::Member { .. } | Event::Service { .. }) {
+            self.cluster.send_modify(|_| {});
+        }
         let change = self.remember(&event, now);
         for subscription in self.subscriptions.iter().filter_map(Weak::upgrade) {
             subscription.on_event(&event, change.as_ref(), now);
         }
         self.note(TraceEvent::Node(event), now);
+    }
+
+    fn on_drained(&mut self, engine: &Engine<Store>) {
+        let list = (engine.members().hash().0, engine.members().len());
+        self.cluster.send_if_modified(|last| mem::replace(last, list) != list);
     }
 
     fn record_latency(&mut self, span: std::time::Duration) {

@@ -30,6 +30,8 @@ pub mod handle;
 pub mod write;
 pub mod watch;
 pub mod services;
+pub mod cluster;
+pub mod owners;
 pub mod address;
 mod clock;
 mod discovery;
@@ -57,6 +59,7 @@ pub mod trust;
 
 pub use address::{InvalidAddress, OutOfReach, join_address};
 pub use builder::{LogControl, Node, NodeBuilder, StartError};
+pub use cluster::Updates;
 pub use disk::FlushError;
 pub use driver::ExitReason;
 pub use faults::Faults;
@@ -67,7 +70,7 @@ pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};
 
 /// What the handle gives and tells: the same types that the HTTP API speaks.
-pub use rumormill_api::{EntryView, MemberEvent, MemberView, StatusView, WatchEvent};
+pub use rumormill_api::{ClusterView, EntryView, MemberEvent, MemberView, StatusView, WatchEvent};
 /// What a node is tuned with, and what it publishes.
 pub use rumormill_core::{
     Duration, Health, Kind, LimiterConfig, Mode, NodeId, Service, Status, Strategy, Tuning,

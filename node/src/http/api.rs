@@ -8,17 +8,17 @@ use super::config;
 use super::door::Door;
 use super::grant::Grant;
 use super::keys;
-use super::problem::{Asked, Body, Failure, full, no_such_service, problem};
+use super::problem::{Asked, Body, Failure, no_such_service, problem};
 use super::server::Admission;
-use crate::client::SIGN_OF_LIFE;
+use super::{cluster, sse};
 use crate::events::{Preamble, Start};
 use crate::handle::NodeHandle;
 use crate::store_driver::StoreDriver;
-use crate::trust::{InvalidTokenId, TokenId, ended};
+use crate::trust::{InvalidTokenId, TokenId};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
-use axum::response::sse::{Event, KeepAlive, Sse};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
+use axum::response::sse::Event;
 use axum::{Extension, Json};
 use futures_util::{StreamExt, stream};
 use rumormill_api::{
@@ -27,7 +27,6 @@ use rumormill_api::{
 };
 use rumormill_core::{NodeId, Service, TraceRecord};
 use serde::Deserialize;
-use std::convert::Infallible;
 use std::time::Duration;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -42,6 +41,7 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .routes(routes!(withdraw))
         .merge(keys::router())
         .routes(routes!(watch))
+        .merge(cluster::router())
         .merge(config::router())
         .routes(routes!(join))
         .routes(routes!(leave))
@@ -206,10 +206,6 @@ async fn watch(
     let header = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let start = header.or(last_event_id).map_or(Start::Now, Start::After);
     let (told, events) = node.watch_from(&prefix, start).await?;
-    // Without a key nobody has shown anything before this.
-    if !admission.let_watch(grant.has_key) {
-        return Ok(full());
-    }
     let reset = || Event::default().event("reset").data("{}");
     let first = match told {
         Preamble::Nothing => None,
@@ -218,12 +214,7 @@ async fn watch(
         Preamble::Everything { place, is_empty: true } => Some(reset().id(place)),
         Preamble::Everything { .. } => Some(reset()),
     };
-    let removed = Box::pin(ended(grant.bond));
-    let lines =
-        stream::iter(first).chain(events.told().map(line)).map(Ok::<_, Infallible>).take_until(removed);
-    let events = Sse::new(lines).keep_alive(KeepAlive::new().interval(SIGN_OF_LIFE));
-    // nginx collects what comes unless it is told not to.
-    Ok(([("x-accel-buffering", "no")], events).into_response())
+    Ok(sse::respond(stream::iter(first).chain(events.told().map(line)), grant, &admission))
 }
 
 fn line(event: exact::WatchEvent) -> Event {

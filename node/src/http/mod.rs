@@ -16,6 +16,8 @@ mod door;
 mod gossip;
 mod grant;
 mod keys;
+mod cluster;
+mod sse;
 mod metrics;
 mod observe;
 mod peers;

@@ -68,6 +68,15 @@ pub(crate) async fn keys(prefix: &str, target: &Target, mut tell: impl FnMut(Upd
     events(&path, target, on_event).await
 }
 
+/// Follows `watch/{path}`, each of whose events is a whole value, until asking again is of no use.
+pub(crate) async fn values<T: DeserializeOwned>(
+    path: &str,
+    target: &Target,
+    mut tell: impl FnMut(T),
+) -> anyhow::Error {
+    events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut tell)).await
+}
+
 async fn events<T: DeserializeOwned>(
     path: &str,
     target: &Target,

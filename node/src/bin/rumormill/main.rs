@@ -22,6 +22,7 @@ mod keyring;
 mod locked_file;
 mod logs;
 mod manual;
+mod owners;
 mod pages;
 mod processes;
 mod run;

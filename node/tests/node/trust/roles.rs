@@ -45,6 +45,7 @@ fn needed(method: &str, path: &str) -> Option<Role> {
             "GET",
             "/api/v1/keys" | "/api/v1/keys/secret" | "/api/v1/counters/secret" | "/api/v1/sets/secret",
         )
+        | ("GET", "/api/v1/owners/secret")
         | ("GET", "/api/v1/trace" | "/api/v1/minutes" | "/api/v1/seen/secret/1") => Role::Read,
         ("PUT" | "DELETE", "/api/v1/keys/secret")
         | ("POST", "/api/v1/counters/secret" | "/api/v1/sets/secret" | "/api/v1/services")
@@ -62,7 +63,7 @@ async fn each_role_may_do_what_it_is_for() {
     let node = start("asked", &key).await;
     for (method, path, body) in routes(&node).await {
         // Leaving would end the test, and watching does not end.
-        if ["/api/v1/leave", "/api/v1/watch"].contains(&path.as_str()) {
+        if path == "/api/v1/leave" || path.starts_with("/api/v1/watch") {
             continue;
         }
         if path == "/api/v1/codes" {

@@ -81,6 +81,8 @@ pub(crate) enum Ask {
                       key. Discard what was printed before."
     )]
     Watch(WatchArgs),
+    /// Name the healthy nodes that a key belongs to: a preference, not a lock
+    Owners(OwnersArgs),
     /// Show which keys are in force at which nodes, to see whether an old one can go
     Keyring(Target),
     /// Make a token worth nothing, everywhere and for good
@@ -162,6 +164,22 @@ pub(crate) struct WatchArgs {
     /// Note in this file what it has run for, and go on from there after a restart
     #[arg(long, value_name = "FILE", requires = "exec", value_parser = words::path_flag())]
     pub(crate) state: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "Examples:\n  rumormill owners user/17 --n 3\n  rumormill owners cron --watch")]
+pub(crate) struct OwnersArgs {
+    /// The key; it need not be in the store
+    #[arg(value_name = "KEY", value_parser = key)]
+    pub(crate) owned: String,
+    /// How many nodes, first choice first
+    #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) n: u32,
+    /// Print another line whenever the list changes, until stopped
+    #[arg(long)]
+    pub(crate) watch: bool,
     #[command(flatten)]
     pub(crate) target: Target,
 }

@@ -1,0 +1,31 @@
+//! `rumormill owners`: the nodes that a key belongs to, in one line; with `--watch`, another line at each change.
+
+use crate::args::OwnersArgs;
+use crate::connect::{client, explain};
+use crate::follow;
+use crate::table::unread;
+use rumormill_api::OwnerList;
+use rumormill_core::NodeId;
+use rumormill_node::client::key_path;
+use serde_json::json;
+
+pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
+    let path = format!("owners/{}?n={}", key_path(&args.owned), args.n);
+    let mut last = None;
+    let mut show = |list: OwnerList| {
+        // A new connection begins with the list as it is.
+        if last.as_ref() != Some(&list) {
+            let names: Vec<&str> = list.owners.iter().map(NodeId::as_str).collect();
+            println!("{}", if args.target.json { json!(list).to_string() } else { names.join(" ") });
+            last = Some(list);
+        }
+    };
+    if !args.watch {
+        show(client(&args.target)?.get(&path).await.map_err(explain)?);
+        return Ok(());
+    }
+    tokio::select! {
+        error = follow::values(&path, &args.target, show) => Err(error),
+        () = unread() => Ok(()),
+    }
+}

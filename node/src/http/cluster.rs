@@ -1,0 +1,93 @@
+//! The part of the API that tells where to send work: the owners of a key, and members and services as they change.
+
+#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+
+use super::grant::Grant;
+use super::problem::{Asked, Failure, Named};
+use super::server::Admission;
+use super::sse;
+use crate::handle::NodeHandle;
+use axum::extract::State;
+use axum::response::Response;
+use axum::response::sse::Event;
+use axum::{Extension, Json};
+use futures_util::StreamExt;
+use rumormill_api::{ClusterView, OwnerList};
+use rumormill_core::store::Key;
+use serde::{Deserialize, Serialize};
+use std::num::NonZeroUsize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+pub(super) fn router() -> OpenApiRouter<NodeHandle> {
+    OpenApiRouter::new().routes(routes!(owners)).routes(routes!(watch_owners)).routes(routes!(watch_cluster))
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct OwnersQuery {
+    /// How many nodes; one, if left out.
+    #[param(value_type = Option<u32>, minimum = 1)]
+    n: Option<NonZeroUsize>,
+}
+
+impl OwnersQuery {
+    fn count(&self) -> usize {
+        self.n.map_or(1, NonZeroUsize::get)
+    }
+}
+
+/// Names the healthy nodes that a key belongs to, by rendezvous hashing.
+///
+/// This is a preference and no lock: nodes that see different members name different owners.
+#[utoipa::path(get, path = "/owners/{*key}", tag = "cluster", params(
+    ("key" = String, Path, description = "The key, percent-encoded. It need not be in the store"),
+    OwnersQuery,
+), responses(
+    (status = 200, description = "The owners", body = OwnerList),
+))]
+async fn owners(
+    State(node): State<NodeHandle>,
+    Named(key): Named,
+    Asked(query): Asked<OwnersQuery>,
+) -> Result<Json<OwnerList>, Failure> {
+    Key::new(&key)?;
+    Ok(Json(OwnerList { owners: node.owners(&key, query.count()).await? }))
+}
+
+/// Follows the owners of a key, as server-sent events.
+#[utoipa::path(get, path = "/watch/owners/{*key}", tag = "cluster", params(
+    ("key" = String, Path, description = "The key, percent-encoded. It need not be in the store"),
+    OwnersQuery,
+), responses(
+    (status = 200, description = "A `change` at once, and one for each new list", body = OwnerList, content_type = "text/event-stream"),
+))]
+async fn watch_owners(
+    State(node): State<NodeHandle>,
+    Named(key): Named,
+    Extension(grant): Extension<Grant>,
+    Extension(admission): Extension<Admission>,
+    Asked(query): Asked<OwnersQuery>,
+) -> Result<Response, Failure> {
+    Key::new(&key)?;
+    let lists = node.watch_owners(&key, query.count()).await?;
+    Ok(sse::respond(lists.map(|owners| change(OwnerList { owners })), grant, &admission))
+}
+
+/// Follows members, their tags and their services, as server-sent events.
+#[utoipa::path(get, path = "/watch/cluster", tag = "cluster", responses(
+    (status = 200, description = "A `change` with all of them at once, and again after changes, ten a second at most", body = ClusterView, content_type = "text/event-stream"),
+))]
+async fn watch_cluster(
+    State(node): State<NodeHandle>,
+    Extension(grant): Extension<Grant>,
+    Extension(admission): Extension<Admission>,
+) -> Result<Response, Failure> {
+    Ok(sse::respond(node.watch_cluster().await?.map(change), grant, &admission))
+}
+
+fn change(value: impl Serialize) -> Event {
+    Event::default().event("change").json_data(value).expect("views always encode")
+}

@@ -1,0 +1,58 @@
+use crate::support::{LIMIT, ask, check_problem, cluster, node};
+use rumormill_api::{MemberView, OwnerList};
+use rumormill_core::{NodeId, Status};
+use rumormill_node::client::Client;
+use rumormill_node::owners::owners;
+use serde_json::json;
+use tokio::time::timeout;
+
+#[tokio::test]
+async fn keys_spread_evenly_and_only_those_of_a_lost_node_move() {
+    let own = node("model").start().await.expect("start").members().await.expect("it runs").remove(0);
+    let member = |name| MemberView { id: NodeId::new(name).expect("a name"), ..own.clone() };
+    let before = ["a", "b", "c", "d", "e"].map(member);
+    assert_eq!(json!(owners("cron", 9, &before)), json!(["a", "e", "c", "d", "b"]), "as in every version");
+    let mut after = before.clone();
+    (after[0].status, after[1].address, after[2].status) = (Status::Down, None, Status::Suspect);
+    let mut firsts = Vec::new();
+    for key in (0..5_000).map(|number| format!("job/{number}")) {
+        let mut order = owners(&key, 5, &before);
+        firsts.push(order[0].clone());
+        order.retain(|node| node.as_str() >= "c");
+        assert_eq!(owners(&key, 5, &after), order);
+    }
+    for member in &before {
+        let share = firsts.iter().filter(|first| **first == member.id).count();
+        assert!((900..1_100).contains(&share), "{} has {share}", member.id);
+    }
+}
+
+#[tokio::test]
+async fn nodes_agree_and_a_watch_tells_of_the_next_owner() {
+    let nodes = cluster(3, |builder| builder).await;
+    let order = nodes[0].owners("a/b", 3).await.expect("it runs");
+    let [first, last] = [0, 2].map(|at| nodes.iter().find(|node| *node.id() == order[at]).expect("a member"));
+    assert_eq!(ask(last, "GET", "/api/v1/owners/a/b?n=2", &[], "").await.json()["owners"], json!(order[..2]));
+    check_problem(&ask(last, "GET", "/api/v1/owners/a?n=0", &[], "").await, 400, "invalid-query", "n");
+    let client = Client::new(&last.url()).expect("a URL");
+    let mut watch = client.follow("watch/owners/a/b", None).await.expect("it answers");
+    let mut next = async || {
+        let list = timeout(LIMIT, watch.next_as::<OwnerList>()).await.expect("in time");
+        list.expect("it reads").flatten().map(|list| list.owners)
+    };
+    assert_eq!(next().await.as_deref(), Some(&order[..1]));
+    first.shutdown().await;
+    assert_eq!(next().await.as_deref(), Some(&order[1..2]));
+    last.shutdown().await;
+    assert_eq!(next().await, None);
+}
+
+#[tokio::test]
+async fn a_new_tag_is_a_change_of_the_cluster() {
+    let node = node("tagged").start().await.expect("start");
+    let mut watch = node.watch_cluster().await.expect("it runs");
+    assert!(watch.next().await.expect("at once").members[0].tags.is_empty());
+    node.set_tags([("rack".into(), "7".into())].into()).await.expect("a tag");
+    let cluster = timeout(LIMIT, watch.next()).await.expect("in time").expect("it runs");
+    assert_eq!(cluster.members[0].tags["rack"], "7");
+}
