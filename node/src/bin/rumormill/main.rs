@@ -25,6 +25,7 @@ mod manual;
 mod owners;
 mod pages;
 mod processes;
+mod render;
 mod run;
 mod runner;
 mod scenarios;

@@ -32,6 +32,15 @@ pub(crate) fn switch(text: &str) -> Result<bool, &'static str> {
     }
 }
 
+/// A program and its arguments from one text, with quotes as in a shell.
+pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
+    let words = shlex::split(text).ok_or("a quote is not closed")?;
+    if words.iter().any(|word| ["|", "||", "&&", ";", "<", ">"].contains(&word.as_str())) {
+        return Err("it runs without a shell; for pipes and the like, write sh -c '...'");
+    }
+    if words.is_empty() { Err("it names no program") } else { Ok(words.into()) }
+}
+
 /// The file or folder that is meant. A shell fills in `~` and `$HOME` only where it sees them, and behind `=`, in quotes and in
 /// files it does not.
 pub(crate) fn path(given: &OsStr) -> Result<PathBuf, String> {

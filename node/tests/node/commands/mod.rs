@@ -27,6 +27,8 @@ mod figures;
 mod usage;
 /// A command that runs when a key changes.
 mod exec;
+/// Files from templates.
+mod render;
 /// A node in a folder, and scripts that run there.
 mod scene;
 

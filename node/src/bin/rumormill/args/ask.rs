@@ -81,6 +81,8 @@ pub(crate) enum Ask {
                       key. Discard what was printed before."
     )]
     Watch(WatchArgs),
+    /// Write a file from a template of keys, services and members, and again when they change
+    Render(RenderArgs),
     /// Name the healthy nodes that a key belongs to: a preference, not a lock
     Owners(OwnersArgs),
     /// Show which keys are in force at which nodes, to see whether an old one can go
@@ -180,6 +182,34 @@ pub(crate) struct OwnersArgs {
     /// Print another line whenever the list changes, until stopped
     #[arg(long)]
     pub(crate) watch: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(mut_arg("json", |json| json.hide(true)), after_help = "\
+A template is Jinja, with key(KEY), keys(PREFIX), service(NAME), services(), members(), node() and owners(KEY, N).
+
+Examples:
+  rumormill render app.conf.j2 -
+  rumormill render nginx.conf.j2 nginx.conf --check 'nginx -t -c {}' --exec nginx -s reload")]
+pub(crate) struct RenderArgs {
+    /// The template; it is read at the start
+    #[arg(value_parser = words::path_flag())]
+    pub(crate) template: PathBuf,
+    /// The file to write. `-` prints the text once
+    #[arg(value_parser = words::path_flag())]
+    pub(crate) out: PathBuf,
+    /// Write it once and end
+    #[arg(long)]
+    pub(crate) once: bool,
+    /// A command, in quotes, that must accept each new text first. It gets the path of a file with that text in place
+    /// of {}, or else as its last argument
+    #[arg(long, value_name = "CMD", value_parser = words::command)]
+    pub(crate) check: Option<Box<[String]>>,
+    /// Run a command, without a shell, when the file has changed. All that follows is the command
+    #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
+    pub(crate) exec: Vec<OsString>,
     #[command(flatten)]
     pub(crate) target: Target,
 }

@@ -1,0 +1,70 @@
+//! `rumormill render`: keeps a file equal to what a template makes of keys, services and members. After each change, and
+//! after each failure, it renders again and does whatever is still to be done.
+
+mod output;
+mod sources;
+mod template;
+
+use crate::args::RenderArgs;
+use crate::connect::{client, explain};
+use crate::exit::Exit;
+use crate::locked_file::LockedFile;
+use crate::runner::{Runner, alarm, backoff};
+use crate::table::print;
+use sources::Sources;
+use std::path::Path;
+use std::time::Duration;
+use template::Template;
+use tokio::time::{Instant, sleep};
+use tracing::warn;
+
+/// How long it waits after a change for those that come with it. A guess: programs should not reload more often.
+const DEBOUNCE: Duration = Duration::from_millis(100);
+
+pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
+    let mut sources = Sources::new(&args.target);
+    let template = Template::read(&args.template, sources.data())?;
+    let is_stdout = args.out == Path::new("-");
+    if is_stdout && (args.check.is_some() || !args.exec.is_empty()) {
+        return Err(Exit::usage("--check and --exec need a file; name one in place of -"));
+    }
+    if args.template.canonicalize().is_ok_and(|path| args.out.canonicalize().is_ok_and(|out| out == path)) {
+        return Err(Exit::usage("that would overwrite the template; name another file to write"));
+    }
+    if args.once || is_stdout {
+        // A script may wait for a node that is starting, but not for one that is not there.
+        let _ready = client(&args.target)?.readiness().await.map_err(explain)?;
+    }
+    if is_stdout {
+        return print(&sources.complete(|| template.render()).await??);
+    }
+    let file = LockedFile::take(&args.out)?;
+    let mut runner = Runner::new(Some(&file))?;
+    let mut pause = Duration::ZERO;
+    while let Some(rendered) = runner.unless_stopped(sources.complete(|| template.render())).await {
+        let outcome = match rendered? {
+            Ok(text) => output::update(&text, &file, args, &mut runner).await,
+            Err(mistake) => Err(mistake),
+        };
+        if args.once {
+            return outcome;
+        }
+        pause = if outcome.is_ok() { Duration::ZERO } else { backoff(pause) };
+        let retry = outcome.err().map(|error| {
+            warn!("{error:#}; trying again in {pause:?}, or at the next change");
+            Instant::now() + pause
+        });
+        runner.unless_stopped(wait(&mut sources, retry)).await.transpose()?;
+    }
+    anyhow::ensure!(!args.once, "stopped before {} was written", args.out.display());
+    Ok(())
+}
+
+async fn wait(sources: &mut Sources, retry: Option<Instant>) -> anyhow::Result<()> {
+    tokio::select! {
+        changed = sources.changed() => changed?,
+        () = alarm(retry) => return Ok(()),
+    }
+    sleep(DEBOUNCE).await;
+    Ok(())
+}

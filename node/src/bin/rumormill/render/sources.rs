@@ -1,0 +1,169 @@
+//! What a template reads. Nobody has to declare that: each read is noted, what was read is followed from then on, and a
+//! rendering counts only if all that it read had been loaded.
+
+use crate::args::Target;
+use crate::follow::{self, Mirror};
+use rumormill_api::ClusterView;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::Notify;
+use tokio::task::{AbortHandle, JoinSet};
+
+/// Most watches on keys, each of which is a connection. Beyond it, shorter prefixes are followed. A guess.
+const WATCHES_MAX: usize = 16;
+
+/// What the followers write and the template reads. All run on one thread, so nothing changes during a rendering.
+#[derive(Clone, Default)]
+pub(super) struct Shared {
+    data: Arc<Mutex<Data>>,
+    changed: Arc<Notify>,
+}
+
+#[derive(Default)]
+pub(super) struct Data {
+    /// By prefix.
+    mirrors: BTreeMap<String, Mirror>,
+    cluster: Option<ClusterView>,
+    reads: Reads,
+}
+
+#[derive(Default)]
+struct Reads {
+    prefixes: BTreeSet<String>,
+    has_cluster: bool,
+    is_incomplete: bool,
+}
+
+impl Shared {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Data> {
+        self.data.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Data)) {
+        change(&mut self.lock());
+        self.changed.notify_one();
+    }
+}
+
+impl Data {
+    /// A mirror with all keys of this prefix, once there is one.
+    pub(super) fn keys(&mut self, prefix: &str) -> Option<&Mirror> {
+        let found = self.mirrors.iter().find(|(followed, _)| prefix.starts_with(*followed));
+        self.reads.prefixes.insert(prefix.to_owned());
+        self.reads.is_incomplete |= found.is_none();
+        found.map(|(_, mirror)| mirror)
+    }
+
+    /// Members and services, once they are loaded.
+    pub(super) fn cluster(&mut self) -> Option<&ClusterView> {
+        self.reads.has_cluster = true;
+        self.reads.is_incomplete |= self.cluster.is_none();
+        self.cluster.as_ref()
+    }
+}
+
+pub(super) struct Sources {
+    target: Target,
+    data: Shared,
+    followers: JoinSet<anyhow::Error>,
+    watches: BTreeMap<String, AbortHandle>,
+    follows_cluster: bool,
+}
+
+impl Sources {
+    pub(super) fn new(target: &Target) -> Self {
+        Self {
+            target: target.clone(),
+            data: Shared::default(),
+            followers: JoinSet::new(),
+            watches: BTreeMap::new(),
+            follows_cluster: false,
+        }
+    }
+
+    pub(super) fn data(&self) -> &Shared {
+        &self.data
+    }
+
+    /// Renders until nothing was missing.
+    pub(super) async fn complete<T>(&mut self, render: impl Fn() -> T) -> anyhow::Result<T> {
+        loop {
+            let rendered = render();
+            let Reads { mut prefixes, has_cluster, is_incomplete } =
+                std::mem::take(&mut self.data.lock().reads);
+            let followed = self.watches.keys().cloned();
+            if !is_incomplete {
+                self.follow_keys(
+                    followed.filter(|it| prefixes.iter().any(|read| read.starts_with(it))).collect(),
+                );
+                return Ok(rendered);
+            }
+            prefixes.extend(followed);
+            self.follow_keys(cover(&prefixes, WATCHES_MAX));
+            if has_cluster && !std::mem::replace(&mut self.follows_cluster, true) {
+                let (target, data) = (self.target.clone(), self.data.clone());
+                let store = move |cluster| data.change(|data| data.cluster = Some(cluster));
+                self.followers.spawn(async move { follow::values("cluster", &target, store).await });
+            }
+            self.changed().await?;
+        }
+    }
+
+    /// Comes back when something has changed, or the node refuses to be followed.
+    pub(super) async fn changed(&mut self) -> anyhow::Result<()> {
+        loop {
+            tokio::select! {
+                () = self.data.changed.notified() => return Ok(()),
+                Some(ended) = self.followers.join_next() => match ended {
+                    Err(error) if error.is_cancelled() => {}
+                    ended => return Err(ended?),
+                },
+            }
+        }
+    }
+
+    /// Follows these prefixes and no others.
+    fn follow_keys(&mut self, prefixes: Vec<String>) {
+        for (prefix, watch) in self.watches.extract_if(.., |prefix, _| !prefixes.contains(prefix)) {
+            watch.abort();
+            self.data.lock().mirrors.remove(&prefix);
+        }
+        for prefix in prefixes {
+            let (target, data) = (self.target.clone(), self.data.clone());
+            self.watches.entry(prefix.clone()).or_insert_with(|| {
+                self.followers.spawn(async move {
+                    let store = |update| {
+                        data.change(|data| data.mirrors.entry(prefix.clone()).or_default().apply(update))
+                    };
+                    follow::keys(&prefix, &target, store).await
+                })
+            });
+        }
+    }
+}
+
+/// At most `most` prefixes, as long as they can be, such that each of `wanted` begins with one of them.
+fn cover(wanted: &BTreeSet<String>, most: usize) -> Vec<String> {
+    let longest = wanted.iter().map(String::len).max().unwrap_or(0);
+    let mut covers = (0..=longest).rev().map(|length| {
+        let mut cover: Vec<&str> = wanted.iter().map(|it| &it[..it.floor_char_boundary(length)]).collect();
+        cover.sort_unstable();
+        cover.dedup_by(|later, kept| later.starts_with(*kept));
+        cover
+    });
+    let cover = covers.find(|cover| cover.len() <= most).expect("the empty prefix covers all");
+    cover.into_iter().map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefixes_are_shortened_only_when_there_are_too_many() {
+        let wanted = ["app/ä", "app/ö", "db/", "db/port"].map(str::to_owned).into();
+        assert_eq!(cover(&wanted, 3), ["app/ä", "app/ö", "db/"]);
+        assert_eq!(cover(&wanted, 2), ["app/", "db/"]);
+        assert_eq!(cover(&wanted, 1), [""]);
+    }
+}

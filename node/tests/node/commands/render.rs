@@ -1,0 +1,63 @@
+use super::scene::Scene;
+use std::fs;
+use std::io::read_to_string;
+use std::os::unix::fs::{MetadataExt, chown};
+
+#[test]
+fn a_template_reads_keys_and_members_and_a_mistake_names_its_line() {
+    let scene = Scene::new("render-once", "tags: [rack=7]");
+    scene.run(
+        r#"rumormill set at a/x; rumormill set a/x '<b>'; rumormill set a/y '[true,null]' --value-json"#,
+    );
+    for (template, text) in [
+        ("{{ key(key('at')) }} {{ key('a/y')[0] }} {{ key('no') | default(1) }}\n", "<b> true 1\n"),
+        ("{{ keys('a/') }}", r#"{"x":"<b>","y":[true,null]}"#),
+        ("{% for n in range(40) %}{{ key('a/' ~ n) or '' }}{% endfor %}{{ key('a/x') }}", "<b>"),
+        ("{{ members()[0].host }} {{ node().tags.rack }} {{ services() }}", "127.0.0.1 7 []"),
+    ] {
+        scene.write("t.html", template);
+        assert_eq!(scene.run("rumormill render t.html -"), text);
+    }
+    scene.write("file", "old");
+    for mistake in ["{% if %}", "{{ key('no') }}", "{{ kye('at') }}", "{% include 'file' %}"] {
+        scene.write("t", &format!("fine\n{mistake}\n"));
+        scene.fails("rumormill render t file --once --exec rm file", 2, &format!("t:2): {mistake}"));
+        assert_eq!(scene.read("file"), "old");
+    }
+    scene.fails("rumormill render t ./t", 2, "overwrite the template");
+    scene.fails("rumormill render t .", 1, "not a regular file");
+}
+
+#[test]
+fn only_a_new_text_that_passes_the_check_replaces_the_file() {
+    let scene = Scene::new("render-check", "");
+    scene.write("t", "{{ key('a') | lower }}\n");
+    scene.run("echo old >real; chmod 640 real; ln -s real file; rumormill set a one");
+    let real = scene.folder.join("real");
+    // Only root can give a file away. For others, the owner to keep is their own.
+    chown(&real, rustix::process::geteuid().is_root().then_some(4_321), None).expect("allowed");
+    let access = || fs::metadata(&real).map(|it| (it.uid(), it.gid(), it.mode())).expect("there");
+    let (before, reader) = (access(), fs::File::open(&real).expect("there"));
+    let render = scene.spawn("exec rumormill render t file --check 'grep -qv bad' --exec cat real");
+    scene.holds("out", "one\n");
+    assert_eq!(read_to_string(reader).expect("text"), "old\n", "the old file is never written to");
+    scene.run("rumormill set a bad");
+    scene.says("log", "the check did not pass");
+    assert_eq!(scene.read("file"), "one\n");
+    scene.run("rumormill set a two");
+    scene.holds("out", "one\ntwo\n");
+    assert_eq!(access(), before);
+    render.stop();
+    scene.run("rumormill set a TWO; rumormill render t file --once --exec false");
+}
+
+#[test]
+fn a_command_that_has_not_succeeded_runs_after_a_restart() {
+    let scene = Scene::new("render-pending", "");
+    scene.write("t", "text");
+    let mut render = scene.spawn("exec rumormill render t file --exec false");
+    scene.says("log", "again in 500ms");
+    render.kill();
+    assert_eq!(scene.run("rumormill render t file --once --exec cat file"), "text");
+    assert_eq!(scene.run("rumormill render t file --once --exec cat file"), "");
+}
