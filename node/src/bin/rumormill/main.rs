@@ -29,12 +29,12 @@ mod render;
 mod run;
 mod runner;
 mod scenarios;
-mod service;
 mod signals;
 mod sim;
 mod spread;
 mod stage;
 mod start;
+mod systemd;
 mod token;
 mod words;
 

@@ -7,7 +7,7 @@ use crate::config::{self, Settings, known};
 use crate::keyfile::Watched;
 use crate::logs::Log;
 use crate::signals::{self, End};
-use crate::{keyfile, service, start};
+use crate::{keyfile, start, systemd};
 use anyhow::anyhow;
 use rumormill_core::Address;
 use rumormill_node::trust::file::default_path;
@@ -68,7 +68,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     let ready = node.clone();
     tokio::spawn(async move {
         if ready.ready().await.is_ok() {
-            service::is_ready();
+            systemd::is_ready();
         }
     });
     let in_terminal = stdin().is_terminal();
@@ -77,7 +77,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     loop {
         tokio::select! {
             end = ends.next() => {
-                service::stops();
+                systemd::stops();
                 if end == End::System {
                     drain(&node, &settings, &mut ends).await;
                 }
