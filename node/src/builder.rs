@@ -415,7 +415,17 @@ impl NodeBuilder {
             tokio::spawn(discovery::follow(names, look_up, caller.clone()));
         }
         let log = self.log;
-        let handle = NodeHandle::new(Inner { id, address, local, caller, ending, served, disk: watch, log });
+        let handle = NodeHandle::new(Inner {
+            id,
+            address,
+            local,
+            caller,
+            ending,
+            served,
+            disk: watch,
+            log,
+            reserved: Default::default(),
+        });
         if let Some(proofs) = &proofs {
             tokio::spawn(follow_revoked(handle.clone(), proofs.clone()));
         }

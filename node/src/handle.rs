@@ -126,6 +126,8 @@ pub(crate) struct Inner {
     pub(crate) served: watch::Receiver<()>,
     pub(crate) disk: Option<DiskWatch>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
+    /// The services that no request may change.
+    pub(crate) reserved: watch::Sender<Vec<String>>,
 }
 
 impl NodeHandle {

@@ -50,6 +50,12 @@ impl NodeHandle {
         Ok(())
     }
 
+    /// Keeps the HTTP API from publishing or withdrawing services of these names, because this program looks after them.
+    /// They replace the names of an earlier call.
+    pub fn reserve_services(&self, names: impl IntoIterator<Item = String>) {
+        self.0.reserved.send_replace(names.into_iter().collect());
+    }
+
     /// Gives this node other tags.
     ///
     /// # Errors

@@ -108,12 +108,14 @@ async fn services(State(node): State<NodeHandle>) -> Result<Json<ServiceList>, F
 /// Says which service the asked node offers, and how it does.
 #[utoipa::path(post, path = "/services", tag = "cluster", request_body = ServiceBody, responses(
     (status = 200, description = "The services, by node and name", body = ServiceList),
+    (status = 409, description = "The node's configuration declares this service", body = Problem),
 ))]
 async fn publish(
     State(node): State<NodeHandle>,
     Body(body): Body<ServiceBody>,
 ) -> Result<Json<ServiceList>, Failure> {
     let ServiceBody { name, health, reason, address, port, tags, ttl_ms } = body;
+    check_unreserved(&name, &node)?;
     node.publish(Service { name, health, reason, address, port, tags, ttl_ms }).await?;
     services(State(node)).await
 }
@@ -124,15 +126,25 @@ async fn publish(
 ), responses(
     (status = 200, description = "The services that are left, by node and name", body = ServiceList),
     (status = 404, description = "The asked node offers no such service", body = Problem),
+    (status = 409, description = "The node's configuration declares this service", body = Problem),
 ))]
 async fn withdraw(
     State(node): State<NodeHandle>,
     Path(name): Path<String>,
 ) -> Result<Json<ServiceList>, Failure> {
+    check_unreserved(&name, &node)?;
     if !node.withdraw(&name).await? {
         return Err(no_such_service(&name));
     }
     services(State(node)).await
+}
+
+fn check_unreserved(name: &String, node: &NodeHandle) -> Result<(), Failure> {
+    if !node.0.reserved.borrow().contains(name) {
+        return Ok(());
+    }
+    let detail = format!("'{name}' is declared in the node's configuration; change it there");
+    Err(problem(StatusCode::CONFLICT, "declared-service", "A declared service", detail))
 }
 
 /// Shows what the node did in each minute of the last day.

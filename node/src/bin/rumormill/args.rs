@@ -4,7 +4,7 @@
 mod ask;
 mod key;
 
-pub(crate) use ask::{Ask, OwnersArgs, RenderArgs, RestoreArgs, Target, WatchArgs};
+pub(crate) use ask::{Ask, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs};
 pub(crate) use key::KeyArgs;
 
 use crate::words;

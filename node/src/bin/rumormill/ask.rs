@@ -5,7 +5,7 @@ use crate::args::{Ask, Target};
 use crate::connect::{Method, client, explain, plain, print_json};
 use crate::exit::Exit;
 use crate::table::{print, table, unread};
-use crate::{backup, exec, input, keyring, owners, render};
+use crate::{backup, exec, input, keyring, owners, render, service};
 use anyhow::anyhow;
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
@@ -49,6 +49,7 @@ pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
             () = unread() => Ok(()),
         },
         Ask::Render(args) => render::run(&args).await,
+        Ask::Service(command) => service::run(command).await,
         Ask::Owners(args) => owners::run(&args).await,
         Ask::Revoke { revoked, target } => revoke(revoked, &target).await,
         Ask::Backup { prefix, target } => backup::backup(&prefix, &target).await,

@@ -3,6 +3,7 @@
 //! otherwise take it for one that somebody told to leave.
 
 use crate::args::RunArgs;
+use crate::checks::Checks;
 use crate::config::{self, Settings, known};
 use crate::keyfile::Watched;
 use crate::logs::Log;
@@ -65,6 +66,8 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     let (mut ends, mut hangups) = (signals::Ends::new()?, signals::Hangups::new()?);
     let node = builder.start().await.map_err(start::explain)?;
     info!(node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
+    let mut checks = Checks::default();
+    checks.configure(&settings.services, &node).await;
     let ready = node.clone();
     tokio::spawn(async move {
         if ready.ready().await.is_ok() {
@@ -92,6 +95,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                     break;
                 }
                 settings = reload(&args, settings, &node, &log).await;
+                checks.configure(&settings.services, &node).await;
                 watched.hurry();
             }
             keys = watched.changed() => exchange(&node, keys).await,
@@ -193,7 +197,9 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
         return settings;
     }
     info!(log = log.filter(), tuning = ?next.tuning, "read the configuration again");
-    let fixed = known().into_iter().filter(|key| key.field.is_none() && key.name != "log");
+    let fixed = known()
+        .into_iter()
+        .filter(|key| key.field.is_none() && !["log", "services"].contains(&key.name.as_str()));
     let changed = fixed.filter(|key| {
         next.origins.get(&key.name).map(|now| &now.0) != settings.origins.get(&key.name).map(|was| &was.0)
     });
@@ -202,7 +208,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
         warn!(keys = changed.join(", "), "these change only when the node is started again");
     }
     // What has not taken effect stays as it was, and is told again the next time.
-    Settings { log: next.log, tuning: next.tuning, ..settings }
+    Settings { log: next.log, tuning: next.tuning, services: next.services, ..settings }
 }
 
 async fn stdin_ended(wanted: bool) {

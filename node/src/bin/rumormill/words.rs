@@ -32,6 +32,14 @@ pub(crate) fn switch(text: &str) -> Result<bool, &'static str> {
     }
 }
 
+/// An address and a port; the system says what else is wrong with it when it is used.
+pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
+    match text.rsplit_once(':') {
+        Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(()),
+        _ => Err("it must be an address and a port, like 127.0.0.1:7700 or [::1]:7700".to_owned()),
+    }
+}
+
 /// A program and its arguments from one text, with quotes as in a shell.
 pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
     let words = shlex::split(text).ok_or("a quote is not closed")?;

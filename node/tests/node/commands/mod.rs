@@ -29,6 +29,8 @@ mod usage;
 mod exec;
 /// Files from templates.
 mod render;
+/// Services, with checks and without.
+mod services;
 /// A node in a folder, and scripts that run there.
 mod scene;
 

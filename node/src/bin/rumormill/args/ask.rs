@@ -3,6 +3,8 @@
 use super::key::KeyArgs;
 use crate::words;
 use clap::{Args as ClapArgs, Subcommand};
+use rumormill_core::Health;
+use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use std::ffi::OsString;
@@ -83,6 +85,9 @@ pub(crate) enum Ask {
     Watch(WatchArgs),
     /// Write a file from a template of keys, services and members, and again when they change
     Render(RenderArgs),
+    /// Publish, withdraw and list services
+    #[command(subcommand)]
+    Service(ServiceCommand),
     /// Name the healthy nodes that a key belongs to: a preference, not a lock
     Owners(OwnersArgs),
     /// Show which keys are in force at which nodes, to see whether an old one can go
@@ -212,6 +217,51 @@ pub(crate) struct RenderArgs {
     pub(crate) exec: Vec<OsString>,
     #[command(flatten)]
     pub(crate) target: Target,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ServiceCommand {
+    /// Publish a service of the asked node, without a check, until that node stops
+    #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n\n\
+                      For a service that has a check or outlasts a restart, use `services` in the node's configuration.")]
+    Add {
+        /// What it is called; it replaces one of this name
+        name: String,
+        /// Its port
+        #[arg(long)]
+        port: Option<u16>,
+        /// Its host, as an IP address or a name [default: that of the node]
+        #[arg(long, value_name = "HOST")]
+        address: Option<String>,
+        /// A label, like version=2; may be given several times
+        #[arg(long, value_name = "NAME=VALUE", value_parser = read_tag)]
+        tag: Vec<(String, String)>,
+        /// up, degraded or down
+        #[arg(long, default_value_t = Health::Up, value_parser = words::word::<Health>)]
+        health: Health,
+        /// Why it has that health
+        #[arg(long)]
+        reason: Option<String>,
+        /// It is down after so many milliseconds, unless it is added again
+        #[arg(long, value_name = "MS")]
+        ttl_ms: Option<u64>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Withdraw a service of the asked node, and list the instances that are left
+    Remove {
+        /// What it is called
+        name: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// List the services of all nodes, with their health
+    List {
+        /// Only those of this name
+        name: Option<String>,
+        #[command(flatten)]
+        target: Target,
+    },
 }
 
 /// The node that is asked.

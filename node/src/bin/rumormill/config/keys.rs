@@ -47,6 +47,8 @@ pub(crate) enum Allowed {
     Path,
     /// A list of texts; says of what.
     List(&'static str),
+    /// A list of services; in a variable, as JSON.
+    Services,
     OneOf(&'static [&'static str]),
     Bool,
     Number {
@@ -79,6 +81,7 @@ pub(crate) fn known() -> Vec<Key> {
         node("join", Allowed::List("nodes' URLs, like http://127.0.0.1:7700"), Some(json!([]))),
         node("tags", Allowed::List("labels, like zone=eu-1"), Some(json!([]))),
         node("zone_tag", Allowed::Text, Some(DEFAULT_ZONE_TAG.into())),
+        node("services", Allowed::Services, Some(json!([]))),
         node("join_file", Allowed::Path, None),
         node("page", Allowed::Path, None),
         node("origins", Allowed::List("origins of pages, like https://gossip.example"), Some(json!([]))),
@@ -129,6 +132,7 @@ impl Allowed {
             Self::Text | Self::Path => value.is_string(),
             Self::List(_) => value.as_array().is_some_and(|texts| texts.iter().all(Value::is_string)),
             Self::OneOf(words) => value.as_str().is_some_and(|word| words.contains(&word)),
+            Self::Services => value.is_array(),
             Self::Bool => value.is_boolean(),
             Self::Number { min, max } | Self::Millis { min, max } => {
                 value.as_u64().is_some_and(|number| (*min..=*max).contains(&number))
@@ -162,6 +166,7 @@ impl Allowed {
             Self::List(_) => {
                 words::bare(text).split(',').map(words::bare).filter(|text| !text.is_empty()).collect()
             }
+            Self::Services => serde_json::from_str(words::bare(text)).unwrap_or_else(|_| text.into()),
             // It is taken as it is if there is something of that name.
             Self::Path => text.into(),
             _ => self.understood(words::bare(text).into()),
@@ -196,6 +201,7 @@ impl std::fmt::Display for Allowed {
             Self::Text | Self::Path => f.write_str("it must be text (put it in quotes)"),
             Self::List(what) => write!(f, "it must be a list of {what}"),
             Self::OneOf(words) => write!(f, "it must be one of {}", words.join(", ")),
+Self::Services => f.write_str(r#"it must be a list, like [{"name": "shop", "port": 8080}]"#),
             Self::Bool => f.write_str("it must be true or false, yes or no, on or off, 1 or 0"),
             Self::Number { min, max } => write!(f, "it must be a whole number from {min} to {max}"),
             Self::Millis { min, max } => {

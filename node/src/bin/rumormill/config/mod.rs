@@ -7,6 +7,7 @@
 mod keys;
 mod layers;
 mod print;
+pub(crate) mod services;
 mod tuning;
 
 pub(crate) use keys::{DRAIN_MS, LEAVE_TIMEOUT_MS, known};
@@ -17,11 +18,12 @@ use crate::exit::Exit;
 use crate::words;
 use config::{Config, Value, ValueKind};
 use rumormill_core::config::CLUSTER_BYTES_MAX;
-use rumormill_core::membership::metadata::read_tag;
+use rumormill_core::membership::metadata::{Metadata, read_tag};
 use rumormill_core::{ConfigError, NodeId, Tags, Tuning};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, STORE_BYTES_MAX};
 use rumormill_node::trust::CertificateFiles;
 use rumormill_node::{HostName, NodeBuilder, Origin, join_address};
+use services::Declared;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fmt;
@@ -44,6 +46,7 @@ pub(crate) struct Settings {
     pub(crate) advertise: Option<String>,
     pub(crate) join: Vec<String>,
     pub(crate) tags: Tags,
+    pub(crate) services: Vec<Declared>,
     pub(crate) zone_tag: Option<String>,
     pub(crate) pages: Pages,
     pub(crate) log: Option<String>,
@@ -206,6 +209,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         listen: text("listen").unwrap_or_else(|| DEFAULT_LISTEN.to_owned()),
         advertise,
         join,
+        services: declared(&given, &tags)?,
         tags,
         zone_tag: text("zone_tag"),
         pages,
@@ -217,6 +221,17 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         tuning,
         origins,
     })
+}
+
+/// The node's services, which must fit into its record beside its tags.
+fn declared(given: &Given, tags: &Tags) -> Result<Vec<Declared>, Invalid> {
+    let Some((list, origin)) = given.get("services") else { return Ok(Vec::new()) };
+    let invalid = |why: String| Invalid::new(origin, format!("'services': {why}"));
+    let declared = services::read(list).map_err(invalid)?;
+    let services = declared.iter().map(|declared| declared.service.clone()).collect();
+    let record = Metadata { tags: tags.clone().into(), services, ..Metadata::default() };
+    record.check().map_err(|error| invalid(error.to_string()))?;
+    Ok(declared)
 }
 
 /// The node's own certificate, if it has one.
@@ -271,7 +286,7 @@ type Check = fn(&str) -> Result<(), String>;
 
 /// Name, cluster and address are what they must be, whoever gave them.
 fn check_texts(given: &Given) -> Result<(), Invalid> {
-    let checks: [(&str, Check); 3] = [("name", name), ("cluster", cluster), ("listen", listen)];
+    let checks: [(&str, Check); 3] = [("name", name), ("cluster", cluster), ("listen", words::host_and_port)];
     for (key, check) in checks {
         if let Some((value, origin)) = given.get(key) {
             check(value.as_str().unwrap_or_default())
@@ -287,14 +302,6 @@ fn name(text: &str) -> Result<(), String> {
 
 fn cluster(text: &str) -> Result<(), String> {
     if (1..=CLUSTER_BYTES_MAX).contains(&text.len()) { Ok(()) } else { Err(ConfigError::Cluster.to_string()) }
-}
-
-/// An address and a port; the system says what else is wrong with it when it is used.
-fn listen(text: &str) -> Result<(), String> {
-    match text.rsplit_once(':') {
-        Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(()),
-        _ => Err("it must be an address and a port, like 127.0.0.1:7700 or [::1]:7700".to_owned()),
-    }
 }
 
 /// Can each text be read as what it must be?

@@ -1,0 +1,155 @@
+//! The setting `services`: what the node offers, and how it checks that. This is the only place where a [`Probe`] is made, so
+//! nothing that comes over the network can make a node run a program or probe an address.
+
+use crate::words;
+use hyper::Uri;
+use rumormill_core::Service;
+use rumormill_core::membership::metadata::read_tag;
+use serde::Deserialize;
+use serde_json::Value;
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+/// Time between checks. As Kubernetes' probes.
+const INTERVAL_MS: u64 = 10_000;
+
+/// How long a check may take. A guess: a busy service is not down.
+const TIMEOUT_MS: u64 = 5_000;
+
+/// What both may be. The least keeps out times that were meant as seconds; the most is a day.
+const TIMES_MS: RangeInclusive<u64> = 100..=86_400_000;
+
+/// A service in the configuration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Declared {
+    pub(crate) service: Service,
+    pub(crate) check: Option<Check>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Check {
+    pub(crate) probe: Probe,
+    pub(crate) interval: Duration,
+    pub(crate) timeout: Duration,
+    /// After so many failures in a row the service is down.
+    pub(crate) failures: u32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Probe {
+    Http { address: String, url: Uri },
+    Tcp(String),
+    Command(Box<[String]>),
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a service, like {name: shop, port: 8080}")]
+struct ServiceFields {
+    name: String,
+    address: Option<String>,
+    port: Option<u16>,
+    #[serde(default)]
+    tags: Vec<String>,
+    check: Option<CheckFields>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a check, like {tcp: \"127.0.0.1:8080\"}")]
+struct CheckFields {
+    http: Option<String>,
+    tcp: Option<String>,
+    command: Option<Words>,
+    interval_ms: Option<u64>,
+    timeout_ms: Option<u64>,
+    failures: Option<NonZeroU32>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "it must be a text or a list of texts (put numbers in quotes)")]
+enum Words {
+    Line(String),
+    List(Box<[String]>),
+}
+
+/// The services, or what is wrong with which.
+pub(super) fn read(list: &Value) -> Result<Vec<Declared>, String> {
+    let list: Vec<ServiceFields> =
+        serde_path_to_error::deserialize(list).map_err(|error| error.to_string())?;
+    let mut all: Vec<Declared> = Vec::new();
+    for fields in list {
+        let name = fields.name.clone();
+        if all.iter().any(|other| other.service.name == name) {
+            return Err(format!("'{name}' is there twice; a node has one service of each name"));
+        }
+        all.push(declared(fields).map_err(|why| format!("'{name}': {why}"))?);
+    }
+    Ok(all)
+}
+
+fn declared(fields: ServiceFields) -> anyhow::Result<Declared> {
+    let tags = fields.tags.iter().map(|tag| read_tag(tag)).collect::<Result<_, _>>()?;
+    let service = Service { address: fields.address, port: fields.port, tags, ..Service::new(&fields.name) };
+    service.check()?;
+    Ok(Declared { service, check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)? })
+}
+
+fn check(fields: CheckFields) -> Result<Check, String> {
+    let probe = match (fields.http, fields.tcp, fields.command) {
+        (Some(url), None, None) => http(&url).ok_or(
+            "'http' must be a URL like http://127.0.0.1:8080/health; for HTTPS or a password, run curl as a 'command'",
+        )?,
+        (None, Some(address), None) => {
+            words::host_and_port(&address).map_err(|why| format!("'tcp': {why}"))?;
+            Probe::Tcp(address)
+        }
+        (None, None, Some(Words::Line(line))) => Probe::Command(words::command(&line).map_err(|why| format!("'command': {why}"))?),
+        (None, None, Some(Words::List(words))) if !words.is_empty() => Probe::Command(words),
+        _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
+    };
+    let time = |name: &str, ms: u64| match TIMES_MS.contains(&ms) {
+        true => Ok(Duration::from_millis(ms)),
+        false => Err(format!("'{name}' must be {} to {} milliseconds", TIMES_MS.start(), TIMES_MS.end())),
+    };
+    Ok(Check {
+        probe,
+        interval: time("interval_ms", fields.interval_ms.unwrap_or(INTERVAL_MS))?,
+        timeout: time("timeout_ms", fields.timeout_ms.unwrap_or(TIMEOUT_MS))?,
+        failures: fields.failures.map_or(1, NonZeroU32::get),
+    })
+}
+
+fn http(url: &str) -> Option<Probe> {
+    let url: Uri = url.parse().ok()?;
+    let authority = url.authority()?.as_str();
+    let address = if url.host()? == authority { format!("{authority}:80") } else { authority.to_owned() };
+    let is_valid =
+        url.scheme_str() == Some("http") && !address.contains('@') && words::host_and_port(&address).is_ok();
+    is_valid.then_some(Probe::Http { address, url })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_mistake_is_named() {
+        for (check, part) in [
+            (json!({}), "'shop': a check needs exactly one"),
+            (json!({ "tcp": "a:1", "command": "true" }), "exactly one"),
+            (json!({ "command": [] }), "exactly one"),
+            (json!({ "command": "a | b" }), "without a shell"),
+            (json!({ "command": ["sleep", 1] }), "[0].check.command: it must be a text"),
+            (json!({ "tcp": "8080" }), "an address and a port"),
+            (json!({ "http": "https://a/" }), "curl"),
+            (json!({ "http": "http://a:99999/" }), "must be a URL"),
+            (json!({ "tcp": "a:1", "interval_ms": 10 }), "'interval_ms' must be 100 to"),
+            (json!({ "tcp": "a:1", "interval": 10 }), "unknown field `interval`"),
+        ] {
+            let why = read(&json!([{ "name": "shop", "check": check }])).expect_err(part);
+            assert!(why.contains(part), "{why}");
+        }
+        assert!(read(&json!([{ "name": "a" }, { "name": "a" }])).expect_err("two").contains("twice"));
+    }
+}

@@ -1,0 +1,80 @@
+use super::scene::Scene;
+use super::{signal, until};
+use crate::support::{ask, node};
+use serde_json::{Value, json};
+
+/// Waits until the only instance of a service does so, and returns its record.
+fn becomes(scene: &Scene, name: &str, health: &str, reason: &str) -> Value {
+    until(&format!("{name} to be {health}: {reason}"), || {
+        let record = scene.node.ask(&["service", "list", name])["services"][0].take();
+        (record["health"] == health && record["reason"].as_str()?.contains(reason)).then_some(record)
+    })
+}
+
+#[test]
+fn http_and_tcp_checks_follow_a_server() {
+    let server = Scene::new("checked", "");
+    let (url, address) = (&server.node.url, server.node.listen());
+    let services = json!({ "services": [
+        { "name": "web", "port": 80, "tags": ["V=2"], "check": { "http": format!("{url}/healthz"), "interval_ms": 100 } },
+        { "name": "locked", "check": { "http": format!("{url}/metrics"), "interval_ms": 100 } },
+        { "name": "db", "check": { "tcp": address, "interval_ms": 100 } },
+    ]});
+    let scene = Scene::new("checker", &services.to_string());
+    let web = becomes(&scene, "web", "up", "Z: HTTP 200");
+    assert_eq!((&web["port"], &web["tags"]), (&json!(80), &json!({ "V": "2" })));
+    becomes(&scene, "locked", "down", "HTTP 401");
+    becomes(&scene, "db", "up", "connected");
+    drop(server);
+    becomes(&scene, "web", "down", "refused");
+    becomes(&scene, "db", "down", "refused");
+}
+
+#[test]
+fn a_command_is_down_after_its_failures_and_is_killed_at_its_limit() {
+    let scene = Scene::new(
+        "check-command",
+        r#"services:
+  - name: job
+    check: {command: [sh, -c, "echo >>runs; n=$(($(wc -l <runs))); echo run $n.; [ $n = 1 -o $n = 3 ]"], interval_ms: 100, timeout_ms: 30000, failures: 3}
+  - name: slow
+    check: {command: "sh -c 'sleep 60 & echo $! >>pids; wait'", interval_ms: 500, timeout_ms: 200}
+"#,
+    );
+    let record = becomes(&scene, "job", "down", "exit status: 1: run 6.");
+    scene.says("runs", &"\n".repeat(9));
+    assert_eq!(becomes(&scene, "job", "down", ""), record, "the same result is not published again");
+    becomes(&scene, "slow", "down", "no result within 200 ms");
+    scene.says("pids", "\n");
+    let state = "ps -o stat= -p $(head -n 1 pids) || [ $? = 1 ]";
+    until("the command's child to end", || {
+        matches!(scene.run(state).trim().chars().next(), None | Some('Z')).then_some(())
+    });
+}
+
+#[test]
+fn declared_services_change_with_the_configuration_and_others_by_command() {
+    let scene = Scene::new("declared", "services: [{name: old}]");
+    becomes(&scene, "old", "up", "");
+    scene.fails("rumormill service add old --port 1", 1, "configuration");
+    scene.fails("rumormill service remove old", 1, "configuration");
+    let listed = scene.run("rumormill service add a/b --port 81 --tag v=2 --health degraded --reason cold");
+    assert!(listed.ends_with("a/b      declared  degraded  127.0.0.1  81    v=2   cold\n"), "{listed}");
+    scene.write("node.yaml", "services: [{name: new, check: {command: no-such-program}}]");
+    signal("-HUP", scene.node.running.0.id());
+    becomes(&scene, "new", "down", "cannot start 'no-such-program'");
+    scene.fails("rumormill service remove old", 3, "old");
+    assert!(!scene.run("rumormill service remove a/b").contains("a/b"));
+}
+
+#[tokio::test]
+async fn no_request_can_declare_a_check() {
+    let node = node("unchecked").start().await.expect("start");
+    let service = json!({ "name": "a", "check": { "command": "true" } });
+    for (method, path, body) in
+        [("PATCH", "/api/v1/config", json!({ "services": [service] })), ("POST", "/api/v1/services", service)]
+    {
+        assert_eq!(ask(&node, method, path, &[], &body.to_string()).await.status, 422, "{path}");
+    }
+    assert_eq!(node.services().await, Ok(Vec::new()));
+}
