@@ -12,7 +12,7 @@ pub mod role;
 pub mod text;
 pub mod values;
 
-pub use cluster::{ClusterView, OwnerList};
+pub use cluster::{ClusterView, DnsView, OwnerList};
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,

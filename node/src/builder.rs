@@ -425,6 +425,8 @@ impl NodeBuilder {
             disk: watch,
             log,
             reserved: Default::default(),
+            #[cfg(feature = "dns")]
+            dns: Default::default(),
         });
         if let Some(proofs) = &proofs {
             tokio::spawn(follow_revoked(handle.clone(), proofs.clone()));

@@ -128,6 +128,9 @@ pub(crate) struct Inner {
     pub(crate) log: Option<Arc<dyn LogControl>>,
     /// The services that no request may change.
     pub(crate) reserved: watch::Sender<Vec<String>>,
+    /// Where its name server listens.
+    #[cfg(feature = "dns")]
+    pub(crate) dns: std::sync::OnceLock<SocketAddr>,
 }
 
 impl NodeHandle {

@@ -32,6 +32,8 @@ pub mod watch;
 pub mod services;
 pub mod cluster;
 pub mod owners;
+#[cfg(feature = "dns")]
+pub mod dns;
 pub mod address;
 mod clock;
 mod discovery;

@@ -21,7 +21,10 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 pub(super) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new().routes(routes!(owners)).routes(routes!(watch_owners)).routes(routes!(watch_cluster))
+    let router = OpenApiRouter::new();
+    #[cfg(feature = "dns")]
+    let router = router.routes(routes!(super::dns::dns));
+    router.routes(routes!(owners)).routes(routes!(watch_owners)).routes(routes!(watch_cluster))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

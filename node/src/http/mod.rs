@@ -17,6 +17,8 @@ mod gossip;
 mod grant;
 mod keys;
 mod cluster;
+#[cfg(feature = "dns")]
+mod dns;
 mod sse;
 mod metrics;
 mod observe;

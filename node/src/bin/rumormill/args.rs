@@ -255,6 +255,9 @@ pub(crate) struct RunArgs {
     /// URL at which other nodes reach this one, if not where it listens
     #[arg(long, value_name = "URL")]
     pub(crate) advertise: Option<String>,
+    /// Answer DNS queries for NAME.service.rumormill and NAME.node.rumormill here, like 127.0.0.1:7753
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) dns: Option<String>,
     /// A label of this node that all others see, like zone=eu-1; may be given several times
     #[arg(long, value_name = "NAME=VALUE")]
     pub(crate) tag: Vec<String>,

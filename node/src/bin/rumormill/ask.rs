@@ -10,12 +10,13 @@ use anyhow::anyhow;
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
 use rumormill_api::{
-    CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberList, MemberView,
+    CounterBody, CounterView, DeleteView, DiskView, DnsView, JoinBody, JoiningView, MemberList, MemberView,
     Protection, RevokeBody, SetKind, StatusView, StoreView,
 };
 use rumormill_core::{Generation, Kind};
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::trust::RENEW_BEFORE;
+use serde::Serialize;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -63,9 +64,19 @@ pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
 }
 
 async fn status(target: &Target) -> anyhow::Result<()> {
-    let status: StatusView = client(target)?.get("status").await.map_err(explain)?;
+    #[derive(Serialize)]
+    struct Whole {
+        #[serde(flatten)]
+        status: StatusView,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        dns: Option<DnsView>,
+    }
+    let client = client(target)?;
+    let status: StatusView = client.get("status").await.map_err(explain)?;
+    // Nodes without a name server, older ones among them, do not answer this.
+    let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
-        return print_json(&status);
+        return print_json(&Whole { status, dns });
     }
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
@@ -89,7 +100,16 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("uptime", seconds(status.uptime_ms)),
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
     ];
-    print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).concat())
+    let rows = rows.into_iter().chain(dns.map(|dns| ("dns", names(dns))));
+    print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
+}
+
+fn names(DnsView { listen, left_out }: DnsView) -> String {
+    if left_out.is_empty() {
+        listen
+    } else {
+        format!("{listen}; LEFT OUT, no valid name: {}", left_out.join(", "))
+    }
 }
 
 fn disk(disk: Option<&DiskView>) -> String {

@@ -9,11 +9,12 @@ use crate::keyfile::Watched;
 use crate::logs::Log;
 use crate::signals::{self, End};
 use crate::{keyfile, start, systemd};
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
 use rumormill_core::Address;
+use rumormill_node::dns::DnsServer;
 use rumormill_node::trust::file::default_path;
 use rumormill_node::trust::{KeyFileError, Keys};
-use rumormill_node::{ExitReason, LogControl, Node, NodeHandle};
+use rumormill_node::{ExitReason, LogControl, Node, NodeBuilder, NodeHandle};
 use std::io::{IsTerminal, stdin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +65,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     }
     // Whoever sends a signal from here on is heard, even while the node starts.
     let (mut ends, mut hangups) = (signals::Ends::new()?, signals::Hangups::new()?);
-    let node = builder.start().await.map_err(start::explain)?;
+    let node = start_with_dns(builder, &settings).await?;
     info!(node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
     let mut checks = Checks::default();
     checks.configure(&settings.services, &node).await;
@@ -117,6 +118,19 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     node.shutdown().await;
     info!("stopped");
     Ok(())
+}
+
+/// The name server takes its port first, so that no node joins its cluster only to end again.
+async fn start_with_dns(builder: NodeBuilder, settings: &Settings) -> anyhow::Result<NodeHandle> {
+    let Some(listen) = &settings.dns else { return builder.start().await.map_err(start::explain) };
+    let dns = DnsServer::bind(listen).await;
+    let dns = dns.with_context(|| format!("cannot answer DNS on {listen} (--dns names another address)"))?;
+    if !dns.local_addr().ip().is_loopback() {
+        warn!(dns = listen, "whoever reaches this address can look up nodes and services, without a key");
+    }
+    let node = builder.start().await.map_err(start::explain)?;
+    dns.start(&node, settings.dns_ttl_s).await?;
+    Ok(node)
 }
 
 fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {

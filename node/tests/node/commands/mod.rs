@@ -31,6 +31,8 @@ mod exec;
 mod render;
 /// Services, with checks and without.
 mod services;
+/// The name server, over its sockets.
+mod dns;
 /// A node in a folder, and scripts that run there.
 mod scene;
 

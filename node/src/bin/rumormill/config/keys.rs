@@ -82,6 +82,8 @@ pub(crate) fn known() -> Vec<Key> {
         node("tags", Allowed::List("labels, like zone=eu-1"), Some(json!([]))),
         node("zone_tag", Allowed::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", Allowed::Services, Some(json!([]))),
+        node("dns", Allowed::Text, None),
+        node("dns_ttl_s", Allowed::Number { min: 0, max: 86_400 }, Some(0.into())),
         node("join_file", Allowed::Path, None),
         node("page", Allowed::Path, None),
         node("origins", Allowed::List("origins of pages, like https://gossip.example"), Some(json!([]))),

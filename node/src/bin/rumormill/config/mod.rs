@@ -47,6 +47,8 @@ pub(crate) struct Settings {
     pub(crate) join: Vec<String>,
     pub(crate) tags: Tags,
     pub(crate) services: Vec<Declared>,
+    pub(crate) dns: Option<String>,
+    pub(crate) dns_ttl_s: u32,
     pub(crate) zone_tag: Option<String>,
     pub(crate) pages: Pages,
     pub(crate) log: Option<String>,
@@ -211,6 +213,8 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         join,
         services: declared(&given, &tags)?,
         tags,
+        dns: text("dns"),
+        dns_ttl_s: number("dns_ttl_s").and_then(|ttl| ttl.try_into().ok()).unwrap_or_default(),
         zone_tag: text("zone_tag"),
         pages,
         log: text("log"),
@@ -286,7 +290,12 @@ type Check = fn(&str) -> Result<(), String>;
 
 /// Name, cluster and address are what they must be, whoever gave them.
 fn check_texts(given: &Given) -> Result<(), Invalid> {
-    let checks: [(&str, Check); 3] = [("name", name), ("cluster", cluster), ("listen", words::host_and_port)];
+    let checks: [(&str, Check); 4] = [
+        ("name", name),
+        ("cluster", cluster),
+        ("listen", words::host_and_port),
+        ("dns", words::host_and_port),
+    ];
     for (key, check) in checks {
         if let Some((value, origin)) = given.get(key) {
             check(value.as_str().unwrap_or_default())

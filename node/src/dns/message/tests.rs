@@ -1,0 +1,111 @@
+use super::*;
+use serde_json::json;
+
+/// One node, `n00` and so on, for each service: its name, address, health, and the status of the node.
+fn zone(services: &[[&str; 4]]) -> Zone {
+    let (members, services): (Vec<_>, Vec<_>) = services
+        .iter()
+        .enumerate()
+        .map(|(at, [name, address, health, status])| {
+            let (id, url) = (format!("n{at:02}"), format!("ws://10.0.0.{at}:7700/gossip"));
+            let member = json!({ "id": id, "status": status, "generation": 1, "incarnation": 1, "tags": {},
+            "address": url, "is_self": false, "linked": false });
+            let service = json!({ "node": id, "name": name, "health": health, "reason": "",
+            "address": address, "port": 80, "tags": {} });
+            (member, service)
+        })
+        .unzip();
+    Zone::new(&serde_json::from_value(json!({ "members": members, "services": services })).expect("a view"))
+}
+
+fn query(name: &str, kind: &str) -> Message {
+    let mut query = Message::query();
+    query.add_query(Query::query(Name::from_ascii(name).expect("a name"), kind.parse().expect("a type")));
+    query
+}
+
+fn ask(query: &Message, transport: Transport, zone: &Zone) -> Message {
+    let source = Source { zone, ttl_s: 0, is_ready: true };
+    let bytes = respond(&query.to_vec().expect("it encodes"), transport, &source).expect("a response");
+    let response = Message::from_vec(&bytes).expect("it decodes");
+    assert_eq!(response.to_vec().expect("it encodes").len(), bytes.len(), "nothing follows the records");
+    assert_eq!((response.metadata.id, &response.queries), (query.metadata.id, &query.queries));
+    response
+}
+
+#[test]
+fn names_have_the_records_of_their_healthiest_instances() {
+    use ResponseCode::{NXDomain, NoError, Refused, ServFail};
+    let long = "x".repeat(64);
+    let zone = zone(&[
+        ["shop", "10.0.0.0", "up", "alive"],
+        ["Shop", "fd00::1", "up", "suspect"],
+        ["shop", "10.0.0.2", "degraded", "alive"],
+        ["sick", "10.1.0.3", "down", "alive"],
+        ["sick", "10.0.0.4", "down", "down"],
+        ["db", "db.example", "up", "alive"],
+        ["shop", "shop.example", "up", "alive"],
+        ["inner", "n02.node.rumormill", "up", "alive"],
+        ["loop", "loop.service.rumormill", "up", "alive"],
+        ["a.b", "10.0.0.9", "up", "alive"],
+        [&long, "10.0.0.10", "up", "alive"],
+        ["odd", "host:80", "up", "alive"],
+    ]);
+    for (name, kind, code, records) in [
+        ("sHoP.Service.rumormill.", "A", NoError, "10.0.0.0"),
+        ("shop.service.rumormill.", "AAAA", NoError, "fd00::1"),
+        ("shop.service.rumormill.", "TXT", NoError, ""),
+        ("sick.service.rumormill.", "A", NoError, "10.1.0.3"),
+        ("_sick._tcp.service.rumormill.", "SRV", NoError, "1 1 80 0a010003.addr.rumormill., 10.1.0.3"),
+        ("db.service.rumormill.", "A", NoError, "db.example."),
+        ("db.service.rumormill.", "SRV", NoError, "1 1 80 db.example."),
+        ("inner.service.rumormill.", "A", NoError, "n02.node.rumormill., 10.0.0.2"),
+        ("loop.service.rumormill.", "A", ServFail, ""),
+        ("n04.node.rumormill.", "A", NoError, ""),
+        ("service.rumormill.", "A", NoError, ""),
+        ("a.b.service.rumormill.", "A", NXDomain, ""),
+        ("rumormill.example.", "A", Refused, ""),
+        ("rumormill.", "AXFR", Refused, ""),
+    ] {
+        let response = ask(&query(name, kind), Transport::Udp, &zone);
+        let told: Vec<_> =
+            response.answers.iter().chain(&response.additionals).map(|it| it.data.to_string()).collect();
+        assert_eq!((response.metadata.response_code, &*told.join(", ")), (code, records), "{name} {kind}");
+        let is_absent = told.is_empty() && [NoError, NXDomain].contains(&code);
+        assert_eq!(response.authorities.len(), usize::from(is_absent), "{name} {kind}");
+    }
+    let left_out = ["service 'a.b'", &format!("service '{long}'"), "the address of service 'odd' on 'n11'"];
+    assert_eq!(Vec::from_iter(zone.left_out), left_out);
+}
+
+#[test]
+fn long_answers_are_shuffled_and_truncated() {
+    let addresses: Vec<String> = (0..60).map(|at| format!("10.0.0.{at}")).collect();
+    let services: Vec<_> = addresses.iter().map(|address| ["shop", address, "up", "alive"]).collect();
+    let (few, many) = (zone(&services[..10]), zone(&services));
+    let [mut a, srv] = ["A", "SRV"].map(|kind| query("shop.service.rumormill.", kind));
+    let shape = |it: Message| (it.metadata.truncation, it.answers.len(), it.additionals.len());
+    assert_eq!(shape(ask(&a, Transport::Udp, &many)), (true, 29, 0));
+    assert_eq!(shape(ask(&srv, Transport::Tcp, &many)), (false, 60, 60));
+    assert_eq!(shape(ask(&srv, Transport::Udp, &few)), (false, 10, 0));
+    a.edns.insert(Edns::new()).set_max_payload(4_096);
+    assert_eq!(shape(ask(&a, Transport::Udp, &many)), (false, 60, 0));
+    assert_ne!(ask(&a, Transport::Udp, &many).answers, ask(&a, Transport::Udp, &many).answers);
+    a.edns.insert(Edns::new()).set_version(1);
+    assert_eq!(u16::from(ask(&a, Transport::Udp, &many).metadata.response_code), 16, "BADVERS");
+}
+
+#[test]
+fn broken_queries_and_a_node_that_is_not_ready() {
+    let source = Source { zone: &zone(&[]), ttl_s: 0, is_ready: false };
+    let code = |bytes: &[u8]| {
+        let response = respond(bytes, Transport::Udp, &source)?;
+        assert_eq!(respond(&response, Transport::Udp, &source), None);
+        Some(Message::from_vec(&response).expect("it decodes").metadata.response_code)
+    };
+    let bytes = query("shop.service.rumormill.", "A").to_vec().expect("it encodes");
+    assert_eq!(code(&bytes), Some(ResponseCode::ServFail));
+    for length in 0..bytes.len() {
+        assert_eq!(code(&bytes[..length]), (length >= 12).then_some(ResponseCode::FormErr));
+    }
+}

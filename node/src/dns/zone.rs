@@ -1,0 +1,118 @@
+//! The records that members and services make. Pure: it knows neither queries nor sockets.
+
+use crate::cluster::healthiest;
+use data_encoding::HEXLOWER;
+use hickory_proto::rr::rdata::{CNAME, SRV};
+use hickory_proto::rr::{Name, RData};
+use rumormill_api::{ClusterView, MemberView, ServiceView};
+use rumormill_core::Address;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
+use std::sync::LazyLock;
+
+/// The zone's own name.
+pub(super) static APEX: LazyLock<Name> = LazyLock::new(|| name(&[]).expect("it is one label"));
+
+#[derive(Default)]
+pub(super) struct Zone {
+    /// Every name that exists, also those that only have names below them (RFC 8020).
+    records: HashMap<Name, HashSet<RData>>,
+    /// What DNS cannot express, in words.
+    pub(super) left_out: BTreeSet<String>,
+}
+
+impl Zone {
+    pub(super) fn new(cluster: &ClusterView) -> Self {
+        let mut zone = Self::default();
+        zone.records.entry(APEX.clone()).or_default();
+        cluster.members.iter().for_each(|member| zone.add_node(member));
+        let mut services: BTreeMap<String, Vec<&ServiceView>> = BTreeMap::new();
+        for service in &cluster.services {
+            if name(&[&service.name]).is_none() {
+                zone.left_out.insert(format!("service '{}'", service.name));
+            } else if service.address.as_deref().and_then(host).is_none() {
+                zone.left_out
+                    .insert(format!("the address of service '{}' on '{}'", service.name, service.node));
+            } else {
+                services.entry(service.name.to_ascii_lowercase()).or_default().push(service);
+            }
+        }
+        for (label, instances) in services {
+            zone.add_service(&label, &healthiest(instances, cluster));
+        }
+        zone
+    }
+
+    /// None if there is no such name. Upper and lower case are the same.
+    pub(super) fn records(&self, name: &Name) -> Option<&HashSet<RData>> {
+        self.records.get(name)
+    }
+
+    fn add_node(&mut self, member: &MemberView) {
+        let Some(address) = member.address.as_deref().and_then(|url| Address::new(url).ok()) else { return };
+        match name(&[member.id.as_str(), "node"]).zip(host(address.host())) {
+            Some((name, host)) => self.add(name, member.status.is_active().then_some(host)),
+            None => drop(self.left_out.insert(format!("node '{}'", member.id))),
+        }
+    }
+
+    fn add_service(&mut self, label: &str, instances: &[&ServiceView]) {
+        let (mut hosts, mut ports) = (Vec::new(), Vec::new());
+        for instance in instances {
+            let Some(host) = instance.address.as_deref().and_then(host) else { continue };
+            if let Some((port, target)) = instance.port.zip(self.target(instance, &host)) {
+                ports.push(RData::SRV(SRV::new(1, 1, port, target)));
+            }
+            hosts.push(host);
+        }
+        // A name has addresses or is an alias, never both.
+        if hosts.iter().any(|host| host.ip_addr().is_some()) {
+            hosts.retain(|host| host.ip_addr().is_some());
+        }
+        // The form of RFC 2782, which libraries ask for.
+        for name in ["_tcp", "_udp"].iter().filter_map(|it| name(&[&format!("_{label}"), it, "service"])) {
+            self.add(name, ports.clone());
+        }
+        self.add(name(&[label, "service"]).expect("the label was checked"), hosts.into_iter().chain(ports));
+    }
+
+    /// A name for an SRV record to point at, which must not be an alias: the host's, the node's, or one made of the address.
+    fn target(&mut self, instance: &ServiceView, host: &RData) -> Option<Name> {
+        if let RData::CNAME(CNAME(name)) = host {
+            return Some(name.clone());
+        }
+        let node = name(&[instance.node.as_str(), "node"]);
+        if node.as_ref().and_then(|node| self.records(node)).is_some_and(|all| all.iter().eq([host])) {
+            return node;
+        }
+        let digits = match host.ip_addr()? {
+            IpAddr::V4(address) => HEXLOWER.encode(&address.octets()),
+            IpAddr::V6(address) => HEXLOWER.encode(&address.octets()),
+        };
+        name(&[&digits, "addr"]).inspect(|name| self.add(name.clone(), [host.clone()]))
+    }
+
+    fn add(&mut self, name: Name, records: impl IntoIterator<Item = RData>) {
+        self.records.entry(name.base_name()).or_default();
+        self.records.entry(name).or_default().extend(records);
+    }
+}
+
+/// A name in the zone; none if one of the texts is no label.
+fn name(labels: &[&str]) -> Option<Name> {
+    absolute(&[labels, &["rumormill"]].concat())
+}
+
+fn absolute(labels: &[&str]) -> Option<Name> {
+    let is_plain = labels.concat().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+    Name::from_labels(labels.iter().map(|label| label.as_bytes())).ok().filter(|_| is_plain)
+}
+
+/// The A, AAAA or CNAME record for a host.
+fn host(text: &str) -> Option<RData> {
+    if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        return Some(address.into());
+    }
+    let labels: Vec<&str> = text.strip_suffix('.').unwrap_or(text).split('.').collect();
+    absolute(&labels).map(|name| RData::CNAME(CNAME(name)))
+}

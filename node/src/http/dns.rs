@@ -1,0 +1,20 @@
+//! The route that tells of the node's name server.
+
+#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+
+use super::problem::{Failure, problem};
+use crate::handle::NodeHandle;
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use rumormill_api::DnsView;
+
+/// Shows where the node answers DNS queries, and what it leaves out.
+#[utoipa::path(get, path = "/dns", tag = "cluster", responses(
+    (status = 200, description = "The name server", body = DnsView),
+    (status = 404, description = "The node has none"),
+))]
+pub(super) async fn dns(State(node): State<NodeHandle>) -> Result<Json<DnsView>, Failure> {
+    let none = || problem(StatusCode::NOT_FOUND, "no-dns", "No name server", "the setting 'dns' starts one");
+    crate::dns::status(&node).await?.map(Json).ok_or_else(none)
+}
