@@ -13,3 +13,9 @@ listen: 127.0.0.1:7700
 
 # Without this a cluster whose nodes all stop starts empty. The service may write nowhere else.
 # data_dir: /var/lib/rumormill
+
+# What runs beside this node, and how the node checks it: docs/services.md.
+# services: [{name: shop, port: 8080, check: {http: "http://127.0.0.1:8080/healthz"}}]
+
+# Answers for shop.service.rumormill.
+# dns: 127.0.0.1:7753

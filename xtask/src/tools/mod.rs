@@ -35,11 +35,14 @@ pub(crate) enum Need {
     Browser,
     /// Build the core where there is no standard library.
     Bare,
+    /// Run the recipes of the documentation, as the native tests do.
+    Recipes,
 }
 
 impl Need {
     /// Whatever any command needs.
-    pub(crate) const ALL: [Self; 4] = [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare];
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::Recipes];
 }
 
 /// The tools, once they are all there.
@@ -110,6 +113,11 @@ fn packages(project: &Project, board: &Board, path: &OsStr, needs: &[Need]) -> R
     }
     if browser {
         wanted.extend(browser::missing(path));
+    }
+    if needs.contains(&Need::Recipes) {
+        // Not every PATH has that folder; the tests look there, too.
+        let has_daemon = |name| process::find(name, Some(OsStr::new("/usr/sbin"))).is_some();
+        wanted.extend(["nginx", "openssl"].into_iter().filter(|name| !has(name) && !has_daemon(name)));
     }
     apt::install(board, path, &wanted)?;
     let wasm_opt = if bundle { optimizer::ensure(project, board, path)? } else { None };

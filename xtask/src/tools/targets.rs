@@ -18,7 +18,7 @@ pub(crate) fn ensure(board: &Board, needs: &[Need]) -> Result<()> {
         Need::Bundle => Some(BROWSER),
         Need::WasmTests => Some(TESTS),
         Need::Bare => Some(BARE),
-        Need::Browser => None,
+        Need::Browser | Need::Recipes => None,
     });
     add(board, &wanted.collect::<Vec<_>>())
 }

@@ -38,9 +38,9 @@ pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
         Ask::Members(target) => members(&target).await,
         Ask::Keys { prefix, target } => keys(&prefix, &target).await,
         Ask::Get { key, no_newline, target } => get(&key, no_newline, &target).await,
-        Ask::Set { key, value, value_json, target } => {
+        Ask::Set { key, value, value_json, ttl_ms, target } => {
             let value = if value == "-" { input::value().map_err(Exit::usage)? } else { value };
-            set(&key, &value, value_json, &target).await
+            set(&key, &value, value_json, ttl_ms, &target).await
         }
         Ask::Del { key, target } => delete(&key, &target).await,
         Ask::Incr { counter, by, target } => increment(&counter, by, &target).await,
@@ -217,7 +217,13 @@ async fn get(key: &str, no_newline: bool, target: &Target) -> anyhow::Result<()>
     print(&format!("{}{}", plain(&entry.value), if no_newline { "" } else { "\n" }))
 }
 
-async fn set(key: &str, value: &str, value_json: bool, target: &Target) -> anyhow::Result<()> {
+async fn set(
+    key: &str,
+    value: &str,
+    value_json: bool,
+    ttl_ms: Option<u64>,
+    target: &Target,
+) -> anyhow::Result<()> {
     let value = if value_json {
         let why =
             |error| Exit::usage(format!("'{value}' is not JSON ({error}); leave --value-json out for text"));
@@ -226,7 +232,7 @@ async fn set(key: &str, value: &str, value_json: bool, target: &Target) -> anyho
         Json(to_raw_value(value)?)
     };
     let path = format!("keys/{}", key_path(key));
-    let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
+    let body = SetBody { value, ttl_ms, kind: SetKind::Register };
     let entry: EntryView = client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain)?;
     if target.json {
         print_json(&entry)

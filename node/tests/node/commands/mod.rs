@@ -33,6 +33,8 @@ mod render;
 mod services;
 /// The name server, over its sockets.
 mod dns;
+/// The blocks of `docs/recipes.md`.
+mod recipes;
 /// A node in a folder, and scripts that run there.
 mod scene;
 

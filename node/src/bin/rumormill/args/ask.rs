@@ -51,6 +51,9 @@ pub(crate) enum Ask {
         /// The value is JSON
         #[arg(long)]
         value_json: bool,
+        /// The key expires after so many milliseconds, unless it is set again
+        #[arg(long, value_name = "MS")]
+        ttl_ms: Option<u64>,
         #[command(flatten)]
         target: Target,
     },

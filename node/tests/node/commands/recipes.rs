@@ -1,0 +1,101 @@
+use super::scene::Scene;
+use super::{free_ports, until};
+use std::io::{Write, read_to_string};
+use std::net::TcpStream;
+
+const PAGE: &str = include_str!("../../../../docs/recipes.md");
+
+/// The two blocks of code under a heading.
+fn recipe(heading: &str) -> [&'static str; 2] {
+    assert_eq!(PAGE.matches("\n## ").count(), 5, "each recipe needs a test here");
+    let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).expect("that heading");
+    let blocks = section.split("```").skip(1).step_by(2).map(|it| it.split_once('\n').expect("lines").1);
+    blocks.collect::<Vec<_>>().try_into().expect("two blocks")
+}
+
+#[test]
+fn feature_flags() {
+    let [everywhere, anywhere] = recipe("Feature flags");
+    let here = Scene::new("flags-1", "");
+    let there = here.peer("flags-2", "");
+    let _render = here.spawn(everywhere);
+    here.holds("flags.json", "{}\n");
+    there.run(anywhere);
+    here.holds("flags.json", "{\"checkout\":true}\n");
+}
+
+#[test]
+fn an_nginx_upstream_list() {
+    let [service, script] = recipe("An nginx");
+    let (proxy, front) = (Scene::new("proxy", ""), free_ports(1));
+    proxy.run("nginx -v # `cargo xtask setup` installs it");
+    let _nginx = proxy.spawn(&script.replace("127.0.0.1:8000", &front));
+    let answers = |status: &str| {
+        until(&format!("nginx to answer {status}"), || {
+            let mut stream = TcpStream::connect(&front).ok()?;
+            stream.write_all(b"GET /healthz HTTP/1.0\r\n\r\n").ok()?;
+            read_to_string(stream).ok()?.starts_with(&format!("HTTP/1.1 {status}")).then_some(())
+        });
+    };
+    answers("502");
+    // Any web server can be an instance, and a node is one.
+    let [(shop, _beside), (_other, other_node)] = [1, 2].map(|at| {
+        let shop = Scene::new(&format!("shop-{at}"), "");
+        let port = shop.node.url.rsplit(':').next().expect("a port");
+        let beside = proxy.peer(&format!("beside-{at}"), &service.replace("8080", port));
+        proxy.says("nginx.conf", shop.node.listen());
+        (shop, beside)
+    });
+    answers("200");
+    let address = shop.node.listen().to_owned();
+    drop(shop);
+    until("the instance to leave the list", || (!proxy.read("nginx.conf").contains(&address)).then_some(()));
+    answers("200");
+    drop(other_node);
+    answers("502");
+}
+
+#[test]
+fn a_certificate_on_all_machines() {
+    let [everywhere, renewal] = recipe("A certificate");
+    let here = Scene::new("certificate-1", "");
+    let there = here.peer("certificate-2", "");
+    let _render = here.spawn(everywhere);
+    there.run(
+        "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=shop -keyout privkey.pem -out fullchain.pem",
+    );
+    there.run(renewal);
+    here.says("out", "reload");
+    there.run("rumormill set certs/shop nonsense");
+    here.says("log", "the check did not pass");
+    assert_eq!(here.read("shop.pem"), there.run("cat fullchain.pem privkey.pem"));
+    assert!(here.run("ls -l shop.pem").starts_with("-rw-------"));
+}
+
+#[test]
+fn a_leader() {
+    let [job, watch] = recipe("A leader");
+    let first = Scene::new("leader-1", "");
+    let mut nodes = [(first.peer("leader-2", ""), "leader-2\n"), (first, "leader-1\n")];
+    until("one leader", || {
+        nodes.sort_by_cached_key(|(scene, _)| scene.run(job));
+        (nodes.each_ref().map(|(scene, _)| scene.run(job)) == ["", "writing the report\n"]).then_some(())
+    });
+    let [(follower, next), (leader, name)] = nodes;
+    let _watch = follower.spawn(watch);
+    follower.says("out", name);
+    drop(leader);
+    follower.says("out", &format!("{name}{next}"));
+    assert_eq!(follower.run(job), "writing the report\n");
+}
+
+#[test]
+fn presence() {
+    let [client, watch] = recipe("Presence");
+    let here = Scene::new("presence-1", "");
+    let there = here.peer("presence-2", "");
+    let _both = (here.spawn(watch), there.spawn(client));
+    here.says("out", "online/ann is here\n");
+    drop(there);
+    here.says("out", "online/ann is here\nonline/ann is gone\n");
+}
