@@ -44,6 +44,21 @@ fn a_failure_is_tried_again_until_a_newer_value_replaces_it() {
 }
 
 #[test]
+fn a_signal_lets_the_command_finish() {
+    let scene = scene("exec-signal");
+    let watch = "exec rumormill watch --state state --exec sh act";
+    scene.run("touch hold; rumormill set a 1; rumormill set b 1");
+    let mut watcher = scene.spawn(watch);
+    scene.holds("out", "a=1\n");
+    super::terminate(&watcher.0.0);
+    scene.says("log", "stopping when 'sh' has ended");
+    scene.run("rumormill set b 2; rm hold");
+    assert!(until("its end", || watcher.0.0.try_wait().expect("a child")).success());
+    let _watcher = scene.spawn(watch);
+    scene.holds("out", "a=1\nb=2\n");
+}
+
+#[test]
 fn a_restart_goes_on_where_it_stopped() {
     let scene = scene("exec-state");
     let watch = "exec rumormill watch --only-new --state state --exec sh act";

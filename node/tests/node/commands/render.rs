@@ -58,6 +58,9 @@ fn a_command_that_has_not_succeeded_runs_after_a_restart() {
     let mut render = scene.spawn("exec rumormill render t file --exec false");
     scene.says("log", "again in 500ms");
     render.kill();
-    assert_eq!(scene.run("rumormill render t file --once --exec cat file"), "text");
+    assert_eq!(
+        scene.run("echo bad | rumormill render - file --once --check false --exec cat file || :"),
+        "text"
+    );
     assert_eq!(scene.run("rumormill render t file --once --exec cat file"), "");
 }

@@ -18,8 +18,8 @@ use template::Template;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-/// How long it waits after a change for those that come with it. A guess: programs should not reload more often.
-const DEBOUNCE: Duration = Duration::from_millis(100);
+/// Least time between two renderings. A guess: programs should not reload more often.
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     let mut sources = Sources::new(&args.target);
@@ -42,10 +42,12 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     let mut runner = Runner::new(Some(&file))?;
     let mut pause = Duration::ZERO;
     while let Some(rendered) = runner.unless_stopped(sources.complete(|| template.render())).await {
-        let outcome = match rendered? {
-            Ok(text) => output::update(&text, &file, args, &mut runner).await,
+        let written = match rendered? {
+            Ok(text) => output::replace(&text, &file, args, &mut runner).await,
             Err(mistake) => Err(mistake),
         };
+        // The command may be owed for an earlier text, also if this one is no good.
+        let outcome = written.and(output::run_pending(&file, args, &mut runner).await);
         if args.once {
             return outcome;
         }
@@ -61,10 +63,9 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
 }
 
 async fn wait(sources: &mut Sources, retry: Option<Instant>) -> anyhow::Result<()> {
+    sleep(INTERVAL_MIN).await;
     tokio::select! {
-        changed = sources.changed() => changed?,
-        () = alarm(retry) => return Ok(()),
+        changed = sources.changed() => changed,
+        () = alarm(retry) => Ok(()),
     }
-    sleep(DEBOUNCE).await;
-    Ok(())
 }

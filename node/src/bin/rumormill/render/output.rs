@@ -12,33 +12,49 @@ use tracing::info;
 /// The mode of a new file, less the umask. As a shell's `>`.
 const NEW_FILE: u32 = 0o666;
 
-pub(super) async fn update(
+const PENDING: &str = "pending";
+
+/// Replaces the file if the text differs and passes the check.
+pub(super) async fn replace(
     text: &str,
     file: &LockedFile,
     args: &RenderArgs,
     runner: &mut Runner,
 ) -> anyhow::Result<()> {
-    let (pending, has_command) = (file.helper("pending"), !args.exec.is_empty());
-    let cannot_write = || format!("cannot write {}", args.out.display());
-    if !fs::read(file.path()).is_ok_and(|old| old == text.as_bytes()) {
-        let draft = file.draft(text, NEW_FILE).with_context(cannot_write)?;
-        if let Some(check) = &args.check {
-            let checked = runner.run(command(&with_path(check, draft.path())), text).await;
-            checked.with_context(|| {
-                format!("the check did not pass, so {} stays as it is", args.out.display())
-            })?;
-        }
-        if has_command {
-            fs::write(&pending, "").with_context(cannot_write)?;
-        }
-        draft.replace(file.path()).with_context(cannot_write)?;
-        info!(file = %args.out.display(), "written");
+    if fs::read(file.path()).is_ok_and(|old| old == text.as_bytes()) {
+        return Ok(());
     }
-    if has_command && pending.exists() {
-        runner.run(command(&args.exec), "").await?;
-        fs::remove_file(pending).with_context(cannot_write)?;
+    let out = args.out.display();
+    let cannot_write = || format!("cannot write {out}");
+    let draft = file.draft(text, NEW_FILE).with_context(cannot_write)?;
+    if let Some(check) = &args.check {
+        let checked = runner.run(command(&with_path(check, draft.path())), text).await;
+        checked.with_context(|| format!("the check did not pass, so {out} stays as it is"))?;
     }
-    Ok(())
+    let marker = file.helper(PENDING);
+    let is_marked_here = !args.exec.is_empty() && !marker.exists();
+    if is_marked_here {
+        fs::write(&marker, "").with_context(cannot_write)?;
+    }
+    let replaced = draft.replace(file.path()).inspect(|()| info!(file = %out, "written"));
+    if replaced.is_err() && is_marked_here {
+        fs::remove_file(marker).with_context(cannot_write)?;
+    }
+    replaced.with_context(cannot_write)
+}
+
+/// Runs the command unless it has succeeded since the last replacement.
+pub(super) async fn run_pending(
+    file: &LockedFile,
+    args: &RenderArgs,
+    runner: &mut Runner,
+) -> anyhow::Result<()> {
+    let marker = file.helper(PENDING);
+    if args.exec.is_empty() || !marker.exists() {
+        return Ok(());
+    }
+    runner.run(command(&args.exec), "").await?;
+    fs::remove_file(&marker).with_context(|| format!("cannot remove {}", marker.display()))
 }
 
 /// The path in place of `{}`, or else at the end: a check that is not given it would pass the old file unnoticed.
