@@ -126,6 +126,11 @@ pub(crate) struct Inner {
     pub(crate) served: watch::Receiver<()>,
     pub(crate) disk: Option<DiskWatch>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
+    /// The services that no request may change.
+    pub(crate) reserved: watch::Sender<Vec<String>>,
+    /// Where its name server listens.
+    #[cfg(feature = "dns")]
+    pub(crate) dns: std::sync::OnceLock<SocketAddr>,
 }
 
 impl NodeHandle {

@@ -8,17 +8,17 @@ use super::config;
 use super::door::Door;
 use super::grant::Grant;
 use super::keys;
-use super::problem::{Asked, Body, Failure, full, no_such_service, problem};
+use super::problem::{Asked, Body, Failure, no_such_service, problem};
 use super::server::Admission;
-use crate::client::SIGN_OF_LIFE;
+use super::{cluster, sse};
 use crate::events::{Preamble, Start};
 use crate::handle::NodeHandle;
 use crate::store_driver::StoreDriver;
-use crate::trust::{InvalidTokenId, TokenId, ended};
+use crate::trust::{InvalidTokenId, TokenId};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
-use axum::response::sse::{Event, KeepAlive, Sse};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
+use axum::response::sse::Event;
 use axum::{Extension, Json};
 use futures_util::{StreamExt, stream};
 use rumormill_api::{
@@ -27,7 +27,6 @@ use rumormill_api::{
 };
 use rumormill_core::{NodeId, Service, TraceRecord};
 use serde::Deserialize;
-use std::convert::Infallible;
 use std::time::Duration;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -42,6 +41,7 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .routes(routes!(withdraw))
         .merge(keys::router())
         .routes(routes!(watch))
+        .merge(cluster::router())
         .merge(config::router())
         .routes(routes!(join))
         .routes(routes!(leave))
@@ -108,12 +108,14 @@ async fn services(State(node): State<NodeHandle>) -> Result<Json<ServiceList>, F
 /// Says which service the asked node offers, and how it does.
 #[utoipa::path(post, path = "/services", tag = "cluster", request_body = ServiceBody, responses(
     (status = 200, description = "The services, by node and name", body = ServiceList),
+    (status = 409, description = "The node's configuration declares this service", body = Problem),
 ))]
 async fn publish(
     State(node): State<NodeHandle>,
     Body(body): Body<ServiceBody>,
 ) -> Result<Json<ServiceList>, Failure> {
     let ServiceBody { name, health, reason, address, port, tags, ttl_ms } = body;
+    check_unreserved(&name, &node)?;
     node.publish(Service { name, health, reason, address, port, tags, ttl_ms }).await?;
     services(State(node)).await
 }
@@ -124,15 +126,25 @@ async fn publish(
 ), responses(
     (status = 200, description = "The services that are left, by node and name", body = ServiceList),
     (status = 404, description = "The asked node offers no such service", body = Problem),
+    (status = 409, description = "The node's configuration declares this service", body = Problem),
 ))]
 async fn withdraw(
     State(node): State<NodeHandle>,
     Path(name): Path<String>,
 ) -> Result<Json<ServiceList>, Failure> {
+    check_unreserved(&name, &node)?;
     if !node.withdraw(&name).await? {
         return Err(no_such_service(&name));
     }
     services(State(node)).await
+}
+
+fn check_unreserved(name: &String, node: &NodeHandle) -> Result<(), Failure> {
+    if !node.0.reserved.borrow().contains(name) {
+        return Ok(());
+    }
+    let detail = format!("'{name}' is declared in the node's configuration; change it there");
+    Err(problem(StatusCode::CONFLICT, "declared-service", "A declared service", detail))
 }
 
 /// Shows what the node did in each minute of the last day.
@@ -206,10 +218,6 @@ async fn watch(
     let header = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let start = header.or(last_event_id).map_or(Start::Now, Start::After);
     let (told, events) = node.watch_from(&prefix, start).await?;
-    // Without a key nobody has shown anything before this.
-    if !admission.let_watch(grant.has_key) {
-        return Ok(full());
-    }
     let reset = || Event::default().event("reset").data("{}");
     let first = match told {
         Preamble::Nothing => None,
@@ -218,12 +226,7 @@ async fn watch(
         Preamble::Everything { place, is_empty: true } => Some(reset().id(place)),
         Preamble::Everything { .. } => Some(reset()),
     };
-    let removed = Box::pin(ended(grant.bond));
-    let lines =
-        stream::iter(first).chain(events.told().map(line)).map(Ok::<_, Infallible>).take_until(removed);
-    let events = Sse::new(lines).keep_alive(KeepAlive::new().interval(SIGN_OF_LIFE));
-    // nginx collects what comes unless it is told not to.
-    Ok(([("x-accel-buffering", "no")], events).into_response())
+    Ok(sse::respond(stream::iter(first).chain(events.told().map(line)), grant, &admission))
 }
 
 fn line(event: exact::WatchEvent) -> Event {

@@ -16,6 +16,10 @@ mod door;
 mod gossip;
 mod grant;
 mod keys;
+mod cluster;
+#[cfg(feature = "dns")]
+mod dns;
+mod sse;
 mod metrics;
 mod observe;
 mod peers;

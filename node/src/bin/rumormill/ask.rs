@@ -2,20 +2,21 @@
 //! or, with `--json`, as the node's own JSON.
 
 use crate::args::{Ask, Target};
-use crate::connect::{Method, client, explain, print_json};
+use crate::connect::{Method, client, explain, plain, print_json};
 use crate::exit::Exit;
 use crate::table::{print, table, unread};
-use crate::{backup, input, keyring};
+use crate::{backup, exec, input, keyring, owners, render, service};
 use anyhow::anyhow;
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
 use rumormill_api::{
-    CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberList, MemberView,
+    CounterBody, CounterView, DeleteView, DiskView, DnsView, JoinBody, JoiningView, MemberList, MemberView,
     Protection, RevokeBody, SetKind, StatusView, StoreView,
 };
 use rumormill_core::{Generation, Kind};
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::trust::RENEW_BEFORE;
+use serde::Serialize;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -37,16 +38,20 @@ pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
         Ask::Members(target) => members(&target).await,
         Ask::Keys { prefix, target } => keys(&prefix, &target).await,
         Ask::Get { key, no_newline, target } => get(&key, no_newline, &target).await,
-        Ask::Set { key, value, value_json, target } => {
+        Ask::Set { key, value, value_json, ttl_ms, target } => {
             let value = if value == "-" { input::value().map_err(Exit::usage)? } else { value };
-            set(&key, &value, value_json, &target).await
+            set(&key, &value, value_json, ttl_ms, &target).await
         }
         Ask::Del { key, target } => delete(&key, &target).await,
         Ask::Incr { counter, by, target } => increment(&counter, by, &target).await,
-        Ask::Watch { prefix, target } => tokio::select! {
-            ended = watch(&prefix, &target) => ended,
+        Ask::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
+        Ask::Watch(args) => tokio::select! {
+            ended = watch(&args.prefix, &args.target) => ended,
             () = unread() => Ok(()),
         },
+        Ask::Render(args) => render::run(&args).await,
+        Ask::Service(command) => service::run(command).await,
+        Ask::Owners(args) => owners::run(&args).await,
         Ask::Revoke { revoked, target } => revoke(revoked, &target).await,
         Ask::Backup { prefix, target } => backup::backup(&prefix, &target).await,
         Ask::Restore(args) => backup::restore(&args).await,
@@ -59,9 +64,19 @@ pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
 }
 
 async fn status(target: &Target) -> anyhow::Result<()> {
-    let status: StatusView = client(target)?.get("status").await.map_err(explain)?;
+    #[derive(Serialize)]
+    struct Whole {
+        #[serde(flatten)]
+        status: StatusView,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        dns: Option<DnsView>,
+    }
+    let client = client(target)?;
+    let status: StatusView = client.get("status").await.map_err(explain)?;
+    // Nodes without a name server, older ones among them, do not answer this.
+    let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
-        return print_json(&status);
+        return print_json(&Whole { status, dns });
     }
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
@@ -85,7 +100,16 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("uptime", seconds(status.uptime_ms)),
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
     ];
-    print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).concat())
+    let rows = rows.into_iter().chain(dns.map(|dns| ("dns", names(dns))));
+    print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
+}
+
+fn names(DnsView { listen, left_out }: DnsView) -> String {
+    if left_out.is_empty() {
+        listen
+    } else {
+        format!("{listen}; LEFT OUT, no valid name: {}", left_out.join(", "))
+    }
 }
 
 fn disk(disk: Option<&DiskView>) -> String {
@@ -193,7 +217,13 @@ async fn get(key: &str, no_newline: bool, target: &Target) -> anyhow::Result<()>
     print(&format!("{}{}", plain(&entry.value), if no_newline { "" } else { "\n" }))
 }
 
-async fn set(key: &str, value: &str, value_json: bool, target: &Target) -> anyhow::Result<()> {
+async fn set(
+    key: &str,
+    value: &str,
+    value_json: bool,
+    ttl_ms: Option<u64>,
+    target: &Target,
+) -> anyhow::Result<()> {
     let value = if value_json {
         let why =
             |error| Exit::usage(format!("'{value}' is not JSON ({error}); leave --value-json out for text"));
@@ -202,7 +232,7 @@ async fn set(key: &str, value: &str, value_json: bool, target: &Target) -> anyho
         Json(to_raw_value(value)?)
     };
     let path = format!("keys/{}", key_path(key));
-    let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
+    let body = SetBody { value, ttl_ms, kind: SetKind::Register };
     let entry: EntryView = client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain)?;
     if target.json {
         print_json(&entry)
@@ -360,11 +390,6 @@ async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
         return print_json(&revoked);
     }
     print(&format!("the token {} is worth nothing from now on\n", revoked.token))
-}
-
-/// A value for people: text as it is, everything else as JSON.
-fn plain(value: &Json) -> String {
-    serde_json::from_str::<String>(value.0.get()).unwrap_or_else(|_| value.0.get().to_owned())
 }
 
 /// A value in one short line.

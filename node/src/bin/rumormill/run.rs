@@ -3,16 +3,18 @@
 //! otherwise take it for one that somebody told to leave.
 
 use crate::args::RunArgs;
+use crate::checks::Checks;
 use crate::config::{self, Settings, known};
 use crate::keyfile::Watched;
 use crate::logs::Log;
 use crate::signals::{self, End};
-use crate::{keyfile, service, start};
-use anyhow::anyhow;
+use crate::{keyfile, start, systemd};
+use anyhow::{Context, anyhow};
 use rumormill_core::Address;
+use rumormill_node::dns::DnsServer;
 use rumormill_node::trust::file::default_path;
 use rumormill_node::trust::{KeyFileError, Keys};
-use rumormill_node::{ExitReason, LogControl, Node, NodeHandle};
+use rumormill_node::{ExitReason, LogControl, Node, NodeBuilder, NodeHandle};
 use std::io::{IsTerminal, stdin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,12 +65,14 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     }
     // Whoever sends a signal from here on is heard, even while the node starts.
     let (mut ends, mut hangups) = (signals::Ends::new()?, signals::Hangups::new()?);
-    let node = builder.start().await.map_err(start::explain)?;
+    let node = start_with_dns(builder, &settings).await?;
     info!(node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
+    let mut checks = Checks::default();
+    checks.configure(&settings.services, &node).await;
     let ready = node.clone();
     tokio::spawn(async move {
         if ready.ready().await.is_ok() {
-            service::is_ready();
+            systemd::is_ready();
         }
     });
     let in_terminal = stdin().is_terminal();
@@ -77,7 +81,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     loop {
         tokio::select! {
             end = ends.next() => {
-                service::stops();
+                systemd::stops();
                 if end == End::System {
                     drain(&node, &settings, &mut ends).await;
                 }
@@ -92,6 +96,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                     break;
                 }
                 settings = reload(&args, settings, &node, &log).await;
+                checks.configure(&settings.services, &node).await;
                 watched.hurry();
             }
             keys = watched.changed() => exchange(&node, keys).await,
@@ -113,6 +118,19 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     node.shutdown().await;
     info!("stopped");
     Ok(())
+}
+
+/// The name server takes its port first, so that no node joins its cluster only to end again.
+async fn start_with_dns(builder: NodeBuilder, settings: &Settings) -> anyhow::Result<NodeHandle> {
+    let Some(listen) = &settings.dns else { return builder.start().await.map_err(start::explain) };
+    let dns = DnsServer::bind(listen).await;
+    let dns = dns.with_context(|| format!("cannot answer DNS on {listen} (--dns names another address)"))?;
+    if !dns.local_addr().ip().is_loopback() {
+        warn!(dns = listen, "whoever reaches this address can look up nodes and services, without a key");
+    }
+    let node = builder.start().await.map_err(start::explain)?;
+    dns.start(&node, settings.dns_ttl_s).await?;
+    Ok(node)
 }
 
 fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
@@ -193,7 +211,9 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
         return settings;
     }
     info!(log = log.filter(), tuning = ?next.tuning, "read the configuration again");
-    let fixed = known().into_iter().filter(|key| key.field.is_none() && key.name != "log");
+    let fixed = known()
+        .into_iter()
+        .filter(|key| key.field.is_none() && !["log", "services"].contains(&key.name.as_str()));
     let changed = fixed.filter(|key| {
         next.origins.get(&key.name).map(|now| &now.0) != settings.origins.get(&key.name).map(|was| &was.0)
     });
@@ -202,7 +222,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
         warn!(keys = changed.join(", "), "these change only when the node is started again");
     }
     // What has not taken effect stays as it was, and is told again the next time.
-    Settings { log: next.log, tuning: next.tuning, ..settings }
+    Settings { log: next.log, tuning: next.tuning, services: next.services, ..settings }
 }
 
 async fn stdin_ended(wanted: bool) {

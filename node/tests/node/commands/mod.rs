@@ -25,6 +25,18 @@ mod mishaps;
 mod figures;
 /// What is wrong on a command line, and what is said of it.
 mod usage;
+/// A command that runs when a key changes.
+mod exec;
+/// Files from templates.
+mod render;
+/// Services, with checks and without.
+mod services;
+/// The name server, over its sockets.
+mod dns;
+/// The blocks of `docs/recipes.md`.
+mod recipes;
+/// A node in a folder, and scripts that run there.
+mod scene;
 
 use crate::support::LIMIT;
 use rumormill_node::trust::file;

@@ -3,8 +3,11 @@
 use super::key::KeyArgs;
 use crate::words;
 use clap::{Args as ClapArgs, Subcommand};
+use rumormill_core::Health;
+use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::builder::DEFAULT_CLUSTER;
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// A question to a running node.
@@ -48,6 +51,9 @@ pub(crate) enum Ask {
         /// The value is JSON
         #[arg(long)]
         value_json: bool,
+        /// The key expires after so many milliseconds, unless it is set again
+        #[arg(long, value_name = "MS")]
+        ttl_ms: Option<u64>,
         #[command(flatten)]
         target: Target,
     },
@@ -74,17 +80,19 @@ pub(crate) enum Ask {
     },
     /// Follow changes as they arrive, until stopped; it goes on after the node was started again
     #[command(
-        after_help = "Examples:\n  rumormill watch\n  rumormill watch app/ --json | jq .entry.value\n\n\
+        after_help = "Examples:\n  rumormill watch\n  rumormill watch app/ --json | jq .entry.value\n  \
+                      rumormill watch app/ --state app.state --exec systemctl reload app\n\n\
                       If the node cannot tell which changes were missed, --json prints {\"reset\":true} and then every current \
                       key. Discard what was printed before."
     )]
-    Watch {
-        /// Only keys that start with this
-        #[arg(default_value = "")]
-        prefix: String,
-        #[command(flatten)]
-        target: Target,
-    },
+    Watch(WatchArgs),
+    /// Write a file from a template of keys, services and members, and again when they change
+    Render(RenderArgs),
+    /// Publish, withdraw and list services
+    #[command(subcommand)]
+    Service(ServiceCommand),
+    /// Name the healthy nodes that a key belongs to: a preference, not a lock
+    Owners(OwnersArgs),
     /// Show which keys are in force at which nodes, to see whether an old one can go
     Keyring(Target),
     /// Make a token worth nothing, everywhere and for good
@@ -148,6 +156,115 @@ pub(crate) struct RestoreArgs {
     pub(crate) dry_run: bool,
     #[command(flatten)]
     pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct WatchArgs {
+    /// Only keys that start with this
+    #[arg(default_value = "")]
+    pub(crate) prefix: String,
+    /// Run a command, without a shell, for each key whose value differs from the one that it last ran for. All that
+    /// follows is the command. It gets RUMORMILL_KEY, RUMORMILL_VALUE, RUMORMILL_KIND and RUMORMILL_EVENT (change or
+    /// gone), and the entry as JSON on stdin
+    #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true, conflicts_with = "json")]
+    pub(crate) exec: Vec<OsString>,
+    /// Do not run it for what is there at the first start
+    #[arg(long, requires = "exec")]
+    pub(crate) only_new: bool,
+    /// Note in this file what it has run for, and go on from there after a restart
+    #[arg(long, value_name = "FILE", requires = "exec", value_parser = words::path_flag())]
+    pub(crate) state: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "Examples:\n  rumormill owners user/17 --n 3\n  rumormill owners cron --watch")]
+pub(crate) struct OwnersArgs {
+    /// The key; it need not be in the store
+    #[arg(value_name = "KEY", value_parser = key)]
+    pub(crate) owned: String,
+    /// How many nodes, first choice first
+    #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) n: u32,
+    /// Print another line whenever the list changes, until stopped
+    #[arg(long)]
+    pub(crate) watch: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(mut_arg("json", |json| json.hide(true)), after_help = "\
+A template is Jinja, with key(KEY), keys(PREFIX), service(NAME), services(), members(), node() and owners(KEY, N).
+
+Examples:
+  rumormill render app.conf.j2 -
+  rumormill render nginx.conf.j2 nginx.conf --check 'nginx -t -c {}' --exec nginx -s reload")]
+pub(crate) struct RenderArgs {
+    /// The template; it is read at the start
+    #[arg(value_parser = words::path_flag())]
+    pub(crate) template: PathBuf,
+    /// The file to write. `-` prints the text once
+    #[arg(value_parser = words::path_flag())]
+    pub(crate) out: PathBuf,
+    /// Write it once and end
+    #[arg(long)]
+    pub(crate) once: bool,
+    /// A command, in quotes, that must accept each new text first. It gets the path of a file with that text in place
+    /// of {}, or else as its last argument
+    #[arg(long, value_name = "CMD", value_parser = words::command)]
+    pub(crate) check: Option<Box<[String]>>,
+    /// Run a command, without a shell, when the file has changed. All that follows is the command
+    #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
+    pub(crate) exec: Vec<OsString>,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ServiceCommand {
+    /// Publish a service of the asked node, without a check, until that node stops
+    #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n\n\
+                      For a service that has a check or outlasts a restart, use `services` in the node's configuration.")]
+    Add {
+        /// What it is called; it replaces one of this name
+        name: String,
+        /// Its port
+        #[arg(long)]
+        port: Option<u16>,
+        /// Its host, as an IP address or a name [default: that of the node]
+        #[arg(long, value_name = "HOST")]
+        address: Option<String>,
+        /// A label, like version=2; may be given several times
+        #[arg(long, value_name = "NAME=VALUE", value_parser = read_tag)]
+        tag: Vec<(String, String)>,
+        /// up, degraded or down
+        #[arg(long, default_value_t = Health::Up, value_parser = words::word::<Health>)]
+        health: Health,
+        /// Why it has that health
+        #[arg(long)]
+        reason: Option<String>,
+        /// It is down after so many milliseconds, unless it is added again
+        #[arg(long, value_name = "MS")]
+        ttl_ms: Option<u64>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Withdraw a service of the asked node, and list the instances that are left
+    Remove {
+        /// What it is called
+        name: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// List the services of all nodes, with their health
+    List {
+        /// Only those of this name
+        name: Option<String>,
+        #[command(flatten)]
+        target: Target,
+    },
 }
 
 /// The node that is asked.
