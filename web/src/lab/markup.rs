@@ -149,7 +149,7 @@ impl Lab {
         let table = if view.view_kind == ViewKind::Table {
             html! {
                 <NodeTable rows={view.rows.clone()} page={view.page} pages={view.pages()} selected={view.selected}
-                    believer={believer(view)} newest={view.write.is_none()}
+                    believer={believer(view)}
                     recorded={view.replay.is_some()} on={on.clone()} />
             }
         } else {

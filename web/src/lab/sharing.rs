@@ -2,6 +2,7 @@
 //! play the run again for the trace and its hash.
 
 use super::model::action::{Action, ViewKind};
+use super::panel::node_table::NODE_FIELDS;
 use super::place::{Lab, Msg};
 use super::wire::protocol::{self, Command, Report};
 use super::wire::protocol::{Record, Retraced};
@@ -185,7 +186,9 @@ impl Lab {
                 let text = csv::curve(self.view.borrow().series.samples());
                 files::save(&self.file("curve.csv"), "text/csv", &text)
             }
-            Kept::Nodes => files::save(&self.file("nodes.csv"), "text/csv", &csv::nodes(&record.rows)),
+            Kept::Nodes => {
+                files::save(&self.file("nodes.csv"), "text/csv", &csv::table(NODE_FIELDS, &record.rows))
+            }
             Kept::Scenario => {
                 let hash = match &sharing.hash {
                     Some(Ok(hash)) => format!("# Its trace hash: {hash:016x}\n"),

@@ -5,7 +5,7 @@
 pub mod dial;
 pub mod model;
 mod picture;
-mod panel;
+pub(crate) mod panel;
 
 mod course;
 mod layout;

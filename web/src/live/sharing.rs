@@ -3,6 +3,7 @@
 use super::model::knowledge;
 use super::model::state::View;
 use super::panel::export::ExportDialog;
+use super::panel::members::MEMBER_FIELDS;
 use super::place::{Live, Msg};
 use super::session::Model;
 use crate::{
@@ -113,7 +114,7 @@ impl Live {
 
 /// The members as a table, as they stood at the model's moment: the picture beside it is of that moment too.
 fn members(model: &Model) -> String {
-    csv::members(&knowledge::rows(&model.view.borrow(), model.now_ms()))
+    csv::table(MEMBER_FIELDS, &knowledge::rows(&model.view.borrow(), model.now_ms()))
 }
 
 /// The traffic as a table, up to the model's moment.

@@ -1,10 +1,9 @@
 //! Tables as comma-separated values, for spreadsheets and scripts. Names of nodes hold no commas, and nothing else here
 //! but an address is text of the user's. Pure.
 
-use crate::draw::nodes::News;
-use crate::lab::wire::protocol::{Row, Sample};
-use crate::live::model::knowledge::MemberRow;
+use crate::lab::wire::protocol::Sample;
 use crate::live::model::rates::Rates;
+use crate::ui::RowField;
 
 /// The charts' curve: a line for each point.
 pub fn curve(samples: &[Sample]) -> String {
@@ -23,53 +22,12 @@ pub(crate) fn seconds(at_us: u64) -> String {
     format!("{}.{:06}", at_us / 1_000_000, at_us % 1_000_000)
 }
 
-/// The table of nodes. Where nothing is known of a node, because it is down or was not recorded, nothing stands.
-pub fn nodes(rows: &[Row]) -> String {
-    let mut text =
-        "node,state,has_latest_write,keys,members_active,links,sent,throttled,suspected_by\n".to_owned();
-    for row in rows {
-        let Row { node: _, id, state, news, suspected_by, told, keys, active, links, sent, throttled } = row;
-        let state = state.as_str();
-        let has = match news {
-            News::Has => "true",
-            News::Lacks => "false",
-            News::Unknown => "",
-        };
-        let counts =
-            if *told { format!("{keys},{active},{links},{sent},{throttled}") } else { ",,,,".to_owned() };
-        text.push_str(&format!("{id},{state},{has},{counts},{suspected_by}\n"));
-    }
-    text
-}
-
-/// The table of a live cluster's members. Where something is not known, nothing stands.
-pub fn members(rows: &[MemberRow]) -> String {
-    let mut text =
-        "member,health,address,incarnation,linked,unanswered_ms,knows,holds_active,holds_known,report_age_ms\n"
-            .to_owned();
-    let told = |value: Option<u64>| value.map(|value| value.to_string()).unwrap_or_default();
-    for row in rows {
-        let MemberRow {
-            id,
-            is_self: _,
-            health,
-            address,
-            incarnation,
-            is_linked,
-            unanswered_ms,
-            knowledge,
-            sees,
-            report_age_ms,
-            has: _,
-        } = row;
-        let (health, address) = (health.as_str(), cell(address.as_deref().unwrap_or_default()));
-        let (silent, knows, age) = (told(*unanswered_ms), cell(&knowledge.words()), told(*report_age_ms));
-        let (active, known) = (told(sees.map(|it| it.0.into())), told(sees.map(|it| it.1.into())));
-        text.push_str(&format!(
-            "{id},{health},{address},{incarnation},{is_linked},{silent},{knows},{active},{known},{age}\n"
-        ));
-    }
-    text
+/// A table of the page. Where something is not known, nothing stands.
+pub fn table<R>(fields: &[RowField<R>], rows: &[R]) -> String {
+    let line =
+        |of: &dyn Fn(&RowField<R>) -> String| fields.iter().map(of).collect::<Vec<_>>().join(",") + "\n";
+    let lines = rows.iter().map(|row| line(&|field| cell(&(field.value)(row).unwrap_or_default())));
+    line(&|field| field.name.to_owned()) + &lines.collect::<String>()
 }
 
 /// A live node's traffic: a line for each second, the last of which is `newest` since the Unix epoch. Of a second that
@@ -104,8 +62,11 @@ fn cell(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::wire::protocol::NodeState;
-    use crate::live::model::knowledge::{Health, Knowledge};
+    use crate::draw::nodes::News;
+    use crate::lab::panel::node_table::NODE_FIELDS;
+    use crate::lab::wire::protocol::{NodeState, Row};
+    use crate::live::model::knowledge::{Health, Knowledge, MemberRow};
+    use crate::live::panel::members::MEMBER_FIELDS;
     use rumormill_core::NodeId;
 
     #[test]
@@ -134,10 +95,10 @@ mod tests {
             throttled: 5,
         };
         let gone = Row { state: NodeState::Down, told: false, suspected_by: 6, ..row.clone() };
-        let table = nodes(&[row, gone]);
+        let table = table(NODE_FIELDS, &[row, gone]);
         let lines: Vec<&str> = table.lines().skip(1).collect();
         assert_eq!(lines, ["n07,alive,false,1,2,3,4,5,0", "n07,down,false,,,,,,6"]);
-        for table in [curve(&[]), nodes(&[])] {
+        for table in [curve(&[]), super::table(NODE_FIELDS, &[])] {
             assert_eq!(table.lines().count(), 1);
         }
     }
@@ -157,7 +118,7 @@ mod tests {
             has: None,
         };
         let unknown = MemberRow { address: None, sees: None, report_age_ms: None, ..row.clone() };
-        let table = members(&[row, unknown]);
+        let table = table(MEMBER_FIELDS, &[row, unknown]);
         let lines: Vec<&str> = table.lines().skip(1).collect();
         let told = "n1,alive,\"ws://n1/a,\"\"b\"\"\",3,true,,2 writes behind,4,5,70";
         assert_eq!(lines, [told, "n1,alive,,3,true,,2 writes behind,,,"]);

@@ -25,4 +25,4 @@ pub use menu::Menu;
 pub use notice::{Announcer, Empty, Notice};
 pub use panel::{Panel, back, way};
 pub use segmented::{Choice, Segmented};
-pub use table::{Column, Facts, Table};
+pub use table::{Column, Facts, RowField, Table};

@@ -41,12 +41,12 @@ async fn a_cut_parts_the_nodes_a_heal_unites_them_and_who_crashes_is_missed() {
     browser.text(&by_testid("inspector"), |text| text.contains("Node n08")).await;
     browser.text(&by_testid("store"), |text| text.contains("hello")).await;
 
-    click(&browser, "crash-7").await;
+    click(&browser, "node-crash-7").await;
     browser.text(&by_testid("row-7"), |text| text.contains("down")).await;
     set(&browser, "speed", "1").await;
     click(&browser, "play").await;
     browser.text(&by_testid("believed"), |text| text == "49 alive, 1 down").await;
-    click(&browser, "restart-7").await;
+    click(&browser, "node-restart-7").await;
     browser.text(&by_testid("believed"), |text| text == "50 alive").await;
     status(&browser, "Converged, 50 of 50").await;
     browser.assert_quiet_console().await;
@@ -66,7 +66,7 @@ async fn any_moment_is_a_move_of_the_slider_away_and_acting_there_forks() {
     until("the same again", LIMIT, async || (text(&browser, "covered").await == then).then_some(())).await;
 
     moment(&browser, 3.0).await;
-    click(&browser, "crash-12").await;
+    click(&browser, "node-crash-12").await;
     browser.text(&by_testid("branch-1"), |text| text == "crash n12 at 3.000 s").await;
     browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
     rounds(&browser, 1).await;

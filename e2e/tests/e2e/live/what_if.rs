@@ -67,7 +67,7 @@ async fn a_live_cluster_is_taken_into_the_lab_and_labelled_a_model() {
         assert!(store.contains(part), "{part}: {store}");
     }
     browser.screenshot("lab-what-if-store").await;
-    click(&browser, "crash-1").await;
+    click(&browser, "node-crash-1").await;
     state(1, "down").await;
 
     for _ in 0..3 {

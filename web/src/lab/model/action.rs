@@ -1,6 +1,7 @@
 //! What the user can do in the Lab, as data.
 
 use crate::browser::files::Given;
+use crate::lab::model::faults::Fault;
 use crate::lab::model::handover::Handover;
 use crate::lab::wire::protocol::{MessageRef, Operation};
 use crate::lab::wire::sentences::Choice;
@@ -37,49 +38,6 @@ pub enum Trial {
     Cut,
     /// All cuts end.
     Heal,
-}
-
-/// What can be done to two nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Between {
-    /// What the first sends never reaches the second.
-    CutOneWay,
-    /// Messages between them take a second.
-    Delay,
-    /// Messages between them take as long as everywhere.
-    EndDelay,
-    /// Both write one key at once, and both values are kept.
-    Conflict,
-}
-
-impl Between {
-    /// The operations that it takes.
-    pub fn operations(self, a: u32, b: u32) -> Vec<Operation> {
-        let put = |node, value: &str| Operation::Put { node, key: "choice".into(), value: value.into() };
-        match self {
-            Self::CutOneWay => vec![Operation::CutOneWay { from: a, to: b }],
-            Self::Delay => vec![Operation::DelayLink { a, b, latency_us: Some(1_000_000) }],
-            Self::EndDelay => vec![Operation::DelayLink { a, b, latency_us: None }],
-            Self::Conflict => vec![put(a, "tea"), put(b, "coffee")],
-        }
-    }
-}
-
-/// What can be done to the selected node, beyond a crash, a cut and a write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Turn {
-    /// Its process stands still, or goes on.
-    PauseOrResume,
-    /// It starts again with the store that it had.
-    RestartWithData,
-    /// It says goodbye and stops.
-    Leave,
-    /// It handles everything late.
-    Slow,
-    /// Its clock is set ahead.
-    ClockAhead,
-    /// In time again, its clock right.
-    Well,
 }
 
 /// What the user did.
@@ -145,30 +103,24 @@ pub enum Action {
     SelectByRows(i64),
     /// Does something to the cluster.
     Do(Operation),
-    /// Crashes the selected node, or restarts it.
-    CrashOrRestart,
+    /// Does something to a node; to the selected one, if none is named.
+    Fault(&'static Fault, Option<u32>),
     /// Does something to the cluster without choosing a node.
     Try(Trial),
     /// Cuts the network in two halves.
     CutHalves,
-    /// Cuts the selected node off from the others.
-    CutOff,
     /// Writes what stands in the form at the selected node.
     Write,
     /// Deletes the key in the form at the selected node.
     DeleteKey,
     /// Takes the inspected message out, or the next one that the selected node sends or gets.
     DropNext,
-    /// Does something to the selected node.
-    ToSelected(Turn),
     /// Wants to name the other node of a link, for this.
-    AskOther(Between),
+    AskOther(&'static Fault),
     /// Named the other node of a link.
     Other(String),
     /// Has named the other node, and wants what was asked for.
     OtherNamed,
-    /// Does something to the selected node and the one in the form.
-    WithOther(Between),
     /// Adds one to the counter in the form at the selected node.
     Increment,
     /// Changed the form's key.
@@ -218,7 +170,7 @@ pub enum Action {
 }
 
 /// The form with which one writes at a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Form {
     /// The register's key.
     pub key: String,
@@ -229,7 +181,7 @@ pub struct Form {
     /// The other node of a link, as typed.
     pub other: String,
     /// What is to be done once the other node is named.
-    pub between: Option<Between>,
+    pub between: Option<&'static Fault>,
     /// How many values were proposed.
     proposed: usize,
 }

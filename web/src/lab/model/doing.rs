@@ -1,26 +1,23 @@
 //! What the user does to the cluster: which operation it is, at which node, or what is missing for it. Pure. What an
 //! operation means to the simulator is told in `operation`.
 
-use crate::lab::model::action::{Between, Side, Trial, Turn};
+use crate::lab::model::action::{Side, Trial};
+use crate::lab::model::faults::{Effect, Fault};
 use crate::lab::model::presets::{REAL_TIME, SLOW};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Command, Detail, Flight, Frame, MessageRef, NodeState, Operation};
 use rumormill_core::Strategy;
 
-/// How late a slowed node is.
-const SLOW_US: u64 = 500_000;
-/// How far a clock is set ahead.
-const SKEW_US: i64 = 60_000_000;
+const UNCHANGEABLE: &str = "A recording can be looked at, not changed. The Lab has clusters to break.";
 
 impl View {
     pub(in crate::lab) fn perform(&mut self, operation: Operation) -> Vec<Command> {
         self.perform_all(vec![operation])
     }
 
-    fn perform_all(&mut self, operations: Vec<Operation>) -> Vec<Command> {
+    pub(super) fn perform_all(&mut self, operations: Vec<Operation>) -> Vec<Command> {
         if self.replay.is_some() {
-            self.refused =
-                Some("A recording can be looked at, not changed. The Lab has clusters to break.".to_owned());
+            self.refused = Some(UNCHANGEABLE.to_owned());
         }
         if self.scenario.is_none() {
             return Vec::new();
@@ -75,45 +72,34 @@ impl View {
 
     /// Does something to the selected node. Without one it is said what is missing.
     pub(in crate::lab) fn at_selected(&mut self, operation: impl FnOnce(u32) -> Operation) -> Vec<Command> {
-        if let Some(node) = self.selected {
-            return self.perform(operation(node));
+        match self.selected {
+            Some(node) => self.perform(operation(node)),
+            None => self.ask_for_node(),
         }
+    }
+
+    fn ask_for_node(&mut self) -> Vec<Command> {
         self.refused =
             Some("Select a node first: click one, or use the arrow keys on the picture.".to_owned());
         Vec::new()
     }
 
     /// By what the worker told of it, or, where that is still on its way, by how it is drawn.
-    fn state_of_selected(&self) -> Option<NodeState> {
+    pub(super) fn state_of_selected(&self) -> Option<NodeState> {
         let is_selected = |detail: &&Detail| Some(detail.node) == self.selected;
         let told = self.detail.as_deref().filter(is_selected).map(|detail| detail.state);
         told.or_else(|| self.marks.get(self.selected? as usize).map(|mark| mark.state))
     }
 
-    pub(in crate::lab) fn turn(&mut self, turn: Turn) -> Vec<Command> {
-        let is_paused = self.state_of_selected() == Some(NodeState::Paused);
-        match turn {
-            Turn::PauseOrResume if is_paused => self.at_selected(Operation::Resume),
-            Turn::PauseOrResume => self.at_selected(Operation::Pause),
-            Turn::RestartWithData => self.at_selected(Operation::RestartWithData),
-            Turn::Leave => self.at_selected(Operation::Leave),
-            Turn::Slow => self.at_selected(|node| Operation::Slow { node, delay_us: SLOW_US }),
-            Turn::ClockAhead => self.at_selected(|node| Operation::Skew { node, skew_us: SKEW_US }),
-            Turn::Well => {
-                let mut commands = self.at_selected(|node| Operation::Slow { node, delay_us: 0 });
-                commands.extend(self.at_selected(|node| Operation::Skew { node, skew_us: 0 }));
-                commands
-            }
-        }
-    }
-
     /// The field for the other node is only there for a node that is up.
-    pub(in crate::lab) fn ask_other(&mut self, what: Between) -> Vec<Command> {
+    pub(in crate::lab) fn ask_other(&mut self, what: &'static Fault) -> Vec<Command> {
         let is_up = self.state_of_selected().is_none_or(NodeState::is_up);
-        if self.selected.is_none() || self.replay.is_some() {
-            return self.at_selected(Operation::Resume);
+        if self.selected.is_none() {
+            return self.ask_for_node();
         }
-        if is_up {
+        if self.replay.is_some() {
+            self.refused = Some(UNCHANGEABLE.to_owned());
+        } else if is_up {
             (self.form.between, self.side, self.refused) = (Some(what), Side::Chosen, None);
         } else {
             self.refused = Some("The selected node is not up. Restart it first.".to_owned());
@@ -121,14 +107,16 @@ impl View {
         Vec::new()
     }
 
-    pub(in crate::lab) fn with_other(&mut self, what: Between) -> Vec<Command> {
-        let other = self.node_called(self.form.other.trim()).filter(|other| Some(*other) != self.selected);
-        match (self.selected, other) {
-            (Some(node), Some(other)) => {
+    /// Does something to a node, or to the selected one. The other end of a link stands in the form.
+    pub(in crate::lab) fn inflict(&mut self, fault: &Fault, node: Option<u32>) -> Vec<Command> {
+        let Some(node) = node.or(self.selected) else { return self.ask_for_node() };
+        match (fault.effect, self.node_called(self.form.other.trim()).filter(|other| *other != node)) {
+            (Effect::Node(operations), _) => self.perform_all(operations(node)),
+            (Effect::Link(operations), Some(other)) => {
                 self.form.between = None;
-                self.perform_all(what.operations(node, other))
+                self.perform_all(operations(node, other))
             }
-            _ => {
+            (Effect::Link(_), None) => {
                 let last = self.called(self.nodes().saturating_sub(1));
                 self.refused = Some(format!(
                     "Name another node: {} to {last}, and not the selected one.",
@@ -154,7 +142,7 @@ impl View {
         if let Some(flight) = frame.flights.iter().find(is_inspected) {
             return self.perform(Operation::Drop(flight.id));
         }
-        let Some(node) = self.selected else { return self.at_selected(Operation::Crash) };
+        let Some(node) = self.selected else { return self.ask_for_node() };
         let of_it = |flight: &&Flight| {
             !flight.lost && (u32::from(flight.from) == node || u32::from(flight.to) == node)
         };
@@ -166,11 +154,6 @@ impl View {
                 Vec::new()
             }
         }
-    }
-
-    pub(in crate::lab) fn crash_or_restart(&mut self) -> Vec<Command> {
-        let up = self.state_of_selected().is_none_or(NodeState::is_up);
-        self.at_selected(if up { Operation::Crash } else { Operation::Restart })
     }
 
     pub(in crate::lab) fn write(&mut self) -> Vec<Command> {

@@ -1,7 +1,8 @@
 //! What single keys do. Pure: from a key press to an action.
 
 use crate::browser::page::Key;
-use crate::lab::model::action::{Action, Between, Turn, ViewKind};
+use crate::lab::model::action::{Action, ViewKind};
+use crate::lab::model::faults::{self, Fault};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
 
@@ -22,11 +23,11 @@ pub enum Intent {
     /// The focus in what is said of the selected node or message.
     Inspect,
     /// The focus in the field for the other node, and then this.
-    Name(Between),
+    Name(&'static Fault),
 }
 
-/// Keys and what they do, for the help.
-pub const HELP: [(&str, &str); 30] = [
+/// Keys and what they do, for the help. Faults have theirs in their own list.
+pub const HELP: [(&str, &str); 19] = [
     ("Space", "Play or pause"),
     (". ,", "One event further, back"),
     ("] [", "One round further, back"),
@@ -36,24 +37,13 @@ pub const HELP: [(&str, &str); 30] = [
     ("← → ↑ ↓", "Select a node, on the picture"),
     ("Enter", "Into the inspector, from the picture"),
     ("Esc", "Back"),
-    ("k", "Crash or restart the node"),
-    ("r", "Restart it with its data"),
-    ("z", "Pause or resume it"),
-    ("q", "Let it say goodbye and leave"),
-    ("s", "Slow it down"),
-    ("t", "Set its clock ahead"),
-    ("a", "All well: in time, its clock right"),
     ("w", "Write at the node"),
     ("i", "Increment at the node"),
     ("d", "Delete the key in the form"),
     ("x", "Drop the node's next message"),
-    ("p", "Cut it off from the rest"),
-    ("o", "Cut one way, to a node to be named"),
-    ("l L", "Delay the link to one, end that"),
-    ("v", "A conflict with one"),
     ("c", "Cut in halves"),
     ("h", "Heal all cuts"),
-    ("1 … 8", "The views, in the order of their list"),
+    ("1 2 3 …", "The views, in the order of their list"),
     ("/", "Search events"),
     ("m", "Meter"),
     ("?", "This help"),
@@ -102,27 +92,19 @@ pub fn intent(key: &Key, view: &View) -> Option<Intent> {
         "-" => Action::Speed(view.speed - 0.2),
         "Escape" => Action::Back,
         "x" => Action::DropNext,
-        "k" => Action::CrashOrRestart,
-        "r" => Action::ToSelected(Turn::RestartWithData),
-        "z" => Action::ToSelected(Turn::PauseOrResume),
-        "q" => Action::ToSelected(Turn::Leave),
-        "s" => Action::ToSelected(Turn::Slow),
-        "t" => Action::ToSelected(Turn::ClockAhead),
-        "a" => Action::ToSelected(Turn::Well),
         "d" => Action::DeleteKey,
-        "o" => return Some(Intent::Name(Between::CutOneWay)),
-        "l" => return Some(Intent::Name(Between::Delay)),
-        "L" => return Some(Intent::Name(Between::EndDelay)),
-        "v" => return Some(Intent::Name(Between::Conflict)),
         "w" => Action::Write,
         "i" => Action::Increment,
-        "p" => Action::CutOff,
         "c" => Action::CutHalves,
         "h" => Action::Do(Operation::Heal),
         "m" => Action::Meter,
         "?" => Action::Help(true),
         "/" => return Some(Intent::Search),
-        key => Action::ViewKind(ViewKind::of_key(key)?),
+        key => match faults::of_key(key, view.state_of_selected()) {
+            Some(fault) if fault.is_of_link() => return Some(Intent::Name(fault)),
+            Some(fault) => Action::Fault(fault, None),
+            None => Action::ViewKind(ViewKind::of_key(key)?),
+        },
     };
     Some(Intent::Act(action))
 }
@@ -146,10 +128,10 @@ mod tests {
         check(key("]"), Some(Action::StepRound));
         check(key(","), Some(Action::BackEvent));
         check(key("G"), Some(Action::ToEnd));
-        check(key("k"), Some(Action::CrashOrRestart));
+        check(key("k"), Some(Action::Fault(faults::named("node-crash"), None)));
         check(key("x"), Some(Action::DropNext));
         check(key("y"), None);
-        check(key("z"), Some(Action::ToSelected(Turn::PauseOrResume)));
+        check(key("z"), Some(Action::Fault(faults::named("node-pause"), None)));
         check(Key { target_id: RING_ID.into(), ..key("ArrowLeft") }, Some(Action::SelectBy(-1)));
         check(Key { target_id: RING_ID.into(), ..key("End") }, Some(Action::Select(Some(49))));
         check(key("ArrowLeft"), None);
@@ -163,7 +145,7 @@ mod tests {
         for (keys, what) in HELP {
             let keys = match keys {
                 "Space" => " ",
-                "1 … 8" => "1 2 3 4 5 6 7 8",
+                "1 2 3 …" => "1 2 3 4 5 6 7 8",
                 "+ −" => "+ -",
                 "Esc" => "Escape",
                 "← → ↑ ↓" => "ArrowLeft ArrowRight ArrowUp ArrowDown",
@@ -178,13 +160,27 @@ mod tests {
     }
 
     #[test]
+    fn each_fault_is_reached_by_its_key_wherever_it_is_possible() {
+        use crate::lab::wire::protocol::{Mark, NodeState};
+        let (mut view, _) = View::new();
+        view.act(Action::Select(Some(0)));
+        for state in [NodeState::Alive, NodeState::Paused, NodeState::Down, NodeState::Left] {
+            view.marks = vec![Mark { state, news: false.into() }];
+            for fault in faults::FAULTS.iter().filter(|fault| (fault.applies)(state)) {
+                let either = [Intent::Name(fault), Intent::Act(Action::Fault(fault, None))].map(Some);
+                assert!(either.contains(&intent(&key(fault.key), &view)), "{}, {state:?}", fault.name);
+            }
+        }
+    }
+
+    #[test]
     fn a_key_for_two_nodes_asks_for_the_other_one() {
         let (mut view, _) = View::new();
-        assert_eq!(intent(&key("o"), &view), Some(Intent::Name(Between::CutOneWay)));
-        view.act(Action::AskOther(Between::CutOneWay));
+        assert_eq!(intent(&key("o"), &view), Some(Intent::Name(faults::named("cut-one-way"))));
+        view.act(Action::AskOther(faults::named("cut-one-way")));
         assert!(view.form.between.is_none() && view.refused.is_some(), "from whom?");
         view.act(Action::Select(Some(3)));
-        assert_eq!(view.act(Action::AskOther(Between::CutOneWay)), []);
+        assert_eq!(view.act(Action::AskOther(faults::named("cut-one-way"))), []);
         view.act(Action::Other("n3".into()));
         assert_eq!(view.act(Action::OtherNamed), []);
         assert!(view.refused.is_some() && view.form.between.is_some(), "not with itself: it is asked again");

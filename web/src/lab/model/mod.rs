@@ -3,6 +3,7 @@
 
 pub mod action;
 pub mod doing;
+pub mod faults;
 pub mod follow;
 pub mod log;
 pub mod guide;

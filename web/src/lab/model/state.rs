@@ -304,10 +304,9 @@ impl View {
             Action::SelectBy(steps) => return self.select_by(steps),
             Action::SelectByRows(rows) => return self.select_by(rows * i64::from(self.stride)),
             Action::Do(operation) => return self.perform(operation),
-            Action::CrashOrRestart => return self.crash_or_restart(),
+            Action::Fault(fault, node) => return self.inflict(fault, node),
             Action::Try(trial) => return self.attempt(trial),
             Action::CutHalves => return self.cut_halves(),
-            Action::CutOff => return self.at_selected(|node| Operation::Cut(vec![node])),
             Action::Write => return self.write(),
             Action::Increment => {
                 let key = self.form.counter.clone();
@@ -317,13 +316,11 @@ impl View {
                 let key = self.form.key.clone();
                 return self.at_selected(|node| Operation::Delete { node, key: key.clone() });
             }
-            Action::ToSelected(turn) => return self.turn(turn),
             Action::AskOther(what) => return self.ask_other(what),
             Action::Other(other) => self.form.other = other,
             Action::OtherNamed => {
-                return self.form.between.map(|what| self.with_other(what)).unwrap_or_default();
+                return self.form.between.map(|fault| self.inflict(fault, None)).unwrap_or_default();
             }
-            Action::WithOther(what) => return self.with_other(what),
             // Which message that is shows in the frame, which the place keeps.
             Action::DropNext => {}
             Action::Key(key) => self.form.key = key,

@@ -1,7 +1,8 @@
 use super::*;
 use crate::browser::files::Given;
 use crate::draw::nodes::News;
-use crate::lab::model::action::{Between, Trial, Turn, ViewQuery};
+use crate::lab::model::action::{Trial, ViewQuery};
+use crate::lab::model::faults;
 use crate::lab::model::guide::guide;
 use crate::lab::model::log::LINES_MAX;
 use crate::lab::simulation::worker::Machine;
@@ -48,6 +49,12 @@ impl Pair {
         while let Some(seek) = self.view.take_seek() {
             self.obey(vec![seek]);
         }
+    }
+
+    /// Does to the selected node what a key stands for.
+    fn fault(&mut self, key: &str) {
+        let fault = faults::of_key(key, self.view.state_of_selected()).expect("the key of a fault");
+        self.act(Action::Fault(fault, None));
     }
 
     fn obey(&mut self, commands: Vec<Command>) {
@@ -203,11 +210,11 @@ fn acts_go_to_the_selected_node_and_without_one_say_so() {
         &pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("it is up").entries;
     let entries: Vec<_> = entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_str())).collect();
     assert_eq!(entries, [("color", "\"red\""), ("visits", "1")]);
-    pair.act(Action::CrashOrRestart);
+    pair.fault("k");
     assert_eq!(pair.view.detail.as_ref().map(|detail| detail.state), Some(NodeState::Down));
     pair.act(Action::Write);
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not up")));
-    pair.act(Action::CrashOrRestart);
+    pair.fault("k");
     assert!(pair.view.detail.as_ref().is_some_and(|detail| detail.state.is_up()));
 }
 
@@ -228,7 +235,7 @@ fn cuts_and_heals_show_in_the_standing() {
     pair.act(Action::CutHalves);
     assert_eq!((pair.view.standing(), pair.view.parts), (Standing::Partitioned, 2));
     pair.act(Action::Select(Some(0)));
-    pair.act(Action::CutOff);
+    pair.fault("p");
     assert_eq!(pair.view.parts, 3);
     pair.act(Action::Do(Operation::Heal));
     assert_eq!(pair.view.parts, 1);
@@ -240,14 +247,14 @@ fn a_cut_of_one_way_parts_nobody_is_told_and_can_be_healed() {
     let mut pair = Pair::new();
     pair.act(Action::Select(Some(3)));
     pair.act(Action::Other("7".into()));
-    pair.act(Action::WithOther(Between::CutOneWay));
+    pair.fault("o");
     let words = |view: &View| view.standing().words(&view.spread);
     assert_eq!(words(&pair.view), "Quiet, 1 path cut");
     assert_eq!((pair.view.parts, pair.view.spread.has_cuts()), (1, true));
     assert_eq!(pair.view.signs, PathSigns { cut: true, ..PathSigns::default() });
     let trouble = |view: &View| view.detail.as_ref().expect("selected").trouble.facts();
     assert_eq!(trouble(&pair.view), [("Paths cut", "to n07".to_owned())]);
-    pair.act(Action::WithOther(Between::Delay));
+    pair.fault("l");
     assert_eq!(trouble(&pair.view)[1], ("Slow paths", "to and from n07".to_owned()));
     pair.act(Action::Select(Some(7)));
     assert_eq!(trouble(&pair.view)[0], ("Paths cut", "from n03".to_owned()));
@@ -361,7 +368,7 @@ fn a_fork_has_a_name_and_the_first_run_is_still_there() {
     pair.play(5);
     pair.act(Action::Seek(3_000_000));
     pair.act(Action::Select(Some(12)));
-    pair.act(Action::CrashOrRestart);
+    pair.fault("k");
     assert_eq!((pair.view.branch, pair.view.branches[1].name.as_str()), (1, "crash n12"));
     assert_eq!(pair.view.series.operations().last(), Some(&(3_000_000, Operation::Crash(12))));
     assert!(pair.view.series.samples().iter().all(|sample| sample.at_us <= 3_000_000));
@@ -380,13 +387,13 @@ fn what_concerns_two_nodes_names_the_other() {
     let mut pair = Pair::new();
     pair.act(Action::Select(Some(3)));
     pair.act(Action::Other("3".into()));
-    pair.act(Action::WithOther(Between::CutOneWay));
+    pair.fault("o");
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("n00 to n49")));
     pair.act(Action::Other("n07".into()));
-    for what in [Between::Conflict, Between::Delay, Between::EndDelay, Between::CutOneWay] {
-        pair.act(Action::WithOther(what));
+    for what in ["v", "l", "L", "o"] {
+        pair.fault(what);
     }
-    pair.act(Action::ToSelected(Turn::Well));
+    pair.fault("a");
     pair.act(Action::Do(Operation::Pause(5)));
     assert_eq!((pair.view.refused.clone(), pair.view.series.operations().len()), (None, 8));
     pair.play(20);
@@ -596,7 +603,7 @@ fn a_recording_is_looked_at_and_a_file_that_is_none_changes_nothing() {
     );
     assert_eq!((pair.view.run, pair.view.nodes(), pair.view.now_us), (1, 2, 2_000_000));
     pair.act(Action::Select(Some(1)));
-    pair.act(Action::CrashOrRestart);
+    pair.fault("k");
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not changed")));
 }
 

@@ -22,70 +22,77 @@ pub enum ViewKind {
     Writes,
 }
 
+/// What a view is made of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Form {
+    /// Nodes have places of their own, so that a line can be drawn between them.
+    Places,
+    Lanes,
+    Matrix,
+    Table,
+}
+
+/// Each view with its word in addresses, its title, its form, and whether Live has it; in the order of [`ViewKind`], which is
+/// that of their keys from `1` on.
+const VIEWS: &[(ViewKind, &str, &str, Form, bool)] = &[
+    (ViewKind::Ring, "ring", "Ring", Form::Places, true),
+    (ViewKind::Tree, "tree", "Tree", Form::Places, true),
+    (ViewKind::Way, "way", "Way of the write", Form::Places, true),
+    (ViewKind::Grid, "grid", "Grid", Form::Places, true),
+    (ViewKind::Matrix, "matrix", "Who knows whom", Form::Matrix, true),
+    (ViewKind::SpaceTime, "space-time", "Space-time", Form::Lanes, true),
+    (ViewKind::Table, "table", "Table", Form::Table, true),
+    (ViewKind::Writes, "writes", "Who has what", Form::Matrix, false),
+];
+
 impl ViewKind {
-    /// All, in the order of their keys from `1` on.
-    pub const ALL: [Self; 8] = [
-        Self::Ring,
-        Self::Tree,
-        Self::Way,
-        Self::Grid,
-        Self::Matrix,
-        Self::SpaceTime,
-        Self::Table,
-        Self::Writes,
-    ];
+    /// All, in the order of their keys.
+    pub fn all() -> impl Iterator<Item = Self> {
+        VIEWS.iter().map(|view| view.0)
+    }
 
     /// The word for it.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ring => "ring",
-            Self::Tree => "tree",
-            Self::Way => "way",
-            Self::Grid => "grid",
-            Self::Matrix => "matrix",
-            Self::SpaceTime => "space-time",
-            Self::Table => "table",
-            Self::Writes => "writes",
-        }
+        VIEWS[self as usize].1
     }
 
     /// What the user calls it.
     pub fn title(self) -> &'static str {
-        match self {
-            Self::Ring => "Ring",
-            Self::Tree => "Tree",
-            Self::Way => "Way of the write",
-            Self::Grid => "Grid",
-            Self::Matrix => "Who knows whom",
-            Self::SpaceTime => "Space-time",
-            Self::Table => "Table",
-            Self::Writes => "Who has what",
-        }
+        VIEWS[self as usize].2
+    }
+
+    fn form(self) -> Form {
+        VIEWS[self as usize].3
+    }
+
+    /// Can Live show it?
+    pub fn is_live(&self) -> bool {
+        VIEWS[*self as usize].4
     }
 
     /// The view for a word.
     pub fn parse(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|view_kind| view_kind.as_str() == word)
+        Self::all().find(|view_kind| view_kind.as_str() == word)
     }
 
     /// The view for a key.
     pub fn of_key(key: &str) -> Option<Self> {
-        Self::ALL.get(key.parse::<usize>().ok()?.checked_sub(1)?).copied()
+        Self::all().nth(key.parse::<usize>().ok()?.checked_sub(1)?)
     }
 
     /// Is it drawn, rather than written into a table? The matrix of the Lab is drawn, that of Live is a table.
     pub fn is_drawn(self) -> bool {
-        self.has_places() || self == Self::SpaceTime
+        matches!(self.form(), Form::Places | Form::Lanes)
     }
 
-    /// Do the nodes have places of their own in it, so that a line can be drawn between them?
+    /// Do the nodes have places of their own in it?
     pub fn has_places(self) -> bool {
-        matches!(self, Self::Ring | Self::Tree | Self::Way | Self::Grid)
+        self.form() == Form::Places
     }
 
     /// Does it compare all with all?
     pub fn is_matrix(self) -> bool {
-        matches!(self, Self::Matrix | Self::Writes)
+        self.form() == Form::Matrix
     }
 }
 
@@ -148,7 +155,7 @@ mod tests {
 
     #[test]
     fn words_name_view_kinds() {
-        for view_kind in ViewKind::ALL {
+        for view_kind in ViewKind::all() {
             assert_eq!(ViewKind::parse(view_kind.as_str()), Some(view_kind));
         }
         assert_eq!(ViewKind::parse("globe"), None);

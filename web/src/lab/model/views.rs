@@ -104,9 +104,9 @@ impl View {
             ViewKind::Grid if self.view_kind_is_own => None,
             ViewKind::Grid => Some(format!("{} nodes: shown as a grid", group(u64::from(nodes)))),
             ViewKind::Tree if self.tree().is_some() => {
-                Some("The tree that news takes from node 0".to_owned())
+                Some(format!("The tree that news takes from {}", self.called(0)))
             }
-            ViewKind::Tree => Some("Links that push at once, from the writer on".to_owned()),
+            ViewKind::Tree => Some("Who passes news on to whom, starting at the writer".to_owned()),
             ViewKind::Way if self.spread.since_us.is_none() => {
                 Some(no_write(self.replay.is_some()).to_owned())
             }
@@ -120,7 +120,7 @@ impl View {
                 })
             }
             ViewKind::SpaceTime => Some("Time runs right; a slanted line is a message".to_owned()),
-            ViewKind::Ring | ViewKind::Table => None,
+            _ => None,
         }
     }
 

@@ -3,6 +3,7 @@
 use crate::draw::nodes::{News, State};
 use crate::draw::sign::{message_sign, node_sign};
 use crate::lab::model::action::Action;
+use crate::lab::model::faults::FAULTS;
 use crate::lab::model::keys::HELP;
 use crate::lab::panel::inspector::state_shape;
 use crate::lab::wire::paths::PathSigns;
@@ -22,6 +23,8 @@ pub fn help(keys: bool, meter: bool, on: &Callback<Action>) -> Html {
             { path_legend(PathSigns { cut: true, slow: true, parts: true }) }
             <h3>{ "Keys" }</h3>
             { key_list(&HELP) }
+            <h3>{ "For the selected node" }</h3>
+            { key_list(&FAULTS.iter().map(|fault| (fault.key, fault.label)).collect::<Vec<_>>()) }
             <Check label="Single keys work" id="keys-on" checked={keys} onchange={on.reform(Action::Keys)} />
             <Check label="Show the meter: the page's own work for each frame" id="meter-on" checked={meter}
                 onchange={on.reform(|_| Action::Meter)} />
@@ -85,7 +88,7 @@ pub fn path_legend(paths: PathSigns) -> Html {
                         <path d="M1 8h13" stroke="var(--down)" stroke-width="1.75" stroke-dasharray="3 2" />
                         <path d="M10 4.5l4.5 3.5l-4.5 3.5" stroke="var(--down)" stroke-width="1.75" />
                     </svg>
-                    { "cut: the head hears nothing" }
+                    { "cut: nothing arrives where the arrow points" }
                 </li>
             }
             if paths.slow {

@@ -10,9 +10,9 @@ use crate::format::{after, bytes, group, hops as hop_count, seconds};
 use crate::lab::model::action::{Action, Form};
 use crate::lab::model::views::no_write;
 use crate::lab::panel::insight_panel;
-use crate::lab::panel::node_acts::node_acts;
+use crate::lab::panel::node_acts::{buttons, node_acts};
 use crate::lab::wire::protocol::{
-    Detail, EntryLine, Hop, Inside, MEMBERS_SHOWN_MAX, Mark, MemberLine, MessageLine, NodeState, Operation,
+    Detail, EntryLine, Hop, Inside, MEMBERS_SHOWN_MAX, Mark, MemberLine, MessageLine, NodeState,
 };
 use crate::replay::told::told;
 use crate::ui::{Badge, Button, ButtonKind, Check, Column, Empty, Facts, IconName, Panel, Table, Tone};
@@ -64,8 +64,11 @@ fn selected(props: &InspectorProps, detail: &Detail) -> Html {
         <Panel title={format!("Node {}", detail.id)} testid="inspector" actions={close} scrolls=true class="lab-node">
             <div class="stack">
                 if !props.recorded {
-                    { acts(props, detail) }
-                    { node_acts(detail, &props.form, &props.on) }
+                    <div class="buttons">{ buttons(detail.state, &props.form, &props.on, |fault| fault.icon.is_some()) }</div>
+                    if detail.state.is_up() {
+                        { write_form(&props.form, &props.on) }
+                        { node_acts(detail.state, &props.form, &props.on) }
+                    }
                 }
                 { trouble(detail) }
                 { knowledge(props, detail) }
@@ -81,32 +84,6 @@ fn selected(props: &InspectorProps, detail: &Detail) -> Html {
                 { insight_panel::opinions(&detail.opinions) }
             </div>
         </Panel>
-    }
-}
-
-fn acts(props: &InspectorProps, detail: &Detail) -> Html {
-    let on = &props.on;
-    let node = detail.node;
-    if !detail.state.is_up() {
-        return html! {
-            <div class="buttons">
-                <Button label="Restart" icon={IconName::Restart} kind={ButtonKind::Primary} shortcut="k"
-                    testid="node-restart" onclick={on.reform(move |()| Action::Do(Operation::Restart(node)))} />
-            </div>
-        };
-    }
-    html! {
-        <>
-            <div class="buttons">
-                <Button label="Crash" icon={IconName::Crash} kind={ButtonKind::Danger} shortcut="k" testid="node-crash"
-                    title="Stop it without a word; it loses its data" onclick={on.reform(move |()| Action::Do(Operation::Crash(node)))} />
-                <Button label="Cut off" icon={IconName::Cut} shortcut="p" testid="node-cut-off"
-                    title="Nothing passes between it and the others" onclick={on.reform(|()| Action::CutOff)} />
-                <Button label="Leave" shortcut="q" testid="node-leave" title="It says goodbye and stops"
-                    onclick={on.reform(move |()| Action::Do(Operation::Leave(node)))} />
-            </div>
-            { write_form(&props.form, on) }
-        </>
     }
 }
 

@@ -1,14 +1,38 @@
 //! The table of all nodes: everything that the ring shows, in words.
 
 use crate::draw::nodes::News;
-use crate::format::group;
 use crate::lab::model::action::Action;
+use crate::lab::model::faults::FAULTS;
 use crate::lab::panel::inspector::{belief_cell, state_shape};
-use crate::lab::wire::protocol::{Operation, Row};
-use crate::ui::{Button, Column, IconName, Table};
+use crate::lab::wire::protocol::Row;
+use crate::ui::{Button, Column, RowField, Table};
 use rumormill_core::Status;
 use std::rc::Rc;
 use yew::prelude::*;
+
+/// What the table and its export tell of a node. Scripts read the export: a new field stands last.
+pub const NODE_FIELDS: &[RowField<Row>] = &[
+    Field::new("node", |row| Some(row.id.to_string())),
+    Field::new("state", |row| Some(row.state.as_str().to_owned())).shown("State", |row| {
+        html! { <span class="state-cell">{ state_shape(row.state, row.news) }{ row.state.as_str() }</span> }
+    }),
+    Field::new("has_latest_write", |row| {
+        (row.news != News::Unknown).then(|| (row.news == News::Has).to_string())
+    })
+    .shown("The write", |row| match row.news {
+        News::Has if row.state.is_up() => "has it".into(),
+        News::Unknown => "not known".into(),
+        _ => "–".into(),
+    }),
+    Field::new("keys", |row| row.told.then(|| row.keys.to_string())).count("Keys"),
+    Field::new("members_active", |row| row.told.then(|| row.active.to_string())).count("Sees alive"),
+    Field::new("links", |row| row.told.then(|| row.links.to_string())).count("Links"),
+    Field::new("sent", |row| row.told.then(|| row.sent.to_string())).count("Sent"),
+    Field::new("throttled", |row| row.told.then(|| row.throttled.to_string())).count("Delayed"),
+    Field::new("suspected_by", |row| Some(row.suspected_by.to_string())).count("Suspected by"),
+];
+
+type Field = RowField<Row>;
 
 /// Props of [`NodeTable`].
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -23,8 +47,6 @@ pub struct NodeTableProps {
     pub selected: Option<u32>,
     /// By whose beliefs the rows are coloured, if they are: the name, and what that node believes of each.
     pub believer: Option<(AttrValue, Rc<Vec<Option<Status>>>)>,
-    /// Is the write by which they are coloured the latest?
-    pub newest: bool,
     /// Is it of a recording, where nothing can be done?
     pub recorded: bool,
     /// What the user does.
@@ -35,18 +57,10 @@ pub struct NodeTableProps {
 #[component]
 pub fn NodeTable(props: &NodeTableProps) -> Html {
     let turn = |to: u32| props.on.reform(move |()| Action::Page(to));
-    let mut columns = vec![Column::text("Node"), Column::text("State")];
+    let mut columns = vec![Column::text("Node")];
     columns.extend(props.believer.as_ref().map(|(name, _)| Column::text(format!("As {name} believes"))));
-    columns.extend([
-        Column::text(if props.newest { "Latest" } else { "The write" }),
-        Column::number("Suspects"),
-        Column::number("Keys"),
-        Column::number("Alive"),
-        Column::number("Links"),
-        Column::number("Sent"),
-        Column::number("Denied"),
-    ]);
-    columns.extend((!props.recorded).then(|| Column::text("Acts")));
+    columns.extend(NODE_FIELDS.iter().filter_map(RowField::column));
+    columns.extend((!props.recorded).then(|| Column::text("Actions")));
     html! {
         <div class="node-table">
             if props.pages > 1 {
@@ -91,9 +105,8 @@ struct NodeRowProps {
 fn NodeRow(props: &NodeRowProps) -> Html {
     let row = &props.row;
     let node = row.node;
-    let act = |action: fn(u32) -> Action| props.on.reform(move |()| action(node));
     let up = row.state.is_up();
-    let of_up = |number: String| if row.told { number } else { "–".to_owned() };
+    let faults = FAULTS.iter().filter(|fault| fault.icon.is_some() && (fault.applies)(row.state));
     html! {
         <tr aria-selected={if props.selected { "true" } else { "false" }} class={(row.news == News::Has && up).then_some("row-fresh")}
             data-testid={format!("row-{node}")}>
@@ -101,37 +114,16 @@ fn NodeRow(props: &NodeRowProps) -> Html {
                 <button type="button" class="button button-quiet" title="Inspect" data-testid={format!("select-{node}")}
                     onclick={props.on.reform(move |_: MouseEvent| Action::Select(Some(node)))}>{ row.id.as_str() }</button>
             </td>
-            <td><span class="state-cell">{ state_shape(row.state, row.news) }{ row.state.as_str() }</span></td>
             if let Some(believed) = props.believed {
                 <td data-testid={format!("believed-{node}")}>{ belief_cell(believed) }</td>
             }
-            <td>{ match row.news {
-                News::Has if up => "has it",
-                News::Unknown => "not known",
-                _ => "–",
-            } }</td>
-            <td class="cell-num">{ suspected_words(row.suspected_by) }</td>
-            <td class="cell-num">{ of_up(group(u64::from(row.keys))) }</td>
-            <td class="cell-num">{ of_up(group(u64::from(row.active))) }</td>
-            <td class="cell-num">{ of_up(group(u64::from(row.links))) }</td>
-            <td class="cell-num">{ of_up(group(row.sent)) }</td>
-            <td class="cell-num">{ of_up(group(row.throttled)) }</td>
+            { for NODE_FIELDS.iter().filter_map(|field| field.cell(row)) }
             if !props.recorded {
-            <td class="row-acts">
-                if up {
-                    <Button label="Crash" icon={IconName::Crash} icon_only=true testid={format!("crash-{node}")} onclick={act(|node| Action::Do(Operation::Crash(node)))} />
-                    <Button label="Cut off" icon={IconName::Cut} icon_only=true testid={format!("cut-off-{node}")}
-                        onclick={act(|node| Action::Do(Operation::Cut(vec![node])))} />
-                } else {
-                    <Button label="Restart" icon={IconName::Restart} icon_only=true testid={format!("restart-{node}")}
-                        onclick={act(|node| Action::Do(Operation::Restart(node)))} />
-                }
-            </td>
+                <td class="row-acts">{ for faults.map(|fault| html! {
+                    <Button label={fault.label} icon={fault.icon} icon_only=true testid={format!("{}-{node}", fault.name)}
+                        onclick={props.on.reform(move |()| Action::Fault(fault, Some(node)))} />
+                }) }</td>
             }
         </tr>
     }
-}
-
-fn suspected_words(by: u32) -> String {
-    if by == 0 { "–".to_owned() } else { group(u64::from(by)) }
 }

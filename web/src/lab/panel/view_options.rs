@@ -17,7 +17,7 @@ pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
             if view.writes.len() > 1 && !view.view_kind.is_matrix() {
                 { by_write(view, on) }
             }
-            { views("view", view.view_kind_shown(), view.has_tree(), true, on.reform(Action::ViewKind)) }
+            { views("view", view.view_kind_shown(), view.has_tree(), false, on.reform(Action::ViewKind)) }
         </>
     }
 }
@@ -27,15 +27,14 @@ pub(crate) fn views(
     id: &'static str,
     shown: ViewKind,
     has_tree: bool,
-    has_writes: bool,
+    is_live: bool,
     on: Callback<ViewKind>,
 ) -> Html {
     let is_there = |view_kind: &ViewKind| match view_kind {
         ViewKind::Tree => has_tree,
-        ViewKind::Writes => has_writes,
-        _ => true,
+        _ => !is_live || view_kind.is_live(),
     };
-    let options = ViewKind::ALL.into_iter().filter(is_there);
+    let options = ViewKind::all().filter(is_there);
     let options =
         options.map(|view_kind| (view_kind.as_str().into(), view_kind.title().into())).collect::<Vec<_>>();
     html! {

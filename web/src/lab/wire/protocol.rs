@@ -178,7 +178,7 @@ pub const MATRIX_NODES_MAX: u32 = 100;
 /// Of how many of the latest writes it is known who has them.
 pub const WRITES_MAX: u32 = 8;
 
-/// Something done to the cluster from outside.
+/// Something done to the cluster from outside. Stored links number these by their order: a new one stands last.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Operation {
     /// Set a register at a node. Text that is JSON is that value, any other text is a string.

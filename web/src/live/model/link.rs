@@ -34,8 +34,7 @@ impl Link {
         let shown = value("view").and_then(|view| ViewKind::parse(&view));
         Self {
             node: value("node"),
-            // Who has which write members do not tell.
-            shown: shown.filter(|view_kind| *view_kind != ViewKind::Writes).unwrap_or_default(),
+            shown: shown.filter(ViewKind::is_live).unwrap_or_default(),
             key: value("key"),
             selected: value("sel").and_then(|name| NodeId::new(&name).ok()),
         }

@@ -74,7 +74,7 @@ pub fn intent(key: &Key, is_on: bool) -> Option<Intent> {
         "G" => Some(Intent::Turn(Turn::Follow)),
         "p" => Some(Intent::Turn(Turn::GoOn)),
         "Escape" => Some(Intent::Close),
-        key => ViewKind::of_key(key).filter(|view_kind| *view_kind != ViewKind::Writes).map(Intent::Show),
+        key => ViewKind::of_key(key).filter(ViewKind::is_live).map(Intent::Show),
     }
 }
 

@@ -6,12 +6,34 @@ use crate::format::{age, counted};
 use crate::live::model::knowledge::{self, Knowledge, MemberRow};
 use crate::live::picture::legend::{has_mark, health_mark};
 use crate::live::session::Model;
-use crate::ui::{Column, Table};
+use crate::ui::{Column, RowField, Table};
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
 /// Most rows; a longer table is of no use to a reader. The rest is counted below it.
 const ROWS_MAX: usize = 300;
+
+/// What the table and its export tell of a member. Scripts read the export: a new field stands last.
+pub(crate) const MEMBER_FIELDS: &[RowField<MemberRow>] = &[
+    Field::new("member", |row| Some(row.id.to_string())),
+    Field::new("health", |row| Some(row.health.as_str().to_owned()))
+        .shown("State", |row| health_mark(row.health)),
+    Field::new("address", |row| row.address.clone()).shown(
+        "Address",
+        |row| html! { <span class="mono" title={row.address.clone()}>{ place(row) }</span> },
+    ),
+    Field::new("incarnation", |row| Some(row.incarnation.to_string())),
+    Field::new("linked", |row| Some(row.is_linked.to_string())).shown("Link", |row| contact(row).into()),
+    Field::new("unanswered_ms", |row| Some(row.unanswered_ms?.to_string())),
+    Field::new("knows", |row| Some(row.knowledge.words())).shown("Knows", knows),
+    Field::new("holds_active", |row| Some(row.sees?.0.to_string()))
+        .shown("Sees alive", |row| sees(row).into()),
+    Field::new("holds_known", |row| Some(row.sees?.1.to_string())),
+    Field::new("report_age_ms", |row| Some(row.report_age_ms?.to_string()))
+        .shown("Last report", |row| row.report_age_ms.map_or("–".to_owned(), |ms| age(ms) + " ago").into()),
+];
+
+type Field = RowField<MemberRow>;
 
 /// Props of [`MembersTable`].
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -33,13 +55,8 @@ pub(in crate::live) struct MembersProps {
 pub(in crate::live) fn MembersTable(props: &MembersProps) -> Html {
     let view = props.model.view.borrow();
     let rows = knowledge::rows(&view, props.now_ms);
-    let columns = vec![
-        Column::text("State"),
-        Column::text("Member"),
-        Column::text("Knows"),
-        Column::number("Sees"),
-        Column::number("Incarnation"),
-    ];
+    let mut columns = vec![Column::text("Member")];
+    columns.extend(MEMBER_FIELDS.iter().filter_map(RowField::column));
     let left_out = rows.len().saturating_sub(ROWS_MAX);
     html! {
         <>
@@ -61,26 +78,25 @@ fn row_html(row: &MemberRow, props: &MembersProps) -> Html {
         <tr key={row.id.to_string()} aria-selected={is_selected.then_some("true")} data-testid="live-member"
             data-member={row.id.to_string()} data-health={row.health.as_str()}>
             <td>
-                { health_mark(row.health) }
-                <div class="sub num">{ contact(row) }</div>
-            </td>
-            <td>
                 <button type="button" class="link-button" {onclick} aria-pressed={is_selected.to_string()}
                     data-testid={format!("live-member-{}", row.id)}>{ row.id.to_string() }</button>
-                <div class="sub mono" title={row.address.clone()}>{ place(row) }</div>
             </td>
-            <td class={knowledge_class(row.knowledge)}>
-                if let Some(has) = row.has {
-                    <div data-testid="live-has" data-has={has_word(has)}>{ has_mark(has) }</div>
-                }
-                { row.knowledge.words() }
-                if let Some(age_ms) = row.report_age_ms {
-                    <div class="sub num">{ format!("told {} ago", age(age_ms)) }</div>
-                }
-            </td>
-            <td class="cell-num cell-nowrap">{ sees(row) }</td>
-            <td class="cell-num sub">{ row.incarnation }</td>
+            { for MEMBER_FIELDS.iter().filter_map(|field| field.cell(row)) }
         </tr>
+    }
+}
+
+fn knows(row: &MemberRow) -> Html {
+    if !row.health.is_active() {
+        return "–".into();
+    }
+    html! {
+        <>
+            if let Some(has) = row.has {
+                <span data-testid="live-has" data-has={has_word(has)}>{ has_mark(has) }</span>{ ", " }
+            }
+            <span class={knowledge_class(row.knowledge)}>{ row.knowledge.words() }</span>
+        </>
     }
 }
 

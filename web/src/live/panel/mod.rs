@@ -10,7 +10,7 @@ pub(super) mod health;
 pub(super) mod help;
 pub(super) mod inspector;
 pub(super) mod keys;
-pub(super) mod members;
+pub(crate) mod members;
 pub(super) mod message_panel;
 pub(super) mod spread;
 pub(super) mod spread_chart;

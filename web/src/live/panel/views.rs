@@ -62,7 +62,7 @@ impl Live {
                         if self.shown == ViewKind::SpaceTime {
                             { self.lanes_options(ctx) }
                         }
-                        { views("live-view", self.view_kind(model), has_tree, false, link.callback(Msg::Show)) }
+                        { views("live-view", self.view_kind(model), has_tree, true, link.callback(Msg::Show)) }
                     </div>
                 </header>
                 if let Some(words) = self.caption(model) {

@@ -1,0 +1,190 @@
+//! What can be done to a node, as one list. Its buttons, its keys and their lines in the help are made from that. Pure.
+
+use crate::lab::wire::protocol::{NodeState, Operation};
+use crate::ui::IconName;
+
+/// Something that can be done to a node.
+#[derive(Debug)]
+pub struct Fault {
+    /// The name by which tests find its button.
+    pub name: &'static str,
+    /// What its button says.
+    pub label: &'static str,
+    /// What it does, in a sentence.
+    pub about: &'static str,
+    /// Its key. Faults that are never possible together may share one.
+    pub key: &'static str,
+    /// Those that have one are always in sight, also in the table. The others are folded away.
+    pub icon: Option<IconName>,
+    /// To which nodes it can be done.
+    pub applies: fn(NodeState) -> bool,
+    /// What the simulator does.
+    pub effect: Effect,
+}
+
+/// The operations of a fault.
+#[derive(Clone, Copy, Debug)]
+pub enum Effect {
+    /// For a node.
+    Node(fn(u32) -> Vec<Operation>),
+    /// For a node and another one, which the user names.
+    Link(fn(u32, u32) -> Vec<Operation>),
+}
+
+/// All faults, in the order of their buttons.
+pub const FAULTS: &[Fault] = &[
+    fault(
+        "node-crash",
+        "Crash",
+        "k",
+        "It stops without a word",
+        Effect::Node(|node| vec![Operation::Crash(node)]),
+    )
+    .with(IconName::Crash),
+    fault(
+        "node-restart",
+        "Restart",
+        "k",
+        "It starts again with an empty store",
+        Effect::Node(|node| vec![Operation::Restart(node)]),
+    )
+    .with(IconName::Restart)
+    .when(|state| !state.is_up()),
+    fault(
+        "node-restart-data",
+        "Restart with data",
+        "r",
+        "It starts again with the store that it had",
+        Effect::Node(|node| vec![Operation::RestartWithData(node)]),
+    )
+    .with(IconName::Save)
+    .when(|state| !state.is_up()),
+    fault(
+        "node-cut-off",
+        "Cut off",
+        "p",
+        "Nothing passes between it and the others",
+        Effect::Node(|node| vec![Operation::Cut(vec![node])]),
+    )
+    .with(IconName::Cut),
+    fault(
+        "node-leave",
+        "Leave",
+        "q",
+        "It says goodbye and stops",
+        Effect::Node(|node| vec![Operation::Leave(node)]),
+    ),
+    fault(
+        "node-pause",
+        "Pause",
+        "z",
+        "Its process stands still",
+        Effect::Node(|node| vec![Operation::Pause(node)]),
+    )
+    .when(|state| state.is_up() && state != NodeState::Paused),
+    fault(
+        "node-resume",
+        "Resume",
+        "z",
+        "It goes on, with all that has waited for it",
+        Effect::Node(|node| vec![Operation::Resume(node)]),
+    )
+    .when(|state| state == NodeState::Paused),
+    fault(
+        "node-slow",
+        "Slow down",
+        "s",
+        "It handles everything half a second late",
+        Effect::Node(|node| vec![Operation::Slow { node, delay_us: 500_000 }]),
+    ),
+    fault(
+        "node-skew",
+        "Clock ahead",
+        "t",
+        "Its clock is set a minute ahead",
+        Effect::Node(|node| vec![Operation::Skew { node, skew_us: 60_000_000 }]),
+    ),
+    fault(
+        "node-well",
+        "Normal again",
+        "a",
+        "It is in time again, and its clock is right",
+        Effect::Node(|node| {
+            vec![Operation::Slow { node, delay_us: 0 }, Operation::Skew { node, skew_us: 0 }]
+        }),
+    ),
+    fault(
+        "cut-one-way",
+        "Cut one way",
+        "o",
+        "What it sends never reaches the other node",
+        Effect::Link(|from, to| vec![Operation::CutOneWay { from, to }]),
+    ),
+    fault(
+        "delay-link",
+        "Delay link",
+        "l",
+        "Messages between the two take a second",
+        Effect::Link(|a, b| vec![Operation::DelayLink { a, b, latency_us: Some(1_000_000) }]),
+    ),
+    fault(
+        "end-delay",
+        "End delay",
+        "L",
+        "Messages between the two take as long as everywhere",
+        Effect::Link(|a, b| vec![Operation::DelayLink { a, b, latency_us: None }]),
+    ),
+    fault(
+        "conflict",
+        "Conflict",
+        "v",
+        "Both write one key at once, and both values are kept",
+        Effect::Link(|a, b| vec![put(a, "tea"), put(b, "coffee")]),
+    ),
+];
+
+/// The fault of a key: the one that is possible for a node in this state, if there are several.
+pub fn of_key(key: &str, state: Option<NodeState>) -> Option<&'static Fault> {
+    let of_key = FAULTS.iter().filter(|fault| fault.key == key);
+    of_key.min_by_key(|fault| !state.is_none_or(fault.applies))
+}
+
+impl Fault {
+    /// Does it concern another node as well?
+    pub fn is_of_link(&self) -> bool {
+        matches!(self.effect, Effect::Link(_))
+    }
+
+    const fn with(self, icon: IconName) -> Self {
+        Self { icon: Some(icon), ..self }
+    }
+
+    const fn when(self, applies: fn(NodeState) -> bool) -> Self {
+        Self { applies, ..self }
+    }
+}
+
+impl PartialEq for Fault {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+const fn fault(
+    name: &'static str,
+    label: &'static str,
+    key: &'static str,
+    about: &'static str,
+    effect: Effect,
+) -> Fault {
+    Fault { name, label, about, key, icon: None, applies: NodeState::is_up, effect }
+}
+
+fn put(node: u32, value: &str) -> Operation {
+    Operation::Put { node, key: "choice".into(), value: value.into() }
+}
+
+#[cfg(test)]
+pub(in crate::lab) fn named(name: &str) -> &'static Fault {
+    FAULTS.iter().find(|fault| fault.name == name).expect("there is such a fault")
+}
