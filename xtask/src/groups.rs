@@ -30,6 +30,9 @@ struct Results<'a> {
 
 /// Runs the groups and prints the totals last. Fails when any test failed or any group could not run.
 pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
+    if groups.contains(&Group::Native) {
+        tools::ensure(project, &[Need::Recipes])?;
+    }
     let mut needs = Vec::new();
     if groups.contains(&Group::Wasm) {
         needs.push(Need::WasmTests);

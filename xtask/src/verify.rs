@@ -40,6 +40,8 @@ fn check(project: &Project, tally: &mut Tally) -> Result<()> {
     checks.run("stands alone", || standalone::check(project));
     checks.run("packages", || packages(project));
     targets::ensure(&Board::new(), &Need::ALL)?;
+    // The native tests do not wait for the other tools.
+    tools::ensure(project, &[Need::Recipes])?;
     thread::scope(|scope| {
         // What is compiled for the browser has folders of its own, so neither waits for the other.
         let page = scope.spawn(|| demo::build_page(project, &Need::ALL));
