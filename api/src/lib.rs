@@ -7,6 +7,7 @@
 
 pub mod http;
 pub mod cluster;
+pub mod incidents;
 pub mod observe;
 pub mod role;
 pub mod text;
@@ -18,6 +19,7 @@ pub use http::{
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,
     SeenView, ServiceBody, ServiceList, ServiceView, SetChanged, SetKind, StatusView, StoreView, Totals,
 };
+pub use incidents::{IncidentList, IncidentView};
 pub use observe::{
     ArrivalView, Command, Gone, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
     ServerMessage,

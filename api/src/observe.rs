@@ -154,6 +154,10 @@ pub enum PeerQuery {
         /// The moment, on the asked node's clock.
         after_us: u64,
     },
+    /// What went wrong, as `GET incidents` has it.
+    Incidents,
+    /// Its last day, as `GET minutes` has it.
+    Minutes,
 }
 
 /// What a member remembers, and how it stands now: what [`PeerQuery::Past`] shows.

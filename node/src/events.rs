@@ -7,6 +7,7 @@
 use crate::convert;
 use crate::disk::DiskWatch;
 use crate::driver::Listener;
+use crate::incidents::Incidents;
 use crate::minutes::Minutes;
 use crate::timings::Timings;
 use rumormill_api::{MemberEvent, exact};
@@ -179,6 +180,7 @@ pub(crate) struct Events {
     changed: u64,
     pub(crate) timings: Timings,
     pub(crate) minutes: Minutes,
+    pub(crate) incidents: Incidents,
     /// How the node's disk does, if it has one.
     pub(crate) disk: Option<DiskWatch>,
 }
@@ -200,6 +202,7 @@ impl Events {
             changed: 0,
             timings: Timings::new(now),
             minutes: Minutes::new(engine, now),
+            incidents: Incidents::default(),
             disk: None,
         }
     }
@@ -374,6 +377,7 @@ impl Listener<Store> for Events {
         if matches!(event, Event::Member { .. } | Event::Service { .. }) {
             self.cluster.send_modify(|_| {});
         }
+        self.incidents.on_event(&event, engine.members(), now);
         let change = self.remember(&event, now);
         for subscription in self.subscriptions.iter().filter_map(Weak::upgrade) {
             subscription.on_event(&event, change.as_ref(), now);

@@ -44,6 +44,7 @@ mod log;
 mod revocation;
 mod stopped;
 mod store_driver;
+mod incidents;
 mod minutes;
 mod timings;
 pub mod rlimit;

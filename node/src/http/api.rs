@@ -22,8 +22,8 @@ use axum::response::sse::Event;
 use axum::{Extension, Json};
 use futures_util::{StreamExt, stream};
 use rumormill_api::{
-    CodeBody, CodeView, JoinBody, JoiningView, MemberList, MinuteList, Problem, RevokeBody, ServiceBody,
-    ServiceList, StatusView, WatchEvent, exact,
+    CodeBody, CodeView, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem, RevokeBody,
+    ServiceBody, ServiceList, StatusView, WatchEvent, exact,
 };
 use rumormill_core::{NodeId, Service, TraceRecord};
 use serde::Deserialize;
@@ -47,6 +47,7 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .routes(routes!(leave))
         .routes(routes!(trace))
         .routes(routes!(minutes))
+        .routes(routes!(incidents))
         .routes(routes!(make_code))
         .routes(routes!(revoke))
 }
@@ -145,6 +146,14 @@ fn check_unreserved(name: &String, node: &NodeHandle) -> Result<(), Failure> {
     }
     let detail = format!("'{name}' is declared in the node's configuration; change it there");
     Err(problem(StatusCode::CONFLICT, "declared-service", "A declared service", detail))
+}
+
+/// Lists the times in which members were not alive and services not up, as the asked node saw them.
+#[utoipa::path(get, path = "/incidents", tag = "cluster", responses(
+    (status = 200, description = "The latest 256 incidents, oldest first", body = IncidentList),
+))]
+async fn incidents(State(node): State<NodeHandle>) -> Result<Json<IncidentList>, Failure> {
+    Ok(Json(node.call(|driver| driver.listener.incidents.list()).await?))
 }
 
 /// Shows what the node did in each minute of the last day.

@@ -281,7 +281,7 @@ async fn fallback(page: Page, node: NodeId, request: Request) -> Response {
 fn no_such_route(uri: &Uri) -> Response {
     let detail = format!(
         "there is no {}; the API is /api/v1/status, members, keys, keys/KEY, counters/NAME, sets/NAME, services, watch, \
-         config, join, leave, trace, minutes, openapi.json; beside it /metrics, /healthz, /readyz, and the sockets /gossip and /observe",
+         config, join, leave, trace, minutes, incidents, openapi.json; beside it /metrics, /healthz, /readyz, and the sockets /gossip and /observe",
         uri.path()
     );
     problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail).into_response()

@@ -8,8 +8,8 @@ use crate::client::{Client, ClientError, query_value};
 use crate::handle::NodeHandle;
 use hyper::Method;
 use rumormill_api::{
-    ArrivalView, MemberList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Role, ServiceList, StatusView,
-    exact,
+    ArrivalView, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Role,
+    ServiceList, StatusView, exact,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{Event, Kind, NodeId, TraceEvent, TraceRecord};
@@ -60,6 +60,12 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
     Ok(match query {
         PeerQuery::Members => json(&MemberList { members: node.members().await.map_err(stopped)? }),
         PeerQuery::Services => json(&ServiceList { services: node.services().await.map_err(stopped)? }),
+        PeerQuery::Incidents => {
+            json(&node.call(|driver| driver.listener.incidents.list()).await.map_err(stopped)?)
+        }
+        PeerQuery::Minutes => json(&MinuteList {
+            minutes: node.call(|driver| driver.listener.minutes.all()).await.map_err(stopped)?,
+        }),
         PeerQuery::Config => {
             Value::Object(config::configuration(node).await.map_err(|failure| failure.detail())?)
         }
@@ -95,6 +101,8 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
     match query {
         PeerQuery::Members => Ok(json(&in_time(at, client.get::<MemberList>("members")).await?)),
         PeerQuery::Services => Ok(json(&in_time(at, client.get::<ServiceList>("services")).await?)),
+        PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
+        PeerQuery::Minutes => Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?)),
         PeerQuery::Config => Ok(Value::Object(in_time(at, client.get("config")).await?)),
         PeerQuery::Trace { after_us } => {
             Ok(json(&newest(trace_of(&client, at, after_us).await?, after_us, is_no_talk)))

@@ -46,7 +46,9 @@ fn needed(method: &str, path: &str) -> Option<Role> {
             "/api/v1/keys" | "/api/v1/keys/secret" | "/api/v1/counters/secret" | "/api/v1/sets/secret",
         )
         | ("GET", "/api/v1/owners/secret" | "/api/v1/dns")
-        | ("GET", "/api/v1/trace" | "/api/v1/minutes" | "/api/v1/seen/secret/1") => Role::Read,
+        | ("GET", "/api/v1/trace" | "/api/v1/minutes" | "/api/v1/incidents" | "/api/v1/seen/secret/1") => {
+            Role::Read
+        }
         ("PUT" | "DELETE", "/api/v1/keys/secret")
         | ("POST", "/api/v1/counters/secret" | "/api/v1/sets/secret" | "/api/v1/services")
         | ("DELETE", "/api/v1/services/secret") => Role::Write,

@@ -1,0 +1,36 @@
+//! What went wrong with members and services, as a node remembers it.
+
+use rumormill_core::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// `GET incidents`: the latest ones since the node started, oldest first.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct IncidentList {
+    /// The incidents.
+    pub incidents: Vec<IncidentView>,
+}
+
+/// A time in which a member was not alive, or a service was not up, as the asked node saw it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct IncidentView {
+    /// The member.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub node: NodeId,
+    /// Its service; none where the member itself is meant.
+    pub service: Option<String>,
+    /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service.
+    pub state: String,
+    /// Why a link to the member failed last, or what the service said last; empty if nothing is known.
+    pub reason: String,
+    /// When the asked node noticed it, in microseconds since 1970.
+    pub since_us: u64,
+    /// Had it begun when the asked node first heard of the member?
+    pub began_earlier: bool,
+    /// When it ended; none while it lasts.
+    pub until_us: Option<u64>,
+    /// What followed: a member's status, a service's health, `restarted`, `withdrawn` or `gone with its node`;
+    /// none while it lasts.
+    pub then: Option<String>,
+}

@@ -1,0 +1,164 @@
+//! What went wrong with members and services, one entry from its begin to its end. Writes and messages push the trace out
+//! within seconds; this is still there when somebody is called at night.
+
+use rumormill_api::{IncidentList, IncidentView};
+use rumormill_core::{Event, Generation, Health, Instant, Members, NodeId, Status};
+
+/// How many are kept. Those that are over go first. A guess: more than anybody reads.
+const KEPT_MAX: usize = 256;
+
+/// The incidents that one node has seen, oldest first, each with the run of its member.
+#[derive(Debug, Default)]
+pub(crate) struct Incidents {
+    kept: Vec<(IncidentView, Generation)>,
+    /// Of whom the node has just heard for the first time: the events of its services follow.
+    newcomer: Option<(NodeId, Instant)>,
+}
+
+impl Incidents {
+    /// Takes in an event, after which the member list is this.
+    pub(crate) fn on_event(&mut self, event: &Event, members: &Members, now: Instant) {
+        match event {
+            Event::Member { id, status, was, .. } => {
+                self.newcomer = was.is_none().then(|| (id.clone(), now));
+                let status = if *status == Status::Leaving { Status::Left } else { *status };
+                let is_trouble = !matches!(status, Status::Alive | Status::Joining);
+                // Whoever was down and counts as having left was forgotten: that ends an incident and begins none.
+                let is_forgotten = status == Status::Left && matches!(was, Some(Status::Down | Status::Left));
+                self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
+            }
+            // The services of a member that is gone are part of its own incident.
+            Event::Service { node, name, health, reason } => {
+                let state = health.map_or("withdrawn", Health::as_str);
+                let is_trouble = health.is_some_and(|health| health != Health::Up);
+                if members.is_active(node) {
+                    self.note((node, Some(name)), state, is_trouble, members, now);
+                    self.explain((node, Some(name)), reason);
+                } else {
+                    self.note((node, Some(name)), "gone with its node", false, members, now);
+                }
+            }
+            Event::LinkDown { peer: Some(peer), code: None, reason } => self.explain((peer, None), reason),
+            _ => {}
+        }
+    }
+
+    /// All that are kept.
+    pub(crate) fn list(&self) -> IncidentList {
+        IncidentList { incidents: self.kept.iter().map(|(incident, _)| incident.clone()).collect() }
+    }
+
+    fn open(&mut self, (node, service): (&NodeId, Option<&str>)) -> Option<&mut (IncidentView, Generation)> {
+        self.kept
+            .iter_mut()
+            .rev()
+            .find(|(it, _)| it.until_us.is_none() && it.node == *node && it.service.as_deref() == service)
+    }
+
+    fn explain(&mut self, subject: (&NodeId, Option<&str>), reason: &str) {
+        if let Some((incident, _)) = self.open(subject).filter(|(it, _)| it.state != Status::Left.as_str()) {
+            reason.clone_into(&mut incident.reason);
+        }
+    }
+
+    /// A member or a service is in this state from now on.
+    fn note(
+        &mut self,
+        subject: (&NodeId, Option<&str>),
+        state: &str,
+        is_trouble: bool,
+        members: &Members,
+        now: Instant,
+    ) {
+        let (node, service) = subject;
+        let generation = members.member(node).map(|member| member.generation).unwrap_or_default();
+        if let Some((open, run)) = self.open(subject) {
+            // A suspicion that comes true is one incident.
+            if open.state == state || (is_trouble && open.state == Status::Suspect.as_str()) {
+                return state.clone_into(&mut open.state);
+            }
+            let then = if service.is_none() && *run != generation { "restarted" } else { state };
+            (open.until_us, open.then) = (Some(now.as_micros()), Some(then.to_owned()));
+        }
+        if !is_trouble {
+            return;
+        }
+        if self.kept.len() == KEPT_MAX {
+            self.kept.remove(self.kept.iter().position(|(it, _)| it.until_us.is_some()).unwrap_or(0));
+        }
+        let incident = IncidentView {
+            node: node.clone(),
+            service: service.map(str::to_owned),
+            state: state.to_owned(),
+            reason: String::new(),
+            since_us: now.as_micros(),
+            began_earlier: self.newcomer == Some((node.clone(), now)),
+            until_us: None,
+            then: None,
+        };
+        self.kept.push((incident, generation));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rumormill_core::Member;
+
+    /// A member's runs and states, one a microsecond; after each a link to it fails.
+    fn play(incidents: &mut Incidents, name: &str, course: &[(u64, Status)]) {
+        let (id, mut was) = (NodeId::new(name).expect("valid"), None);
+        for (at, (run, status)) in (0..).zip(course) {
+            let member = Member::new(id.clone(), Generation(*run), *status, None);
+            let event = Event::Member {
+                id: id.clone(),
+                incarnation: member.incarnation,
+                status: *status,
+                was: was.replace(*status),
+            };
+            let failed = Event::LinkDown { peer: Some(id.clone()), code: None, reason: "refused".into() };
+            let members = [member].into_iter().collect();
+            [event, failed]
+                .iter()
+                .for_each(|event| incidents.on_event(event, &members, Instant::from_micros(at)));
+        }
+    }
+
+    #[track_caller]
+    fn check(course: &[(u64, Status)], expected: &[&str]) {
+        let mut incidents = Incidents::default();
+        play(&mut incidents, "c", course);
+        let words = |it: IncidentView| {
+            let end = it.until_us.zip(it.then).map(|(at, then)| format!("{at} {then}")).unwrap_or_default();
+            format!(
+                "{} ({}) {}{}..{end}",
+                it.state,
+                it.reason,
+                if it.began_earlier { "<" } else { "" },
+                it.since_us
+            )
+        };
+        assert_eq!(incidents.list().incidents.into_iter().map(words).collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn each_trouble_is_one_entry() {
+        use Status::{Alive, Down, Leaving, Left, Suspect};
+        check(&[(1, Alive), (1, Suspect), (1, Down)], &["down (refused) 1.."]);
+        check(&[(1, Alive), (1, Suspect), (1, Down), (2, Alive)], &["down (refused) 1..3 restarted"]);
+        check(
+            &[(1, Alive), (1, Suspect), (1, Alive), (1, Leaving), (1, Left)],
+            &["suspect (refused) 1..2 alive", "left () 3.."],
+        );
+        check(&[(1, Down), (1, Left)], &["down (refused) <0..1 left"]);
+    }
+
+    #[test]
+    fn what_lasts_outlives_what_is_over() {
+        let mut incidents = Incidents::default();
+        play(&mut incidents, "a", &[(1, Status::Down)]);
+        play(&mut incidents, "b", &[(1, Status::Suspect), (1, Status::Alive)].repeat(KEPT_MAX));
+        let list = incidents.list().incidents;
+        assert_eq!((list.len(), list[0].node.as_str()), (KEPT_MAX, "a"));
+    }
+}
