@@ -7,7 +7,7 @@ use crate::{
         page,
     },
     compare::Compare,
-    lab::{Handed, Lab},
+    lab::{Handed, Lab, model::story},
     live::{Link, Live, dial::pass},
     route::{Place, Route},
     theme::Theme,
@@ -129,15 +129,16 @@ impl Component for App {
         let to_place = Callback::from(|_: MouseEvent| page::focus("place"));
         let (replay, compare) = (self.last(Place::Replay).to_string(), self.last(Place::Compare).to_string());
         html! {
-            <div class="shell">
+            <div class={classes!("shell", page::is_embedded().then_some("is-embedded"))}>
                 <a class="button skip" href="#place" onclick={Callback::from(skip)}>{ "Skip to content" }</a>
                 <header class="topbar">
                     <h1 class="brand">{ mark() }<span>{ "Rumormill" }</span></h1>
                     <nav class="places" aria-label="Places">
                         { for Place::ALL.into_iter().filter(|it| it.is_main() || self.is_in_sight(*it)).map(|it| self.tab(it)) }
                     </nav>
-                    // It is another one in another place, so whoever follows one of its links finds it closed.
-                    <Menu key={self.route.place.as_str()} label="More" id="more">
+                    // It is another one at another address, so whoever follows one of its links finds it closed.
+                    <Menu key={self.route.to_string()} label="More" id="more">
+                        <a class="way" href={story::address()} onclick={&to_place} data-testid="to-story">{ "How gossip works" }</a>
                         <a class="way" href={replay} onclick={&to_place} data-testid="to-replay">{ "Open a recording" }</a>
                         <a class="way" href={compare} onclick={&to_place} data-testid="to-compare-all">{ "Compare strategies" }</a>
                         <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}
@@ -175,7 +176,8 @@ impl App {
     fn tell(&mut self, route: Route, is_step: bool) {
         self.visited[route.place as usize] = Some(route.query.clone().into());
         if self.route.place == route.place && self.route != route {
-            let go = if is_step { page::set_hash } else { page::replace_hash };
+            // A frame shares its history with the page around it.
+            let go = if is_step && !page::is_embedded() { page::set_hash } else { page::replace_hash };
             go(&route.to_string());
             self.route = route;
         }

@@ -22,6 +22,7 @@ Usage: cargo xtask COMMAND
                    its data, its examples, its functions; the first time it compiles for a quarter of an hour
   bundle           only build the web page into dist/
   renew-page       build the page and put it into page/, from where it travels with the program
+  pack-page        only pack the page, in target/dist: an archive for any web server, and an npm package
   dist             make what a release gives away, in target/dist: programs for Linux, packages, the page, checksums
   setup            only install the tools that the commands above need; where https://github.com cannot be reached,
                    the environment variable TOOLS_MIRROR names the address of a copy
@@ -34,6 +35,7 @@ pub(crate) enum Command {
     Setup,
     Bundle,
     RenewPage,
+    PackPage,
     Dist,
     FinishPage,
     Demo { arguments: Vec<String> },
@@ -78,6 +80,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = String>) -> Result<Comma
         _ if rest.iter().any(|argument| argument == "--help" || argument == "-h") => Ok(Command::Help),
         "setup" => without_arguments(Command::Setup, &name, &rest),
         "bundle" => without_arguments(Command::Bundle, &name, &rest),
+        "pack-page" => without_arguments(Command::PackPage, &name, &rest),
         "dist" => without_arguments(Command::Dist, &name, &rest),
         "renew-page" => without_arguments(Command::RenewPage, &name, &rest),
         // Trunk runs it, not people: it is not in the usage text.

@@ -75,11 +75,35 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         let package = package(project, debian, program, &extras)?;
         fs::write(to.join(format!("rumormill_{VERSION}_{debian}.deb")), package)?;
     }
-    let page = finished_page(project)?;
-    fs::write(to.join(format!("rumormill-{VERSION}-page.tar.gz")), archive(&page)?)?;
+    pack_page(project)?;
     fs::write(to.join("SHA256SUMS"), checksums(&to)?)?;
     board.say(&format!("  {}", to.display()));
     Ok(())
+}
+
+/// Packs the page for any web server, and as an npm package.
+pub(crate) fn pack_page(project: &Project) -> Result<()> {
+    demo::bundle(project)?;
+    let to = project.target().join("dist");
+    fs::create_dir_all(&to)?;
+    let page = page_files(project, "rumormill-page", finish::all_files(&project.dist())?)?;
+    fs::write(to.join(format!("rumormill-{VERSION}-page.tar.gz")), archive(&page)?)?;
+    let about = serde_json::json!({
+        "name": "rumormill-lab",
+        "version": VERSION,
+        "description": "A gossip cluster that runs in your page: the <rumormill-lab> element",
+        "license": "MIT OR Apache-2.0",
+    });
+    let mut package = page_files(project, "package", finish::files(&project.dist())?)?;
+    package.push(("package/package.json".to_owned(), serde_json::to_vec_pretty(&about)?, false));
+    for (name, from) in [
+        ("README.md", "docs/embedding.md"),
+        ("LICENSE-MIT", "LICENSE-MIT"),
+        ("LICENSE-APACHE", "LICENSE-APACHE"),
+    ] {
+        package.push((format!("package/{name}"), fs::read(project.root().join(from))?, false));
+    }
+    Ok(fs::write(to.join(format!("rumormill-lab-{VERSION}.tgz")), archive(&package)?)?)
 }
 
 /// What everybody gets beside the program.
@@ -139,14 +163,14 @@ fn package(project: &Project, architecture: &str, program: Vec<u8>, extras: &[Fi
     Ok(package.into_inner()?)
 }
 
-/// The page as a web server sends it.
-fn finished_page(project: &Project) -> Result<Vec<File>> {
+/// These files of the page, in a folder of an archive.
+fn page_files(project: &Project, folder: &str, files: Vec<PathBuf>) -> Result<Vec<File>> {
     let dist = project.dist();
     let read = |path: PathBuf| {
         let name = path.strip_prefix(&dist).expect("it lies there").display().to_string();
-        Ok((format!("rumormill-page/{name}"), fs::read(path)?, false))
+        Ok((format!("{folder}/{name}"), fs::read(path)?, false))
     };
-    finish::all_files(&dist)?.into_iter().map(read).collect()
+    files.into_iter().map(read).collect()
 }
 
 /// Everything belongs to root and is as old as time, so that the same content makes the same archive.

@@ -54,6 +54,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::FinishPage => finish::run(),
         Command::Setup => tools::ensure(&project()?, &tools::Need::ALL).map(drop),
         Command::Bundle => demo::bundle(&project()?),
+        Command::PackPage => dist::pack_page(&project()?),
         Command::Dist => dist::run(&project()?),
         Command::RenewPage => page::renew(&project()?),
         Command::Demo { arguments } => demo::run(&project()?, &arguments),

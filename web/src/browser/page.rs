@@ -21,6 +21,11 @@ pub fn hash() -> String {
     window().location().hash().unwrap_or_default()
 }
 
+/// Does the page stand in another one, as `rumormill-lab.js` puts it there?
+pub fn is_embedded() -> bool {
+    window().location().search().is_ok_and(|search| search == "?embed")
+}
+
 /// The page's address with another hash.
 pub fn address_with(hash: &str) -> String {
     let address = window().location().href().unwrap_or_default();

@@ -17,12 +17,13 @@ use super::panel::message_panel::MessagePanel;
 use super::panel::node_table::NodeTable;
 use super::panel::picture_panel::PicturePanel;
 use super::panel::settings_panel::SettingsPanel;
+use super::panel::story_panel::story;
 use super::panel::time_bar::TimeBar;
 use super::place::{Lab, Msg};
 use super::sharing::ShareMsg;
 use super::wire::paths::{PathSigns, paths_cut_words};
 use super::wire::protocol::Spread;
-use crate::browser::files::Given;
+use crate::browser::{files::Given, page};
 use crate::format::{group, nodes};
 use crate::replay::panel::{RecordingPanel, in_words, no_recording};
 use crate::runs::Sweep;
@@ -59,7 +60,8 @@ impl Lab {
                         <b>{ "A model, not a prediction. " }</b>{ words }
                     </p>
                 }
-                <div class="lab-body">
+                { view.story_caption().map(|caption| story(caption, on)) }
+                <div class={classes!("lab-body", (view.side == Side::Home).then_some("at-home"), view.story_step().map(|_| "in-story"))}>
                     { self.notices(ctx, &view, on) }
                     { self.picture(ctx, &view, on) }
                     { self.side(ctx, &view, on) }
@@ -366,6 +368,9 @@ fn spoken(view: &View, words: String) -> String {
 
 /// What to do next, while that is not plain, and what the first preset shows.
 fn hint(view: &View) -> Option<AttrValue> {
+    if view.story.is_some() || page::is_embedded() {
+        return None;
+    }
     if let Some(words) = guide(view) {
         return Some(words.into());
     }

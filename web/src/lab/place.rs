@@ -4,8 +4,10 @@ use super::model::action::{Action, Side, ViewKind, ViewQuery};
 use super::model::handover::Handover;
 use super::model::keys::{self, Intent, OTHER_ID, RING_ID, SEARCH_ID};
 use super::model::meter::Meter;
+use super::model::opening::LinkNote;
 use super::model::pace::Pace;
 use super::model::state::View;
+use super::model::story::Move;
 use super::picture::stage::Stage;
 use super::picture::theory_line::TheoryLine;
 use super::sharing::{ShareMsg, Sharing};
@@ -24,6 +26,9 @@ use std::{
     rc::Rc,
 };
 use yew::prelude::*;
+
+/// Where it is stored that the story was begun, and so does not open by itself again.
+const STORY_KEY: &str = "rumormill.story";
 
 /// What stands beside the picture, in the place in sight.
 const SIDE: &str = ".place-root > .place-root:not([hidden]) .lab-side";
@@ -184,10 +189,14 @@ impl Component for Lab {
         lab.set_active(ctx);
         // Whoever comes with a link wants to see what it says, and whoever wants stillness presses Play.
         let is_first_visit = ctx.props().query.is_empty() && ctx.props().handed.is_none();
-        if is_first_visit && ctx.props().active && !is_replay && !lab.still {
-            lab.view.borrow_mut().begin_show();
-        }
         lab.follow_address(ctx);
+        if is_first_visit && ctx.props().active && !is_replay {
+            if page::stored(STORY_KEY).is_none() {
+                ctx.link().send_message(Msg::Act(Action::Story(Move::To(1))));
+            } else if !lab.still {
+                lab.view.borrow_mut().begin_show();
+            }
+        }
         lab.take_handed(ctx);
         take_file(ctx);
         lab
@@ -425,6 +434,7 @@ impl Lab {
         let view_kind = view.view_kind;
         let view_query = ViewQuery {
             view_kind: Some(view.view_kind).filter(|view_kind| *view_kind != ViewKind::Ring),
+            story: view.story_step(),
             ..view.view_query()
         };
         let is_linked = view.linked == Some(view.run);
@@ -440,6 +450,7 @@ impl Lab {
 
     pub(super) fn act(&mut self, action: Action) {
         match &action {
+            Action::Story(Move::Next | Move::Close) => drop(page::store(STORY_KEY, "begun")),
             Action::Keys(on) => page::set_single_keys(*on),
             Action::NewRun
             | Action::StartOver
@@ -456,11 +467,19 @@ impl Lab {
             _ => false,
         };
         let plays = is_to_be_played && !self.still;
+        let is_embedded_link = matches!(action, Action::OpenLink(Ok(_))) && page::is_embedded();
         let commands = match action {
-            Action::DropNext => self.view.borrow_mut().drop_next(&self.frame),
+            Action::DropNext => {
+                let mut view = self.view.borrow_mut();
+                [view.act(action), view.drop_next(&self.frame)].concat()
+            }
             action => self.view.borrow_mut().act(action),
         };
-        if plays {
+        if is_embedded_link {
+            let mut view = self.view.borrow_mut();
+            view.link_note.take_if(|note| matches!(note, LinkNote::Opened(_)));
+            view.play_link();
+        } else if plays {
             self.view.borrow_mut().playing = true;
         }
         self.send(commands);

@@ -67,7 +67,7 @@ impl Lab {
     pub(super) fn on_report(&mut self, ctx: &Context<Self>, bytes: &[u8]) -> bool {
         let started_ms = now_ms();
         self.waiting = self.waiting.saturating_sub(1);
-        let news = match protocol::decode(bytes) {
+        let mut news = match protocol::decode(bytes) {
             Ok(Report::Frame(frame)) => self.on_run(*frame),
             Ok(Report::NotStarted(why)) => {
                 self.view.borrow_mut().refused = Some(why);
@@ -99,6 +99,11 @@ impl Lab {
                 true
             }
         };
+        let story = (self.waiting == 0).then(|| self.view.borrow_mut().advance_story()).flatten();
+        if let Some(commands) = story {
+            self.send(commands);
+            news = true;
+        }
         // Who drags the slider wants to be elsewhere by now.
         if self.waiting == 0 {
             self.seek();

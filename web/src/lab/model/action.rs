@@ -3,6 +3,7 @@
 use crate::browser::files::Given;
 use crate::lab::model::faults::Fault;
 use crate::lab::model::handover::Handover;
+use crate::lab::model::story::Move;
 use crate::lab::wire::protocol::{MessageRef, Operation};
 use crate::lab::wire::sentences::Choice;
 use crate::lab::wire::setup::{Field, LimiterKind, Variation};
@@ -51,6 +52,8 @@ pub enum Action {
     DismissFile,
     /// Opened a link to a run, or one that cannot be opened, and why.
     OpenLink(Result<Box<Opened>, String>),
+    /// Opened the story, went on in it, or closed it.
+    Story(Move),
     /// Chose a preset by its name.
     Preset(String),
     /// Changed the text of a field of the setup.

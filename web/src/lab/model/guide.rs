@@ -12,8 +12,7 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
     if view.changed || view.replay.is_some() || view.preset != presets::all()[0].name {
         return None;
     }
-    let past = view.series.operations().iter().filter(|(at_us, _)| *at_us <= view.now_us);
-    let done: Vec<&Operation> = past.map(|(_, operation)| operation).collect();
+    let done: Vec<&Operation> = view.done().collect();
     let has_crashed = done.iter().any(|operation| matches!(operation, Operation::Crash(_)));
     let was_cut = done.iter().any(|operation| matches!(operation, Operation::Cut(_)));
     let (spread, is_complete) = (&view.spread, view.spread.complete_us.is_some());

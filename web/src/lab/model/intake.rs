@@ -53,7 +53,9 @@ impl View {
             self.goal_us = (frame.now_us < goal_us).then_some(goal_us);
             self.on_way &= self.goal_us.is_some();
         }
-        if self.is_show && self.spread.complete_us.is_some() {
+        if self.is_show && self.spread.complete_us.is_some()
+            || self.stops_us.is_some_and(|us| us <= self.now_us)
+        {
             self.stand_still();
             news = true;
         }

@@ -19,4 +19,5 @@ pub mod selection;
 pub mod view_kind;
 pub mod standing;
 pub mod state;
+pub mod story;
 pub mod views;

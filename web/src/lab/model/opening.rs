@@ -67,11 +67,16 @@ impl View {
 
     pub(in crate::lab) fn take_preset(&mut self, name: &str) -> Vec<Command> {
         let Some(preset) = presets::find(name) else { return Vec::new() };
+        self.load(preset);
+        self.start()
+    }
+
+    /// Takes setup and script of a preset.
+    pub(super) fn load(&mut self, preset: &presets::Preset) {
         (self.preset, self.setup, self.script) = (preset.name, preset.setup.clone(), preset.script.clone());
         (self.changed, self.model_of, self.script_is_exact) = (false, None, false);
         (self.selected, self.link_note) = (None, None);
         (self.speed, self.view_kind_is_own) = (preset.speed, false);
-        self.start()
     }
 
     /// A cluster of another place, paused at its start.
@@ -219,6 +224,7 @@ impl View {
                 action,
                 Action::NewRun
                     | Action::StartOver
+                    | Action::Story(_)
                     | Action::NewSeed(_)
                     | Action::Preset(_)
                     | Action::TakeOver(_)

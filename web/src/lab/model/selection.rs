@@ -3,6 +3,7 @@
 
 use crate::lab::model::action::{Action, Side, ViewQuery};
 use crate::lab::model::state::View;
+use crate::lab::model::story::Move;
 use crate::lab::wire::protocol::Command;
 
 impl View {
@@ -37,6 +38,12 @@ impl View {
 
     /// Goes where the page's address says: it says nothing of what is as usual.
     pub(in crate::lab) fn go_to(&mut self, view_query: ViewQuery) -> Vec<Command> {
+        if view_query.story != self.story_step() {
+            let commands = self.act(Action::Story(view_query.story.map_or(Move::Close, Move::To)));
+            if self.story.is_some() {
+                return commands;
+            }
+        }
         let view_kind = view_query.view_kind.unwrap_or_default();
         if view_kind != self.view_kind {
             (self.view_kind, self.view_kind_is_own) = (view_kind, true);
@@ -57,6 +64,7 @@ impl View {
             selected: self.selected,
             write: self.write,
             beliefs: self.beliefs,
+            story: None,
         }
     }
 

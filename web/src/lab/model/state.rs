@@ -10,6 +10,7 @@ use crate::lab::model::pace::{SPEED_MAX, SPEED_MIN};
 use crate::lab::model::presets;
 use crate::lab::model::scrub::scale_us;
 use crate::lab::model::standing::Standing;
+use crate::lab::model::story::Story;
 use crate::lab::model::views::WINDOWS;
 use crate::lab::wire::paths::PathSigns;
 use crate::lab::wire::protocol::{
@@ -74,8 +75,12 @@ pub struct View {
     pub(in crate::lab) told_run: u32,
     /// Does time pass?
     pub playing: bool,
-    /// Does the first preset play by itself, for whoever comes for the first time?
+    /// Does the first preset play by itself, for whoever knows the story?
     pub is_show: bool,
+    /// Where the story stands, while it is open.
+    pub(in crate::lab) story: Option<Story>,
+    /// The moment at which time stops by itself.
+    pub(in crate::lab) stops_us: Option<u64>,
     /// The moment at which a step ends.
     pub goal_us: Option<u64>,
     /// The moment that the user wants to see, until it was asked for.
@@ -185,6 +190,8 @@ impl View {
             told_run: 0,
             playing: false,
             is_show: false,
+            story: None,
+            stops_us: None,
             goal_us: None,
             seek_us: None,
             end_us: 0,
@@ -246,7 +253,9 @@ impl View {
             // Whoever goes on has read it.
             self.refused = None;
         }
+        self.leave_story_for(&action);
         match action {
+            Action::Story(wish) => return self.move_story(wish),
             Action::Preset(name) => return self.take_preset(&name),
             Action::OpenFile(given) => return self.open_file(*given),
             Action::DismissFile => self.not_opened = None,
@@ -387,6 +396,15 @@ impl View {
         self.scenario.as_ref().map_or(0, |scenario| scenario.nodes)
     }
 
+    /// What was done to the cluster until now.
+    pub(in crate::lab) fn done(&self) -> impl Iterator<Item = &Operation> {
+        self.series
+            .operations()
+            .iter()
+            .filter(|(at_us, _)| *at_us <= self.now_us)
+            .map(|(_, operation)| operation)
+    }
+
     /// How many pages the table has.
     pub fn pages(&self) -> u32 {
         self.nodes().div_ceil(ROWS_PER_PAGE)
@@ -471,12 +489,18 @@ impl View {
 
     pub(in crate::lab) fn stand_still(&mut self) {
         (self.playing, self.goal_us, self.seek_us, self.on_way) = (false, None, None, false);
-        self.is_show = false;
+        (self.is_show, self.stops_us) = (false, None);
     }
 
     /// Plays the first preset by itself, from just before its write until all have it.
     pub fn begin_show(&mut self) {
         (self.playing, self.is_show, self.goal_us) = (true, true, Some(SHOW_FROM_US));
+    }
+
+    /// Plays the run that a link has just opened from its start to the link's moment, in place of going there at once.
+    pub fn play_link(&mut self) {
+        (self.playing, self.legible, self.speed) = (true, true, presets::REAL_TIME);
+        self.stops_us = self.seek_us.take();
     }
 
     pub(in crate::lab) fn seek(&mut self, to_us: u64) {
@@ -505,4 +529,4 @@ impl View {
 
 #[cfg(test)]
 #[path = "state_tests.rs"]
-mod tests;
+pub(super) mod tests;

@@ -30,20 +30,20 @@ impl Worker {
 }
 
 /// The page with a real worker behind it.
-struct Pair {
-    view: View,
+pub(in crate::lab) struct Pair {
+    pub(in crate::lab) view: View,
     worker: Worker,
 }
 
 impl Pair {
-    fn new() -> Self {
+    pub(in crate::lab) fn new() -> Self {
         let (view, commands) = View::new();
         let mut pair = Self { view, worker: Worker::Simulates(Box::new(Machine::new(|| 0.0))) };
         pair.obey(commands);
         pair
     }
 
-    fn act(&mut self, action: Action) {
+    pub(in crate::lab) fn act(&mut self, action: Action) {
         let commands = self.view.act(action);
         self.obey(commands);
         while let Some(seek) = self.view.take_seek() {
@@ -57,7 +57,7 @@ impl Pair {
         self.act(Action::Fault(fault, None));
     }
 
-    fn obey(&mut self, commands: Vec<Command>) {
+    pub(in crate::lab) fn obey(&mut self, commands: Vec<Command>) {
         for command in commands {
             match self.worker.obey(command) {
                 Report::Frame(mut frame) => drop(self.view.take(&mut frame)),
@@ -70,7 +70,7 @@ impl Pair {
         self.play_to(self.view.now_us + seconds * 1_000_000);
     }
 
-    fn play_to(&mut self, to_us: u64) {
+    pub(in crate::lab) fn play_to(&mut self, to_us: u64) {
         while self.view.now_us < to_us {
             let look = self.view.look();
             self.obey(vec![Command::Advance { to_us, look }]);

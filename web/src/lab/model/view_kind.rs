@@ -107,10 +107,12 @@ pub struct ViewQuery {
     pub write: Option<u64>,
     /// `beliefs=on`: are nodes coloured by what the selected one believes?
     pub beliefs: bool,
+    /// `story=`: the step of the story, which says all of the above by itself.
+    pub story: Option<u8>,
 }
 
 /// The names of its parts.
-const PARTS: [&str; 4] = ["view", "sel", "write", "beliefs"];
+const PARTS: [&str; 5] = ["view", "sel", "write", "beliefs", "story"];
 
 impl ViewQuery {
     /// Reads it; what cannot be read counts as not said.
@@ -123,6 +125,7 @@ impl ViewQuery {
             selected: value("sel").and_then(|node| node.parse().ok()),
             write: value("write").and_then(|number| number.parse().ok()),
             beliefs: value("beliefs") == Some("on"),
+            story: value("story").and_then(|step| step.parse().ok()),
         }
     }
 
@@ -133,6 +136,9 @@ impl ViewQuery {
             !pair.is_empty() && !PARTS.contains(&name)
         };
         let mut parts: Vec<String> = query.split('&').filter(is_other).map(str::to_owned).collect();
+        if let Some(step) = self.story {
+            return format!("story={step}");
+        }
         if let Some(view_kind) = self.view_kind.filter(|view_kind| *view_kind != ViewKind::Ring) {
             parts.push(["view=", view_kind.as_str()].concat());
         }
@@ -175,8 +181,13 @@ mod tests {
         assert_eq!(ring.write("view=grid&write=3&beliefs=on"), "");
         assert_eq!(ViewQuery::parse("view=globe&sel=many"), ViewQuery::default());
         assert_eq!(ViewQuery::parse(""), ViewQuery::default());
-        let all =
-            ViewQuery { view_kind: Some(ViewKind::Matrix), selected: Some(1), write: Some(3), beliefs: true };
+        let all = ViewQuery {
+            view_kind: Some(ViewKind::Matrix),
+            selected: Some(1),
+            write: Some(3),
+            beliefs: true,
+            story: None,
+        };
         let query = "run=abc&view=matrix&sel=1&write=3&beliefs=on";
         assert_eq!((all.write("run=abc"), ViewQuery::parse(query)), (query.to_owned(), all));
     }

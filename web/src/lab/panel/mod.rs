@@ -11,5 +11,6 @@ pub mod node_acts;
 pub mod node_table;
 pub mod picture_panel;
 pub mod settings_panel;
+pub mod story_panel;
 pub mod time_bar;
 pub mod view_options;

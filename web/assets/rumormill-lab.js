@@ -1,0 +1,44 @@
+// <rumormill-lab run="…">: a run of the Lab in any page. `run` is a link that the Lab's Share gave, or `story=1`. The Lab is
+// taken from where this script lies, and only at the first click. It is no module, which another origin could load only with CORS.
+
+{
+  const HERE = document.currentScript.src;
+  const STYLE = new CSSStyleSheet();
+  STYLE.replaceSync(`
+    :host { display: block; height: 40rem; border: 1px solid #8886; border-radius: 8px; overflow: hidden }
+    :host([hidden]) { display: none }
+    button, iframe { display: block; width: 100%; height: 100%; border: 0 }
+    button { background: #8881; color: inherit; font: inherit; cursor: pointer; outline-offset: -3px }
+    button:hover { background: #8882 }
+    button::before { content: ""; display: block; width: 2.5rem; height: 3rem; margin: 0 auto 1rem; background: currentColor;
+      clip-path: polygon(0 0, 100% 50%, 0 100%) }`);
+
+  class RumormillLab extends HTMLElement {
+    static observedAttributes = ["run"];
+
+    #button = document.createElement("button");
+
+    constructor() {
+      super();
+      this.#button.append(Object.assign(document.createElement("slot"), { textContent: "Watch a cluster gossip" }));
+      this.#button.addEventListener("click", () => this.#load());
+      this.attachShadow({ mode: "open" }).append(this.#button);
+      this.shadowRoot.adoptedStyleSheets = [STYLE];
+    }
+
+    attributeChangedCallback() {
+      this.shadowRoot.replaceChildren(this.#button);
+    }
+
+    #load() {
+      const query = (this.getAttribute("run") || "story=1").trim().replace(/^.*#\/lab\??/, "");
+      const frame = document.createElement("iframe");
+      frame.src = new URL(`index.html?embed#/lab?${query}`, HERE);
+      frame.title = this.textContent.trim() || "A cluster that gossips";
+      this.shadowRoot.replaceChildren(frame);
+      frame.focus();
+    }
+  }
+
+  if (!customElements.get("rumormill-lab")) customElements.define("rumormill-lab", RumormillLab);
+}

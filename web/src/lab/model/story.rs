@@ -1,0 +1,413 @@
+//! The secret life of gossip: eight steps on the Lab. Each scene does something to a real run, plays until its result is there,
+//! and says that with the run's own figures. Pure.
+
+use crate::format::{hops, span};
+use crate::lab::model::action::{Action, Side, ViewKind};
+use crate::lab::model::presets::{self, REAL_TIME, SLOW};
+use crate::lab::model::state::View;
+use crate::lab::wire::protocol::{Command, Operation};
+use crate::route::{Place, Route};
+use rumormill_core::Strategy;
+
+/// How many steps there are.
+pub const STEPS: u8 = SCENES[SCENES.len() - 1].step;
+
+/// The speed for what takes several round trips, as an exponent of ten.
+const CALM: f64 = -0.55;
+
+/// A run that is played up to a scene goes on for so long after the last one before it, in microseconds.
+const RESULT_US: u64 = 3_000_000;
+
+/// One picture with its sentence. A step has one or more.
+#[derive(Debug)]
+struct Scene {
+    step: u8,
+    title: &'static str,
+    /// What the button says that leads here.
+    button: &'static str,
+    /// When it begins, in milliseconds. Before the scene before it, it begins a branch.
+    at_ms: u64,
+    /// With another one than before, it begins a run.
+    strategy: Strategy,
+    view_kind: ViewKind,
+    speed: f64,
+    operations: fn() -> Vec<Operation>,
+    is_over: fn(&View) -> bool,
+    /// What is said while it plays, and what after that.
+    during: &'static str,
+    result: fn(&View, &Story) -> String,
+}
+
+const FIRST: Scene = Scene {
+    step: 1,
+    title: "The secret life of gossip",
+    button: "",
+    at_ms: 500,
+    strategy: Strategy::Hybrid,
+    view_kind: ViewKind::Tree,
+    speed: SLOW,
+    operations: || vec![write(0, "green")],
+    is_over: |_| true,
+    during: "",
+    result: |_, _| {
+        "Fifty computers, called nodes, each keep a copy of the same data. None of them leads. n00 knows something new: \
+         green knows it, hollow does not yet."
+            .into()
+    },
+};
+
+const CUT: Scene = Scene {
+    step: 5,
+    title: "The network is cut",
+    button: "Cut the network",
+    at_ms: 5_000,
+    view_kind: ViewKind::Ring,
+    operations: || vec![Operation::Cut((25..50).collect())],
+    result: |_, _| {
+        "Nothing passes between the two halves. No node needs anybody’s permission to write, so both go on working.".into()
+    },
+    ..FIRST
+};
+
+const HEAL: Scene = Scene {
+    step: 6,
+    title: "The halves meet again",
+    button: "Heal the network",
+    at_ms: 8_500,
+    speed: CALM,
+    operations: || vec![Operation::Heal],
+    is_over: |view| view.spread.converged,
+    during: "Every second each node compares a short fingerprint of its data, a hash, with another one. Where they differ, \
+             the two send each other what is missing.",
+    result: |view, _| {
+        format!(
+            "Nodes compared fingerprints of their data and sent what was missing. All {} agree, without anybody’s help: the color is \
+             blue, the later write, and both visits count. Click a node to see its data.",
+            view.spread.up
+        )
+    },
+    ..CUT
+};
+
+const SCENES: &[Scene] = &[
+    FIRST,
+    Scene {
+        step: 2,
+        title: "News spreads",
+        button: "Tell the others",
+        speed: SLOW - 0.3,
+        operations: Vec::new,
+        is_over: has_spread,
+        during: "n00 tells a few others, and they tell the rest.",
+        result: |view, _| {
+            format!(
+                "n00 told a few others, and they told the rest. All {} have it after {} and {}. Ten times as many nodes take one more hop.",
+                view.spread.up,
+                hops(view.spread.hops),
+                span(took_us(view))
+            )
+        },
+        ..FIRST
+    },
+    Scene {
+        step: 3,
+        title: "A node crashes",
+        button: "Crash n20",
+        at_ms: 1_500,
+        operations: || vec![Operation::Crash(20)],
+        result: |_, _| {
+            "n20 has crashed. Nobody knows that yet, and nine nodes get their news through it.".into()
+        },
+        ..FIRST
+    },
+    Scene {
+        step: 4,
+        title: "News finds a way around",
+        button: "Write again",
+        at_ms: 1_500,
+        speed: SLOW - 0.3,
+        operations: || vec![write(0, "yellow")],
+        is_over: |view| view.spread.informed >= 40,
+        during: "n00 tells the same nodes as before. What it sends to n20 is lost.",
+        result: |view, _| {
+            format!(
+                "The message to n20 was lost, and {} nodes are still waiting. Click a hollow one: it says why.",
+                view.spread.up - view.spread.informed
+            )
+        },
+        ..FIRST
+    },
+    Scene {
+        step: 4,
+        title: "News finds a way around",
+        button: "Go on",
+        at_ms: 1_500,
+        view_kind: ViewKind::Way,
+        speed: SLOW - 0.3,
+        operations: Vec::new,
+        is_over: has_spread,
+        during: "n00 has found its link to n20 broken, and has given that node’s job to the next one.",
+        result: |view, _| {
+            format!(
+                "n00 found its link to n20 broken and gave the job to n21. All {} have it after {}: any node can take another’s place.",
+                view.spread.up,
+                span(took_us(view))
+            )
+        },
+        ..FIRST
+    },
+    CUT,
+    Scene {
+        button: "Write on the right",
+        operations: || vec![visit(0), write(0, "red")],
+        is_over: |view| view.spread.informed >= 24,
+        during: "n00 sets the color to red, and counts a visit.",
+        result: |_, _| {
+            "The right half knows that the color is red, and counts one visit. The left half hears nothing of it.".into()
+        },
+        ..CUT
+    },
+    Scene {
+        button: "Write on the left",
+        at_ms: 5_500,
+        operations: || vec![visit(25), write(25, "blue")],
+        is_over: |view| view.spread.informed >= 25,
+        during: "n25 sets the color to blue, and counts a visit. Green shows who has this latest write.",
+        result: |_, _| {
+            "The left half says blue, the right half still says red, and each has counted one visit. They disagree.".into()
+        },
+        ..CUT
+    },
+    HEAL,
+    Scene {
+        step: 7,
+        title: "Change the past",
+        button: "What if it had healed sooner?",
+        at_ms: 6_500,
+        during: "Time goes back, and the cut ends two seconds earlier.",
+        result: |view, story| {
+            format!(
+                "Healed two seconds earlier, all have blue after {}, not {}. Both runs stay below. You can drag the bar of time back \
+                 in any run, and act otherwise.",
+                span(took_us(view)),
+                span(story.took_before_us)
+            )
+        },
+        ..HEAL
+    },
+    Scene {
+        step: 8,
+        title: "Telling and comparing",
+        button: "Why not just compare?",
+        strategy: Strategy::Random,
+        view_kind: ViewKind::Ring,
+        speed: REAL_TIME,
+        is_over: has_spread,
+        during: "In this cluster nobody tells news. Each node only compares with another one every second.",
+        result: |view, _| {
+            format!(
+                "Comparing alone took {}, but it finds whatever was lost. Telling is quick, but a message can get lost. So nodes do both.",
+                span(took_us(view))
+            )
+        },
+        ..FIRST
+    },
+];
+
+/// Where the story stands.
+#[derive(Clone, Copy, Debug)]
+pub struct Story {
+    scene: usize,
+    phase: Phase,
+    /// How long the write before this scene took to reach all.
+    took_before_us: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The scenes before it are played at once.
+    CatchingUp,
+    /// Time goes to its begin.
+    Seeking,
+    /// The worker has yet to report that so many things were done.
+    Acting(usize),
+    Playing,
+    Over,
+    /// The user has done something else to the run.
+    Left,
+}
+
+/// What the user does with the story.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Move {
+    /// Goes to a step, counted from 1.
+    To(u8),
+    /// Goes on to the next scene.
+    Next,
+    /// Puts it away. The run stays.
+    Close,
+}
+
+/// What stands above the picture.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Caption {
+    /// The step, counted from 1.
+    pub step: u8,
+    /// Its heading.
+    pub title: &'static str,
+    /// What there is to see.
+    pub text: String,
+    /// The button, and where it leads; none at the end.
+    pub button: Option<(&'static str, Move)>,
+    /// Is the scene under way?
+    pub is_playing: bool,
+}
+
+/// The address of the first step.
+pub fn address() -> String {
+    Route::to(Place::Lab, "story=1").to_string()
+}
+
+impl View {
+    /// The step that is shown, unless the user has left it.
+    pub fn story_step(&self) -> Option<u8> {
+        self.story.filter(|story| story.phase != Phase::Left).map(|story| SCENES[story.scene].step)
+    }
+
+    /// What the story says now.
+    pub fn story_caption(&self) -> Option<Caption> {
+        let story = self.story.as_ref()?;
+        let Scene { step, title, during, result, .. } = SCENES[story.scene];
+        let next = SCENES.get(story.scene + 1).map(|next| (next.button, Move::Next));
+        let (text, button) = match story.phase {
+            Phase::Left => (
+                "The cluster is yours. The story waits here.".into(),
+                Some(("Back to the story", Move::To(step))),
+            ),
+            Phase::Over => (result(self, story), next),
+            _ => (during.into(), next),
+        };
+        Some(Caption {
+            step,
+            title,
+            text,
+            button,
+            is_playing: !matches!(story.phase, Phase::Over | Phase::Left),
+        })
+    }
+
+    pub(super) fn move_story(&mut self, wish: Move) -> Vec<Command> {
+        let (scene, goes_on) = match (wish, self.story) {
+            (Move::To(step), _) => (SCENES.iter().position(|scene| scene.step == step).unwrap_or(0), false),
+            (Move::Next, Some(Story { scene, phase: Phase::Over, .. })) if scene + 1 < SCENES.len() => {
+                (scene + 1, SCENES[scene].strategy == SCENES[scene + 1].strategy)
+            }
+            (Move::Next, _) => return Vec::new(),
+            (Move::Close, _) => {
+                self.story = None;
+                return Vec::new();
+            }
+        };
+        let Scene { view_kind, speed, .. } = SCENES[scene];
+        let mut commands = if goes_on { Vec::new() } else { self.catch_up(scene) };
+        (self.view_kind, self.view_kind_is_own, self.speed) = (view_kind, true, speed);
+        (self.write, self.side) = (None, Side::Home);
+        self.story = Some(Story { scene, phase: Phase::CatchingUp, took_before_us: 0 });
+        commands.extend(self.select(None));
+        commands
+    }
+
+    /// Begins a run in which the scenes before this one happen by themselves.
+    fn catch_up(&mut self, scene: usize) -> Vec<Command> {
+        let Scene { strategy, at_ms, .. } = SCENES[scene];
+        let before = SCENES[..scene].iter().filter(|before| before.strategy == strategy);
+        let script =
+            before.clone().flat_map(|it| (it.operations)().into_iter().map(|what| (it.at_ms * 1_000, what)));
+        self.load(&presets::all()[0]);
+        (self.setup.strategy, self.script, self.script_is_exact) = (strategy, script.collect(), true);
+        (self.changed, self.legible) = (strategy != FIRST.strategy, false);
+        let commands = self.start();
+        let later = before.map(|before| before.at_ms).find(|before_ms| *before_ms > at_ms);
+        self.seek(later.map_or(at_ms * 1_000, |at_ms| at_ms * 1_000 + RESULT_US));
+        commands
+    }
+
+    /// Takes the scene further after a report of the worker. None if it stands where it stood.
+    pub fn advance_story(&mut self) -> Option<Vec<Command>> {
+        let mut story =
+            self.story.filter(|_| self.told_run == self.run && self.seek_us.or(self.goal_us).is_none())?;
+        let (scene, done) = (&SCENES[story.scene], self.done().count());
+        let (operations, mut commands) = ((scene.operations)(), self.ask());
+        story.phase = match story.phase {
+            Phase::CatchingUp if operations.is_empty() => Phase::Acting(done),
+            Phase::CatchingUp => {
+                story.took_before_us = took_us(self);
+                self.seek(scene.at_ms * 1_000);
+                Phase::Seeking
+            }
+            Phase::Seeking => {
+                let expected = done + operations.len();
+                commands = self.perform_all(operations);
+                Phase::Acting(expected)
+            }
+            Phase::Acting(expected) if done < expected => return None,
+            Phase::Acting(_) | Phase::Playing if (scene.is_over)(self) => {
+                self.stand_still();
+                Phase::Over
+            }
+            Phase::Acting(_) => {
+                self.playing = true;
+                Phase::Playing
+            }
+            Phase::Playing | Phase::Over | Phase::Left => return None,
+        };
+        self.story = Some(story);
+        Some(commands)
+    }
+
+    /// Whoever moves time or changes the run leaves the story: its sentences would not hold. Looking does not.
+    pub(super) fn leave_story_for(&mut self, action: &Action) {
+        use Action as A;
+        let Some(story) = &mut self.story else { return };
+        match action {
+            A::Preset(_) | A::TakeOver(_) | A::OpenLink(Ok(_)) => self.story = None,
+            A::Story(_)
+            | A::ViewQuery(_)
+            | A::ViewKind(_)
+            | A::Window(_)
+            | A::Side(_)
+            | A::Back
+            | A::Help(_) => {}
+            A::Select(_)
+            | A::SelectBy(_)
+            | A::SelectByRows(_)
+            | A::Message(_)
+            | A::MessageOf(..)
+            | A::Speed(_) => {}
+            A::Pause if story.phase == Phase::Over => {}
+            A::PlayPause if story.phase == Phase::Playing => {}
+            _ => story.phase = Phase::Left,
+        }
+    }
+}
+
+fn has_spread(view: &View) -> bool {
+    view.spread.complete_us.is_some()
+}
+
+/// How long the latest write took to reach all.
+fn took_us(view: &View) -> u64 {
+    view.spread.complete_us.zip(view.spread.since_us).map_or(0, |(end_us, since_us)| end_us - since_us)
+}
+
+fn write(node: u32, color: &str) -> Operation {
+    Operation::Write { node, key: "color".into(), value: color.into() }
+}
+
+fn visit(node: u32) -> Operation {
+    Operation::Increment { node, key: "visits".into(), by: 1 }
+}
+
+#[cfg(test)]
+#[path = "story_tests.rs"]
+mod tests;

@@ -1,0 +1,77 @@
+use super::*;
+use crate::lab::model::action::Trial;
+use crate::lab::model::state::tests::Pair;
+
+/// Moves the story, and plays as the page does until the scene is over. What it says then.
+fn go(pair: &mut Pair, wish: Move) -> String {
+    pair.act(Action::Story(wish));
+    for _ in 0..2_000 {
+        let commands = pair.view.advance_story().unwrap_or_default();
+        let seek = pair.view.take_seek();
+        pair.obey(commands.into_iter().chain(seek).collect());
+        let caption = pair.view.story_caption().expect("the story is open");
+        if !caption.is_playing {
+            return caption.text;
+        }
+        let next_us = pair.view.playing.then_some(pair.view.now_us + 5_000);
+        pair.play_to(pair.view.goal_us.or(next_us).unwrap_or(0));
+    }
+    panic!("{:?} does not end", pair.view.story);
+}
+
+/// What a node reads.
+fn values(pair: &mut Pair, node: u32) -> String {
+    pair.act(Action::Select(Some(node)));
+    let inside = pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("it is up");
+    inside.entries.iter().map(|entry| entry.value.trim_matches('"')).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn what_the_story_says_happens_in_its_run() {
+    let pair = &mut Pair::new();
+    go(pair, Move::To(1));
+    assert_eq!(pair.view.spread.informed, 1);
+    assert!(go(pair, Move::Next).contains("All 50 have it after 2 hops and 200 ms"));
+    go(pair, Move::Next);
+    assert_eq!((pair.view.spread.up, &pair.view.suspect), (49, &None), "nobody knows of the crash");
+    assert!(go(pair, Move::Next).contains("9 nodes are still waiting"));
+    go(pair, Move::Next);
+    assert_eq!(pair.view.parents().expect("the way is shown")[22..30], [Some(21); 8]);
+    for _ in 0..3 {
+        go(pair, Move::Next);
+    }
+    assert_eq!([24, 49].map(|node| values(pair, node)), ["red 1", "blue 1"]);
+    go(pair, Move::Next);
+    assert_eq!(
+        ([24, 49].map(|node| values(pair, node)), pair.view.branches.len()),
+        (["blue 2"; 2].map(String::from), 1)
+    );
+    let before_us = took_us(&pair.view);
+    assert!(go(pair, Move::Next).contains(&format!("not {}.", span(before_us))));
+    assert!(took_us(&pair.view) < before_us && pair.view.branches.len() == 2);
+    go(pair, Move::Next);
+    assert!(took_us(&pair.view) > 2_000_000 && pair.view.story_step() == Some(STEPS));
+}
+
+#[test]
+fn a_link_to_a_step_says_what_the_way_there_says() {
+    let (mut walked, mut step) = (Pair::new(), 0);
+    for wish in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
+        let said = go(&mut walked, wish);
+        if walked.view.story_step() > Some(step) {
+            step += 1;
+            assert_eq!(go(&mut Pair::new(), Move::To(step)), said);
+        }
+    }
+    assert_eq!(step, 8);
+}
+
+#[test]
+fn whoever_changes_the_run_leaves_the_story_and_can_come_back() {
+    let pair = &mut Pair::new();
+    let said = go(pair, Move::To(3));
+    pair.act(Action::Try(Trial::Cut));
+    let (_, back) = pair.view.story_caption().and_then(|caption| caption.button).expect("a way back");
+    assert_eq!((pair.view.story_step(), pair.view.spread.up, pair.view.spread.cut), (None, 49, true));
+    assert_eq!((go(pair, back), pair.view.spread.cut), (said, false));
+}
