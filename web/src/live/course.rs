@@ -3,6 +3,7 @@
 
 use super::model::history::Mark;
 use crate::runs::band::{SIDE, line, place};
+use yew::{Html, html};
 
 /// How much of the bar a letter takes, in percent, on a screen for which there are words.
 const LETTER: f64 = 0.65;
@@ -42,6 +43,22 @@ pub(super) fn curve(parts: impl Iterator<Item = (u64, Option<f32>)>, start_us: u
         curve.area += &format!("M{first:.1} {SIDE}{}L{last:.1} {SIDE}Z", line(&stretch, 'L'));
     }
     curve
+}
+
+/// A curve that ends now, with a slider and marks over it.
+pub(super) fn html(curve: Curve, of: &'static str, slider: Html, marks: Html, start: String) -> Html {
+    html! {
+        <div class="course">
+            <svg class="course-curve" viewBox="0 0 1000 1000" preserveAspectRatio="none" role="img" aria-label={of}>
+                <path class="course-frame" d="M0 0H1000M0 1000H1000" />
+                <path class="course-area" d={curve.area} />
+                <path class="course-line" d={curve.line} />
+            </svg>
+            { slider }
+            <div class="course-marks" aria-hidden="true">{ marks }</div>
+            <div class="course-scale num" aria-hidden="true"><span>{ start }</span><span>{ "now" }</span></div>
+        </div>
+    }
 }
 
 /// What a mark says, and whether there is room for it behind the last one that was said. Places are in percent.

@@ -2,6 +2,7 @@
 //! control does is the place's business.
 
 use super::member::MemberRow;
+use super::model::remembered;
 use super::model::state::View;
 use super::model::time::Turn;
 use super::panel::configure::Configure;
@@ -9,15 +10,29 @@ use super::panel::events::EventsPanel;
 use super::panel::health::HealthPanel;
 use super::panel::inspector::Inspector;
 use super::panel::keys::KeysPanel;
+use super::panel::members::MembersTable;
 use super::panel::spread::SpreadPanel;
 use super::panel::traffic::TrafficPanel;
 use super::place::{AGE_EVERY_MS, Beside, Live, Msg};
 use crate::route::{Place, Route};
 use crate::share::dialog as share;
 use crate::ui::{self, Button, ButtonKind, Empty, IconName, Panel, way};
+use rumormill_core::Health;
 use yew::prelude::*;
 
 impl Live {
+    /// Does a list take the whole width, in place of the picture?
+    fn is_list(&self) -> bool {
+        matches!((self.beside, self.is_wide), (Beside::Keys, true) | (Beside::Members | Beside::Services, _))
+    }
+
+    /// Brings the picture back, if a list stands in its place.
+    pub(super) fn show_picture(&mut self) {
+        if self.is_list() {
+            (self.beside, self.is_wide) = (Beside::Keys, false);
+        }
+    }
+
     /// The controls of the whole place.
     pub(super) fn controls(&self, ctx: &Context<Self>) -> Html {
         html! {
@@ -43,12 +58,19 @@ impl Live {
             if self.writes_as_tab { self.tab.is_member() } else { self.session.connection().is_live() };
         html! {
             <>
-                <div class={classes!("lab-body", "live-body", is_stale.then_some("is-stale"))} data-beside={self.beside.as_str()}>
-                    { self.members_panel(ctx, model, revisions, ages_ms) }
+                <div class={classes!("lab-body", "live-body", is_stale.then_some("is-stale"), self.is_list().then_some("is-list"))}
+                    data-beside={self.beside.as_str()}>
+                    if !self.is_list() {
+                        { self.members_panel(ctx, model, revisions, ages_ms) }
+                    }
                     <div class="lab-side">
                     <KeysPanel model={model.clone()} revision={(revisions.entries, revisions.requests)}
                         now_ms={ages_ms} {can_write} {on_ask} sought={self.sought.clone()}
-                        on_seek={link.callback(Msg::Seek)} ways={self.ways(ctx, view)} />
+                        on_seek={link.callback(Msg::Seek)} ways={self.ways(ctx, view)} is_wide={self.is_wide} on_wide={link.callback(|()| Msg::Wide)} />
+                    if self.beside == Beside::Members {
+                        <MembersTable model={model.clone()} revision={(revisions.members, revisions.around)} now_ms={ages_ms}
+                            selected={None} on_select={link.callback(Msg::Select)} back={back(ctx)} />
+                    }
                     <SpreadPanel model={model.clone()} revision={revisions.around} actions={back(ctx)}
                         active={ctx.props().active && self.beside == Beside::Spread} />
                     <Inspector model={model.clone()} revision={[revisions.members, revisions.node, revisions.around]} now_ms={ages_ms}
@@ -93,11 +115,16 @@ impl Live {
     fn ways(&self, ctx: &Context<Self>, view: &View) -> Html {
         let link = ctx.link();
         let beside = |what| link.callback(move |_: MouseEvent| Msg::Beside(what));
+        let around = &self.shown_model().view.borrow().around;
+        let open = around.remembered.incidents().into_iter().filter(remembered::is_open).count();
+        let failing =
+            around.services.iter().flat_map(|all| all.iter()).filter(|it| it.health != Health::Up).count();
         html! {
             <nav class="ways live-ways" aria-label="More">
+                { way(marked("What happened", open, "ongoing"), "live-open-events", beside(Beside::Events)) }
+                { way("Members", "live-open-members", beside(Beside::Members)) }
+                { way(marked("Services", failing, "not up"), "live-open-services", beside(Beside::Services)) }
                 { way("How it spread", "live-open-spread", beside(Beside::Spread)) }
-                { way("What happened", "live-open-events", beside(Beside::Events)) }
-                { way("Services", "live-open-services", beside(Beside::Services)) }
                 { way("Traffic", "live-open-traffic", beside(Beside::Traffic)) }
                 { way("Join from here", "live-open-tab", beside(Beside::Tab)) }
                 { way("Try it in the Lab", "live-what-if", link.callback(|_: MouseEvent| Msg::WhatIf)) }
@@ -107,6 +134,11 @@ impl Live {
             </nav>
         }
     }
+}
+
+/// A label, with how many things behind it want attention.
+fn marked(label: &'static str, count: usize, what: &str) -> Html {
+    html! { <>{ label } if count > 0 { <b class="way-count num" title={format!("{count} {what}")}>{ count }</b> }</> }
 }
 
 /// The button that leads back to the keys.

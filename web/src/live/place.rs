@@ -3,7 +3,7 @@
 
 use super::dial::address::NodeAddress;
 use super::dial::fallback::Fallback;
-use super::dial::{pass, recents};
+use super::dial::{pass, read, recents};
 use super::layout::welcome;
 use super::member::{self, Tab};
 use super::model::around::Wants;
@@ -17,7 +17,7 @@ use super::panel::connect_bar::{ADDRESS_ID, ConnectBar};
 use super::panel::help::help;
 use super::panel::status;
 use super::panel::views::PICTURE_ID;
-use super::place_acts::{RECENTS_KEY, listen_to_keys, read};
+use super::place_acts::{RECENTS_KEY, listen_to_keys};
 use super::session::{Session, Word, clock_ms};
 use super::sharing::{RECORDING, Sharing};
 use super::time_bar::Past;
@@ -81,6 +81,8 @@ pub enum Beside {
     Keys,
     /// The selected member.
     Member,
+    /// All members, as a list.
+    Members,
     /// How the latest write spread.
     Spread,
     /// What happened.
@@ -99,6 +101,7 @@ impl Beside {
         match self {
             Self::Keys => "keys",
             Self::Member => "member",
+            Self::Members => "members",
             Self::Spread => "spread",
             Self::Events => "events",
             Self::Services => "services",
@@ -139,6 +142,10 @@ pub enum Msg {
     Seek(Option<String>),
     /// Show this beside the picture.
     Beside(Beside),
+    /// Give the keys the whole width, or no longer.
+    Wide,
+    /// Let the bar go back so many hours, or as far as the page has watched.
+    Hours(Option<u64>),
     /// Show the buttons for single steps, or no longer.
     Steps,
     /// Type the address of another node.
@@ -233,6 +240,10 @@ pub struct Live {
     /// What the address was told and what has not come back yet, oldest first.
     pub(super) told: VecDeque<AttrValue>,
     pub(super) beside: Beside,
+    /// Have the keys the whole width?
+    pub(super) is_wide: bool,
+    /// How far the bar goes back, if further than the page has watched.
+    pub(super) hours: Option<u64>,
     /// Are the buttons for single steps in sight?
     pub(super) steps: bool,
     pub(super) fallback: Fallback,
@@ -290,6 +301,8 @@ impl Component for Live {
             unmade: None,
             told: VecDeque::new(),
             beside: Beside::Keys,
+            is_wide: false,
+            hours: None,
             steps: false,
             fallback: Fallback::default(),
             moved_from: None,
@@ -376,14 +389,18 @@ impl Component for Live {
             }
             Msg::Show(what) => {
                 self.shown = what;
+                self.show_picture();
                 self.tell(ctx, true);
             }
             Msg::Window(us) => self.window_us = us,
             Msg::Seek(key) => {
                 self.sought = key;
+                self.show_picture();
                 self.tell(ctx, true);
             }
             Msg::Beside(what) => self.beside = what,
+            Msg::Wide => self.is_wide = !self.is_wide,
+            Msg::Hours(hours) => self.hours = hours,
             Msg::Steps => self.steps = !self.steps,
             Msg::Here => self.is_elsewhere = false,
             Msg::Elsewhere => (self.is_elsewhere, self.focus) = (true, Some(ADDRESS_ID)),
@@ -520,11 +537,14 @@ impl Live {
             if self.is_dialling && self.session.connection().is_live() {
                 (self.is_dialling, self.focus, self.is_dirty) = (false, Some(PICTURE_ID), true);
             }
-            self.session.look_around(Wants {
-                beliefs: self.shown == ViewKind::Matrix,
-                events: self.from_all,
-                talk: self.shown == ViewKind::SpaceTime,
-            });
+            self.session.look_around(
+                Wants {
+                    beliefs: self.shown == ViewKind::Matrix,
+                    events: self.from_all,
+                    talk: self.shown == ViewKind::SpaceTime,
+                },
+                self.hours.is_some(),
+            );
         }
         self.is_dirty |= *self.session.connection().phase() != phase_before;
         let (revisions, painted_ms) = self.painted;

@@ -1,8 +1,7 @@
 //! What the Live place does when it is asked to: dial, join, write, answer to keys, remember. When that is, the place
 //! decides; what comes of it shows in the session.
 
-use super::dial::address::{NodeAddress, PageOrigin};
-use super::dial::recents;
+use super::dial::{read, recents};
 use super::model::around;
 use super::model::shortcuts::{self, Intent, SEARCH_ID, WRITE_ID};
 use super::model::time::Turn;
@@ -55,6 +54,7 @@ impl Live {
             Intent::Help => self.is_helping = true,
             Intent::Search => (self.beside, self.focus) = (Beside::Events, Some(SEARCH_ID)),
             Intent::Write => (self.beside, self.focus) = (Beside::Keys, Some(WRITE_ID)),
+            Intent::Close if self.is_wide && self.beside == Beside::Keys => self.is_wide = false,
             Intent::Show(what) => ctx.link().send_message(Msg::Show(what)),
             Intent::Turn(turn) => self.turn(turn),
             Intent::Close if self.session.model().view.borrow().around.message.is_some() => {
@@ -157,9 +157,4 @@ pub(super) fn listen_to_keys(ctx: &Context<Live>) -> Listener {
         intent.into_iter().for_each(|intent| link.send_message(Msg::Key(intent)));
         is_heard
     })
-}
-
-pub(super) fn read(text: &str) -> Result<NodeAddress, super::dial::address::AddressError> {
-    let origin = if page::is_secure() { PageOrigin::Secure } else { PageOrigin::Plain };
-    NodeAddress::parse(text, origin)
 }

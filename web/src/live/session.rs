@@ -4,12 +4,12 @@
 use super::dial::address::NodeAddress;
 use super::dial::connection::{Connection, Happened, Todo};
 use super::dial::pass;
+use super::dial::read;
 use super::dial::trouble::Finding;
 use super::model::around::Wants;
 use super::model::history::History;
 use super::model::message::{Looked, Message};
 use super::model::state::{Flash, View};
-use super::place_acts::read;
 use crate::browser::{
     socket::{Seen, Socket, SocketEvent, look_at},
     time::{date_ms, now_ms, random_u32},
@@ -190,10 +190,11 @@ impl Session {
     }
 
     /// Asks what is in sight and due of other members, through the observed node.
-    pub(super) fn look_around(&mut self, wants: Wants) {
+    pub(super) fn look_around(&mut self, wants: Wants, wants_minutes: bool) {
         self.question(|view, now_ms| {
             let mut around = std::mem::take(&mut view.around);
-            let due = around.due(view, wants, now_ms);
+            let mut due = around.due(view, wants, now_ms);
+            due.extend(around.due_remembered(view, wants_minutes, now_ms));
             view.around = around;
             due
         });

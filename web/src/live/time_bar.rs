@@ -1,20 +1,24 @@
 //! Time in Live's hands: the page's own past on a bar that ends now, to be looked at again in every view, and the way back
 //! to the present. What was when is known by [`super::model::history`], which moment is shown by [`super::model::time`].
 
-use super::course::{curve, words};
+use super::course::{self, curve, words};
 use super::model::history::{Mark, Step};
 use super::model::state::View;
 use super::model::time::{STEP_MS, Slider, Time, Turn, percent, span_us};
 use super::model::words::{time_of_day, zone};
+use super::panel::day::DayBar;
 use super::place::{Live, Msg};
 use super::session::{Model, clock_ms};
 use crate::format::age;
 use crate::{
     browser::element,
-    ui::{Button, ButtonKind, IconName},
+    ui::{Button, ButtonKind, IconName, Select},
 };
 use rumormill_core::Instant;
 use yew::prelude::*;
+
+/// How far the bar can go back, in hours; without any, as far as this page has watched.
+const SPANS: [(&str, &str); 4] = [("", "Minutes"), ("1", "1 hour"), ("6", "6 hours"), ("24", "24 hours")];
 
 /// A moment of the past that is shown.
 #[derive(Debug)]
@@ -124,7 +128,11 @@ impl Live {
         let at_start = shown_us <= first_us;
         html! {
             <section class="timebar live-time" aria-label="Time" data-testid="live-time" data-time={self.time.as_str()}>
-                { self.course(ctx, now_us, first_us, &state) }
+                if let Some(hours) = self.hours {
+                    <DayBar model={self.session.model().clone()} revision={view.revisions.around} {hours} />
+                } else {
+                    { self.course(ctx, now_us, first_us, &state) }
+                }
                 <Button {label} {icon} {kind} shortcut="Space" testid="live-follow"
                     onclick={link.callback(|()| Msg::Turn(Turn::PauseOrFollow))} />
                 <p class="live-clock num" data-testid="live-clock">
@@ -150,6 +158,10 @@ impl Live {
                     </div>
                 }
                 <span class="spacer"></span>
+                <label class="sr-only" for="live-hours">{ "The bar shows" }</label>
+                <Select testid="live-hours" id="live-hours" value={self.hours.map(|hours| hours.to_string()).unwrap_or_default()}
+                    options={SPANS.map(|(hours, words)| (hours.into(), words.into())).to_vec()}
+                    onchange={link.callback(|hours: String| Msg::Hours(hours.parse().ok()))} />
                 <Button label={if is_gathering { "Asking…" } else { "Replay" }} kind={ButtonKind::Quiet}
                     testid="live-replay" disabled={!view.is_current()} idle={is_gathering}
                     title="Play what the members themselves remember, messages included"
@@ -170,22 +182,19 @@ impl Live {
             Some(Msg::Turn(slider.turn(ms as u64)))
         });
         let curve = curve(self.session.history().in_sync(), now_us.saturating_sub(span_us), now_us);
-        let minutes = span_us / 60_000_000;
-        html! {
-            <div class="course">
-                <svg class="course-curve" viewBox="0 0 1000 1000" preserveAspectRatio="none" role="img"
-                    aria-label="Members that are up and in sync over time">
-                    <path class="course-frame" d="M0 0H1000M0 1000H1000" />
-                    <path class="course-area" d={curve.area} />
-                    <path class="course-line" d={curve.line} />
-                </svg>
-                <input type="range" id="live-moment" min="0" max={slider.max_ms.to_string()}
-                    step={STEP_MS.to_string()} value={value_ms.to_string()} {oninput} aria-label="Moment"
-                    aria-valuetext={state.to_owned()} data-testid="live-scrubber" />
-                <div class="course-marks" aria-hidden="true">{ self.marks(now_us, span_us) }</div>
-                <div class="course-scale num" aria-hidden="true"><span>{ format!("−{minutes} min") }</span><span>{ "now" }</span></div>
-            </div>
-        }
+        let slider = html! {
+            <input type="range" id="live-moment" min="0" max={slider.max_ms.to_string()}
+                step={STEP_MS.to_string()} value={value_ms.to_string()} {oninput} aria-label="Moment"
+                aria-valuetext={state.to_owned()} data-testid="live-scrubber" />
+        };
+        let start = format!("−{} min", span_us / 60_000_000);
+        course::html(
+            curve,
+            "Members that are up and in sync over time",
+            slider,
+            self.marks(now_us, span_us),
+            start,
+        )
     }
 
     fn marks(&self, now_us: u64, span_us: u64) -> Html {

@@ -12,6 +12,7 @@ mod dialog;
 mod menu;
 mod latest;
 mod keys;
+mod list;
 mod icon;
 
 pub use badge::{Badge, SourceBar, Tone};
@@ -21,6 +22,7 @@ pub use field::{Check, Select, SelectField, SliderField, TextField};
 pub use icon::{IconName, icon};
 pub use keys::key_list;
 pub use latest::{Latest, use_latest};
+pub use list::{one_line, use_list};
 pub use menu::Menu;
 pub use notice::{Announcer, Empty, Notice};
 pub use panel::{Panel, back, way};

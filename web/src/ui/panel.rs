@@ -55,6 +55,6 @@ pub fn back(testid: &'static str, onclick: Callback<()>) -> Html {
 }
 
 /// A line that leads to what is not at hand.
-pub fn way(label: &'static str, testid: &'static str, onclick: Callback<MouseEvent>) -> Html {
-    html! { <button type="button" class="way" {onclick} data-testid={testid}>{ label }</button> }
+pub fn way(label: impl Into<Html>, testid: &'static str, onclick: Callback<MouseEvent>) -> Html {
+    html! { <button type="button" class="way" {onclick} data-testid={testid}>{ label.into() }</button> }
 }

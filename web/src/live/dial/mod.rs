@@ -6,3 +6,11 @@ pub mod fallback;
 pub mod pass;
 pub mod recents;
 pub mod trouble;
+
+use address::{AddressError, NodeAddress, PageOrigin};
+
+/// An address as a person or a node wrote it, for this page.
+pub(super) fn read(text: &str) -> Result<NodeAddress, AddressError> {
+    let origin = if crate::browser::page::is_secure() { PageOrigin::Secure } else { PageOrigin::Plain };
+    NodeAddress::parse(text, origin)
+}

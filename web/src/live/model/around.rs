@@ -2,14 +2,16 @@
 //! each is configured, what happened at each. A pure book of questions and answers: it reads no clock and sends nothing.
 
 use crate::format::counted;
-use crate::live::model::feed::Account;
+use crate::live::model::feed::{Account, Line, What};
 use crate::live::model::holders::Sought;
 use crate::live::model::measure::Measure;
 use crate::live::model::message::{Looked, Message};
+use crate::live::model::remembered::{Remembered, Source};
 use crate::live::model::replay::Gathering;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_api::{
-    Command, MemberList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request, ServiceList, ServiceView,
+    Command, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
+    ServiceList, ServiceView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Instant, NodeId, Status, TraceEvent, TraceRecord};
@@ -42,6 +44,9 @@ const LACKED_MS: u64 = 3_000;
 
 /// How often the services are asked for, in milliseconds.
 const SERVICES_MS: u64 = 1_000;
+
+/// How often the minutes are asked for while they are in sight, in milliseconds.
+const MINUTES_MS: u64 = 30_000;
 
 /// What is in sight, and so worth asking for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -80,6 +85,9 @@ enum Question {
     Arrival(NodeId),
     Past(NodeId),
     OtherEnd(NodeId),
+    Incidents(Source, NodeId),
+    Minutes(Source, NodeId),
+    Earlier,
 }
 
 /// The book.
@@ -99,6 +107,8 @@ pub struct Around {
     pub sought: Option<Rc<Sought>>,
     /// What the members remember, while that is being gathered.
     pub past: Option<Gathering>,
+    /// What nodes remember.
+    pub remembered: Remembered,
     /// The message that is looked at.
     pub message: Option<Looked>,
     /// A write that the observed node has not answered yet, by the number of its request.
@@ -163,13 +173,35 @@ impl Around {
         for member in self.measured.iter().flat_map(|measure| measure.due(now_ms)) {
             due.push((Question::Arrival(member), ARRIVAL_MS));
         }
-        let own = own.clone();
+        self.ask_due(due, own, now_ms)
+    }
+
+    /// What is to be asked now of what nodes remember.
+    pub fn due_remembered(&mut self, view: &View, wants_minutes: bool, now_ms: u64) -> Vec<Request> {
+        let Some(own) = view.node() else { return Vec::new() };
+        let others = view.members.values().map(|member| &member.view);
+        let others = others.filter(|it| !it.is_self && it.status == Status::Alive && it.address.is_some());
+        let oldest = others.min_by_key(|member| member.generation).map(|member| (Source::Oldest, &member.id));
+        let mut due =
+            Vec::from_iter(self.remembered.events.is_none().then_some((Question::Earlier, PATIENCE_MS)));
+        for (source, id) in oldest.into_iter().chain([(Source::Observed, own)]) {
+            due.push((
+                Question::Incidents(source, id.clone()),
+                if id == own { SERVICES_MS } else { PATIENCE_MS },
+            ));
+            due.extend(wants_minutes.then(|| (Question::Minutes(source, id.clone()), MINUTES_MS)));
+        }
+        self.ask_due(due, own, now_ms)
+    }
+
+    /// Asks those questions that were not asked for as long as stands beside them, in milliseconds.
+    fn ask_due(&mut self, due: Vec<(Question, u64)>, own: &NodeId, now_ms: u64) -> Vec<Request> {
         let requests = due.into_iter().filter_map(|(question, every_ms)| {
             let wait_ms =
                 if self.waiting.values().any(|asked| *asked == question) { PATIENCE_MS } else { every_ms };
             let is_due =
                 self.asked_ms.get(&question).is_none_or(|asked| now_ms.saturating_sub(*asked) >= wait_ms);
-            is_due.then(|| self.ask(question, &own, now_ms))
+            is_due.then(|| self.ask(question, own, now_ms))
         });
         requests.collect()
     }
@@ -274,6 +306,24 @@ impl Around {
                     self.services = Some(Rc::new(list.services));
                 }
             }
+            Question::Incidents(source, _) => {
+                let told = &mut self.remembered.incidents[source as usize];
+                if let Ok(IncidentList { incidents }) = read(value) {
+                    *told = Some(shared(told.as_ref(), incidents));
+                }
+            }
+            Question::Minutes(source, _) => {
+                if let Ok(MinuteList { minutes }) = read(value) {
+                    self.remembered.minutes[source as usize] = Rc::new(minutes);
+                }
+            }
+            Question::Earlier => {
+                let line = |(number, record)| {
+                    Rc::new(Line { number, what: What::Record(record), stretch: None, is_here: true })
+                };
+                let records: Vec<TraceRecord> = read(value).unwrap_or_default();
+                self.remembered.events = Some(Rc::new((IDS_FROM..).zip(records).map(line).collect()));
+            }
             Question::Config => self.config = read(value).ok(),
             Question::Tune(member) => {
                 self.tuned.insert(member, Some(value.map(drop)));
@@ -326,6 +376,7 @@ impl Around {
             services: self.services.clone(),
             measured: self.measured.clone(),
             sought: self.sought.clone(),
+            remembered: self.remembered.clone(),
             talk_within_us: self.talk_within_us,
             is_versions_refused: self.is_versions_refused,
             ..Self::default()
@@ -370,6 +421,9 @@ impl Around {
                 (member.clone(), PeerQuery::Arrival { key, after_us })
             }
             Question::Past(member) | Question::OtherEnd(member) => (member.clone(), PeerQuery::Past),
+            Question::Incidents(_, member) => (member.clone(), PeerQuery::Incidents),
+            Question::Minutes(_, member) => (member.clone(), PeerQuery::Minutes),
+            Question::Earlier => (own.clone(), PeerQuery::Trace { after_us: 0 }),
             Question::Config => (own.clone(), PeerQuery::Config),
             Question::Services | Question::Tune(_) => (own.clone(), PeerQuery::Services),
         };

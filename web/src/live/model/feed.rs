@@ -260,9 +260,10 @@ impl Feed {
     }
 
     /// The newest lines that are wanted, newest first, at most `most`: those of the shown groups whose words hold
-    /// `needle`, in whatever case. What breaks the feed is always shown.
+    /// `needle`, in whatever case. What breaks the feed is always shown. `earlier` goes on where the feed begins.
     pub fn newest(
         &self,
+        earlier: &[Rc<Line>],
         groups: Groups,
         needle: &str,
         words: impl Fn(&Line) -> String,
@@ -276,7 +277,19 @@ impl Feed {
             }
             _ => true,
         };
-        self.lines.iter().rev().filter(wanted).take(most).map(Rc::clone).collect()
+        let first = self.lines.iter().find_map(|line| line.record()).map(|record| record.at);
+        let is_before = |line: &&Rc<Line>| {
+            !self.has_forgotten() && first.zip(line.record()).is_none_or(|(first, record)| record.at < first)
+        };
+        earlier
+            .iter()
+            .filter(is_before)
+            .chain(&self.lines)
+            .rev()
+            .filter(wanted)
+            .take(most)
+            .map(Rc::clone)
+            .collect()
     }
 
     fn push(&mut self, what: What) {
@@ -317,7 +330,7 @@ mod tests {
             feed.add((0..100).map(|at| round(batch * 100 + at)).collect(), 0);
         }
         assert_eq!((feed.lines().count(), feed.count(), feed.has_forgotten()), (LINES_MAX, 10_000, true));
-        let newest = feed.newest(all(), "", words, 2);
+        let newest = feed.newest(&[], all(), "", words, 2);
         assert_eq!(newest.iter().map(|line| line.number).collect::<Vec<_>>(), [10_000, 9_999]);
     }
 
@@ -360,7 +373,7 @@ mod tests {
         feed.interrupt();
         feed.interrupt();
         feed.through(NodeId::new("n2").expect("a valid name"));
-        let shown = feed.newest(Groups(0), "no such words", words, 10);
+        let shown = feed.newest(&[], Groups(0), "no such words", words, 10);
         assert_eq!((shown.len(), feed.has_forgotten()), (3, false), "{shown:?}");
     }
 
@@ -368,10 +381,10 @@ mod tests {
     fn a_filter_picks_by_group_and_by_words() {
         let mut feed = Feed::default();
         feed.add(vec![round(7), round(8)], 0);
-        assert_eq!(feed.newest(Groups::default(), "", words, 10).len(), 0, "rounds are off at first");
-        assert_eq!(feed.newest(all(), " NUMBER: 7 ", words, 10).len(), 1);
+        assert_eq!(feed.newest(&[], Groups::default(), "", words, 10).len(), 0, "rounds are off at first");
+        assert_eq!(feed.newest(&[], all(), " NUMBER: 7 ", words, 10).len(), 1);
         let off = all().toggled(Group::Rounds);
         assert!(!off.has(Group::Rounds) && off.has(Group::Writes));
-        assert_eq!(feed.newest(off, "", words, 10).len(), 0);
+        assert_eq!(feed.newest(&[], off, "", words, 10).len(), 0);
     }
 }

@@ -78,15 +78,20 @@ pub enum Step {
 }
 
 impl History {
-    /// Takes in what is new. Another node has another clock, and another past.
+    /// Takes in what is new. Another cluster has another past. Another node of the same one goes on with it; if its clock is
+    /// behind, the moments go that would lie in its future.
     pub fn note(&mut self, view: &View) {
         let (at_us, _) = view.told_at();
-        let is_elsewhere = self
-            .moments
-            .back()
-            .is_some_and(|last| last.view.node() != view.node() || at_us + APART_US < last.view.told_at().0);
-        if is_elsewhere {
-            *self = Self { seen: view.feed.count(), ..Self::default() };
+        let cluster = |view: &View| view.status.as_ref().map(|status| status.cluster.clone());
+        let is_void =
+            |last: &mut Moment| cluster(&last.view) != cluster(view) || at_us < last.view.told_at().0;
+        while let Some(void) = self.moments.pop_back_if(is_void) {
+            self.cells -= void.cells;
+            self.now_us = at_us;
+            self.marks.retain(|(mark_us, _)| *mark_us <= at_us);
+            if self.moments.is_empty() {
+                *self = Self { seen: view.feed.count(), ..Self::default() };
+            }
         }
         self.now_us = self.now_us.max(at_us);
         self.note_lines(&view.feed, view.node());
@@ -437,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn gaps_and_operations_are_marked_and_another_node_begins_anew() {
+    fn gaps_and_operations_are_marked_and_another_node_goes_on() {
         let (mut view, mut history) = live();
         let down = Event::Member {
             id: id("b"),
@@ -458,6 +463,11 @@ mod tests {
         let (past, _) = history.at(5 * S).expect("it is kept");
         assert!(!past.is_current(), "nobody spoke then");
         tell(&mut view, &mut history, 10 * S, snapshot(77 * S, status("b", 1), vec![own("b")]));
-        assert_eq!(history.first_us(), Some(77 * S));
+        assert_eq!((history.first_us(), history.marks().count()), (Some(S), 1), "the past stays");
+        tell(&mut view, &mut history, 11 * S, snapshot(70 * S, status("c", 1), vec![own("c")]));
+        assert!(history.in_sync().map(|(at_us, _)| at_us).is_sorted(), "though its clock is behind");
+        let other = rumormill_api::StatusView { cluster: "another".into(), ..status("d", 1) };
+        tell(&mut view, &mut history, 12 * S, snapshot(80 * S, other, vec![own("d")]));
+        assert_eq!(history.first_us(), Some(80 * S));
     }
 }

@@ -11,6 +11,7 @@ pub mod link;
 pub mod measure;
 pub mod message;
 pub mod rates;
+pub mod remembered;
 pub mod replay;
 pub mod requests;
 pub mod shortcuts;

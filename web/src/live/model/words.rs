@@ -36,6 +36,19 @@ pub fn time_of_day(at: Instant) -> String {
     format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000)
 }
 
+/// The time of day to the second, and which day that was if it was not today.
+pub fn when(at_us: u64, now_us: u64) -> String {
+    let ahead_us = i64::from(ZONE.get().unwrap_or_default()) * 60_000_000;
+    let day = |us: u64| us.saturating_add_signed(ahead_us) / 86_400_000_000;
+    let mut time = time_of_day(Instant::from_micros(at_us));
+    time.truncate("00:00:00".len());
+    match day(now_us).saturating_sub(day(at_us)) {
+        0 => time,
+        1 => format!("{time} yesterday"),
+        days => format!("{time}, {days} days ago"),
+    }
+}
+
 /// What kind of entry it is.
 pub fn kind(kind: Kind) -> &'static str {
     match kind {

@@ -1,18 +1,19 @@
 //! What happens at the observed node, as it happens: filter, search, pause, and a message to look at. It shows lines; the
 //! feed keeps them.
 
-use crate::format::{counted, group};
+use crate::format::{age, counted, group};
 use crate::live::model::feed::{Feed, Group, Groups, LINES_MAX, Line, What};
 use crate::live::model::message::{Looked, Message};
 use crate::live::model::shortcuts::SEARCH_ID;
-use crate::live::model::words;
+use crate::live::model::state::View;
+use crate::live::model::{remembered, words};
 use crate::live::panel::message_panel::MessagePanel;
 use crate::live::session::Model;
 use crate::{
     browser::element,
     ui::{Button, ButtonKind, Empty, IconName, Panel},
 };
-use rumormill_core::NodeId;
+use rumormill_core::{Event, NodeId, TraceEvent};
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -83,7 +84,8 @@ impl Component for EventsPanel {
         let link = ctx.link();
         let view = ctx.props().model.view.borrow();
         let feed = &view.feed;
-        let lines = feed.newest(self.groups, &self.needle, words::line, FOLDED_MAX);
+        let earlier = view.around.remembered.events.clone().unwrap_or_default();
+        let lines = feed.newest(&earlier, self.groups, &self.needle, words::line, FOLDED_MAX);
         let behind = ctx.props().behind;
         let is_paused = behind.is_some();
         let from_all = ctx.props().from_all;
@@ -103,6 +105,7 @@ impl Component for EventsPanel {
         };
         html! {
             <Panel title="What happened" testid="live-events" class="live-events" {actions}>
+                { incidents(&view, &self.needle, ctx.props().model.now_ms()) }
                 <div class="live-groups" role="group" aria-label="Kinds of events">
                     { for Group::ALL.into_iter().map(|group| self.switch(group, ctx)) }
                     <button type="button" class="live-group" aria-pressed={from_all.to_string()} onclick={on_from_all}
@@ -153,6 +156,31 @@ impl EventsPanel {
     }
 }
 
+/// What went wrong, a line each, as far back as nodes remember.
+fn incidents(view: &View, needle: &str, now_ms: u64) -> Html {
+    let remembered = &view.around.remembered;
+    let (Some(status), Some(_)) = (&view.status, &remembered.incidents[0]) else { return Html::default() };
+    // What a node said that is silent does not go on by itself.
+    let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };
+    let (all, needle) = (remembered.incidents(), needle.trim().to_lowercase());
+    let lines = all.iter().map(|incident| (incident, remembered::sentence(incident, now_us)));
+    let lines = lines.filter(|(_, words)| words.to_lowercase().contains(&needle)).map(|(incident, words)| html! {
+        <li class={classes!("live-event", remembered::is_open(incident).then_some("is-open"))} data-testid="live-incident">
+            <time class="line-time mono">{ words::when(incident.since_us, now_us) }</time>
+            <span class="line-words">{ words }</span>
+        </li>
+    });
+    html! {
+        <div class="live-incidents" tabindex="0" role="region" aria-label="Incidents" data-testid="live-incidents">
+            if all.is_empty() {
+                <p class="muted">{ format!("{} has seen no member or service fail since it started, {} ago.", status.node, age(status.uptime_ms)) }</p>
+            } else {
+                <ol>{ for lines }</ol>
+            }
+        </div>
+    }
+}
+
 fn paused_words(feed: &Feed, behind: u64) -> String {
     let newest = feed.lines().rev().find_map(|line| match &line.what {
         What::Record(record) => Some(words::time_of_day(record.at)),
@@ -178,13 +206,17 @@ fn nothing(feed: &Feed, needle: &str) -> Html {
     html! { <Empty {title}><p>{ hint }</p></Empty> }
 }
 
-/// Lines that say the same of the same node one after another are one, the newest, with how many they are.
+/// Lines that say the same of the same node one after another are one, the newest, with how many they are. So are
+/// links that fail again and again, whatever happens between.
 fn folded(lines: &[Rc<Line>]) -> Vec<(&Rc<Line>, u32)> {
     let mut folded: Vec<(&Rc<Line>, u32)> = Vec::new();
     for line in lines {
-        match folded.last_mut() {
-            Some((newer, count)) if says_the_same(newer, line) => *count += 1,
-            _ => folded.push((line, 1)),
+        let repeats =
+            line.record().is_some_and(|it| matches!(it.event, TraceEvent::Node(Event::LinkDown { .. })));
+        let mut newer = folded.iter_mut().rev().take(if repeats { usize::MAX } else { 1 });
+        match newer.find(|(newer, _)| says_the_same(newer, line)) {
+            Some((_, count)) => *count += 1,
+            None => folded.push((line, 1)),
         }
     }
     folded
@@ -248,7 +280,7 @@ mod tests {
         let all = Group::ALL.into_iter().fold(Groups::default(), |groups, group| {
             if groups.has(group) { groups } else { groups.toggled(group) }
         });
-        let lines = feed.newest(all, "", words::line, FOLDED_MAX);
+        let lines = feed.newest(&[], all, "", words::line, FOLDED_MAX);
         let folded: Vec<_> = folded(&lines).into_iter().map(|(line, count)| (line.number, count)).collect();
         assert_eq!(folded, [(6, 3), (3, 1), (2, 2)]);
     }

@@ -1,13 +1,10 @@
 //! The services of all members, whatever needs attention first. It shows what the observed node says.
 
 use crate::live::session::Model;
-use crate::ui::{Badge, Column, Empty, Panel, Table, Tone};
+use crate::ui::{Badge, Column, Empty, Panel, Tone, one_line, use_list};
 use rumormill_api::ServiceView;
 use rumormill_core::{Health, sort::sort_by};
 use yew::prelude::*;
-
-/// Most rows; those that are well are left out first.
-const ROWS_MAX: usize = 200;
 
 /// Props of [`HealthPanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -23,24 +20,36 @@ pub(in crate::live) struct HealthProps {
 /// The panel.
 #[component]
 pub(in crate::live) fn HealthPanel(props: &HealthProps) -> Html {
+    let list = use_list("live-services");
     let view = props.model.view.borrow();
     let body = match view.around.services.as_deref().map(Vec::as_slice) {
         None => html! { <p class="muted">{ "Not told yet." }</p> },
         Some([]) => html! {
             <Empty title="No services">
-                <p>{ "A program tells its node how it does: " }<code>{ "POST /api/v1/services" }</code></p>
+                <p>{ "Publish one: " }<code>{ "rumormill service add shop --port 8080" }</code></p>
             </Empty>
         },
         Some(services) => {
-            let columns = vec![Column::text("Service"), Column::text("Does"), Column::text("Why")];
-            html! {
-                <Table caption="Services, those that need attention first" {columns} testid="live-services">
-                    { for sorted(services).into_iter().take(ROWS_MAX).map(row) }
-                </Table>
-            }
+            let columns = ["Service", "Status", "Node", "Address", "Why"].map(Column::text).to_vec();
+            let is_found = |it: &&ServiceView| {
+                list.finds(&[&it.name, it.node.as_str(), it.health.as_str(), &place(it), &it.reason])
+            };
+            list.table(
+                "Services, those that need attention first",
+                columns,
+                sorted(services).into_iter().filter(is_found),
+                row,
+            )
         }
     };
-    html! { <Panel title="Services" testid="live-health" class="live-services" scrolls=true actions={props.back.clone()}>{ body }</Panel> }
+    let count = view.around.services.as_ref().map_or(0, |services| services.len());
+    let actions = html! { <>{ list.search(count, "Only services that mention") }{ props.back.clone() }</> };
+    html! { <Panel title="Services" testid="live-health" class="live-services" scrolls=true {actions}>{ body }</Panel> }
+}
+
+fn place(service: &ServiceView) -> String {
+    let port = service.port.map_or_else(String::new, |port| format!(":{port}"));
+    service.address.as_ref().map_or_else(String::new, |host| format!("{host}{port}"))
 }
 
 fn row(service: &ServiceView) -> Html {
@@ -49,13 +58,13 @@ fn row(service: &ServiceView) -> Html {
         Health::Degraded => (Tone::Warn, "degraded"),
         Health::Down => (Tone::Bad, "down"),
     };
-    let port = service.port.map_or_else(String::new, |port| format!(":{port}"));
-    let place = service.address.as_ref().map_or_else(String::new, |host| format!(" at {host}{port}"));
     html! {
         <tr key={format!("{}/{}", service.node, service.name)} data-testid="live-service" data-health={word}>
-            <td><span class="mono">{ &service.name }</span><div class="sub">{ service.node.as_str() }{ place }</div></td>
+            <td class="mono">{ one_line(&service.name) }</td>
             <td><Badge text={word} {tone} /></td>
-            <td class="sub">{ &service.reason }</td>
+            <td>{ one_line(service.node.as_str()) }</td>
+            <td class="mono">{ one_line(&place(service)) }</td>
+            <td><bdi>{ &service.reason }</bdi></td>
         </tr>
     }
 }

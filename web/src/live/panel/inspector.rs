@@ -1,12 +1,12 @@
 //! Everything that is known of one member, and the way to see the cluster as it does. It shows facts and derives none.
 
 use crate::format::{age, bytes, counted, group};
-use crate::live::model::knowledge::{self, MemberRow};
+use crate::live::model::knowledge::{self, Health, MemberRow};
 use crate::live::model::measure::Measure;
 use crate::live::model::requests::shown_key;
 use crate::live::model::state::View;
 use crate::live::model::{way, words};
-use crate::live::panel::members::{contact, sees};
+use crate::live::panel::members::{contact, place, sees};
 use crate::live::picture::legend::health_mark;
 use crate::live::session::Model;
 use crate::ui::{Button, Facts, IconName, Panel, back};
@@ -53,6 +53,7 @@ pub(in crate::live) fn Inspector(props: &InspectorProps) -> Html {
                 { health_mark(row.health) }
                 <span class="muted">{ contact(&row) }</span>
             </p>
+            { trouble(&row, &view) }
             if let Some(measure) = &view.around.measured {
                 <p class="inspector-write" data-testid="live-inspector-write">
                     { "Written from here, " }<b class="mono">{ shown_key(&measure.key) }</b>{ wrote_at(measure) }{ ": " }
@@ -64,6 +65,40 @@ pub(in crate::live) fn Inspector(props: &InspectorProps) -> Html {
                 { see_through(&row, props) }
             }
         </Panel>
+    }
+}
+
+/// Since when a member is not alive, why, and what to do.
+fn trouble(row: &MemberRow, view: &View) -> Html {
+    let (state, advice) = match row.health {
+        Health::Suspect => ("Suspected", "Unless it answers, it counts as down in a few seconds."),
+        Health::Down if row.address.is_none() => {
+            ("Down", "It is a page in a browser, which was probably closed.")
+        }
+        Health::Down => (
+            "Down",
+            "Start it again or mend the network, and it catches up by itself. If it is gone for good: ",
+        ),
+        Health::Left => ("Away", "It said goodbye, or was given up. If it starts again, it joins by itself."),
+        _ => return Html::default(),
+    };
+    let incident = view.around.remembered.of_member(&row.id);
+    let since = incident.as_ref().map(|incident| {
+        let at_least = if incident.began_earlier { " at least" } else { "" };
+        format!("{at_least} since {}", words::when(incident.since_us, view.told_at().0))
+    });
+    let why = match incident.filter(|incident| !incident.reason.is_empty()) {
+        _ if row.health == Health::Left => String::new(),
+        Some(incident) => format!("The last link to {} failed: {}. ", place(row), incident.reason),
+        None => "It gave no answer. ".to_owned(),
+    };
+    html! {
+        <p class="why inspector-write" data-testid="live-inspector-trouble">
+            <b>{ state }{ since }{ ". " }</b>{ why }{ advice }
+            if row.health == Health::Down && row.address.is_some() {
+                <code>{ format!("rumormill forget {}", row.id) }</code>
+            }
+        </p>
     }
 }
 
@@ -91,11 +126,13 @@ fn see_through(row: &MemberRow, props: &InspectorProps) -> Html {
 fn facts(row: &MemberRow, view: &View) -> Vec<(AttrValue, AttrValue)> {
     let mut facts: Vec<(AttrValue, AttrValue)> = Vec::new();
     let mut add = |name: &'static str, value: String| facts.push((name.into(), value.into()));
-    add("Knows", row.knowledge.words());
-    if let Some(age_ms) = row.report_age_ms {
-        add("Told", format!("{} ago", age(age_ms)));
+    if row.health.is_active() {
+        add("Knows", row.knowledge.words());
+        add("Sees alive", sees(row));
     }
-    add("Holds active", sees(row));
+    if let Some(age_ms) = row.report_age_ms {
+        add("Last report", format!("{} ago", age(age_ms)));
+    }
     let report = view.members.get(&row.id).and_then(|member| member.view.report.as_ref());
     match (row.is_self, view.status.as_deref(), report) {
         (true, Some(status), _) => own_facts(status, &mut add),
@@ -122,7 +159,7 @@ fn own_facts(status: &StatusView, add: &mut impl FnMut(&'static str, String)) {
     add("Interval", seconds(tuning.interval_us));
     add("Rounds", group(totals.rounds));
     add("Links", totals.links.to_string());
-    add("Owes news to", counted(totals.pending as usize, "member", "members"));
+    add("Changes wait for", counted(totals.pending as usize, "member", "members"));
     add("Writes seen", group(status.store.version));
     add("Up for", age(status.uptime_ms));
     add("Version", format!("{}, process {}", status.version, status.pid));

@@ -2,27 +2,26 @@
 //! shows what the node says; a value only changes here once the node says so.
 
 use crate::format::{age, counted};
+use crate::lab::model::story;
 use crate::live::model::requests::{shown, shown_key, typed};
 use crate::live::model::state::{SeenEntry, View};
 use crate::live::model::words;
-use crate::live::panel::write_form::{Draft, WriteForm};
+use crate::live::panel::write_form::{CONTENT_ID, Draft, WriteForm};
 use crate::live::session::Model;
 use crate::{
-    browser::element,
-    ui::{Badge, Button, ButtonKind, Column, Empty, IconName, Panel, Table, Tone, use_latest},
+    browser::page,
+    ui::{Badge, Button, ButtonKind, Column, Empty, IconName, Panel, Tone, one_line, use_latest, use_list},
 };
 use rumormill_api::{Command, EntryView};
 use rumormill_core::Kind;
+use serde_json::Value;
 use yew::prelude::*;
 
-/// How many rows are shown at first, and how many more each time that one asks for them.
-const ROWS: usize = 200;
-
-/// So many entries are found without a filter.
-const UNFILTERED_MAX: usize = 8;
-
 /// Most elements or conflicting values with an act of their own.
-const PARTS_MAX: usize = 12;
+const PARTS_MAX: usize = 200;
+
+/// Most letters of a value in its row: more than the widest screen shows.
+const LINE_MAX: usize = 400;
 
 /// How long a changed entry is marked, in milliseconds.
 const FRESH_FOR_MS: u64 = 2_000;
@@ -46,91 +45,62 @@ pub(in crate::live) struct KeysProps {
     pub on_seek: Callback<Option<String>>,
     /// The ways to all else.
     pub ways: Html,
+    /// Has the panel the whole width?
+    pub is_wide: bool,
+    /// Give it that, or take it back.
+    pub on_wide: Callback<()>,
 }
 
 /// The panel.
 #[component]
 pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
-    let sought = use_state(String::new);
-    let rows = use_state(|| ROWS);
+    let list = use_list("live-entries");
     let draft = use_latest(Draft::default);
     let doomed = use_state(|| None::<String>);
+    let opened = use_state(|| None::<String>);
     let view = props.model.view.borrow();
-    let oninput = {
-        let (sought, rows) = (sought.clone(), rows.clone());
-        Callback::from(move |event: InputEvent| {
-            sought.set(element::value(&event));
-            rows.set(ROWS);
-        })
-    };
     let on_draft = {
         let draft = draft.clone();
-        Callback::from(move |new: Draft| draft.change(|draft| *draft = new))
+        Callback::from(move |new: Draft| {
+            draft.change(|draft| *draft = new);
+            page::focus(CONTENT_ID);
+        })
     };
-    let on_doomed = {
-        let doomed = doomed.clone();
-        Callback::from(move |key: Option<String>| doomed.set(key))
+    let count = view.entries.len();
+    let actions = html! {
+        <>
+            { list.search(count, "Only keys whose name holds") }
+            <Button label={if props.is_wide { "Show the picture" } else { "Whole width" }} kind={ButtonKind::Quiet}
+                testid="live-keys-wide" onclick={props.on_wide.clone()} />
+        </>
     };
-    let on_more = {
-        let rows = rows.clone();
-        Callback::from(move |()| rows.set(*rows + ROWS))
-    };
-    let filter = html! {
-        if view.entries.len() > UNFILTERED_MAX || !sought.is_empty() {
-        <input class="input panel-filter mono" type="search" placeholder="Search" aria-label="Only keys whose name holds"
-            value={(*sought).clone()} {oninput} data-testid="live-keys-search" autocomplete="off" spellcheck="false" />
-        }
-    };
+    let columns = ["Key", "Type", "Value", "Written", "Actions"].map(Column::text).to_vec();
+    let found = view.entries.values().filter(|entry| list.finds(&[&entry.view.key]));
     html! {
-        <Panel title="Keys" testid="live-keys" class="live-keys" actions={filter}>
+        <Panel title={if count == 0 { "Keys".to_owned() } else { counted(count, "key", "keys") }} testid="live-keys" class="live-keys" {actions}>
             <WriteForm model={props.model.clone()} revision={props.revision.1} draft={draft.get().clone()} latest={draft.clone()}
                 can_write={props.can_write} on_ask={props.on_ask.clone()} />
             <div class="live-keys-list" tabindex="0" role="region" aria-label="Entries">
-                { entries(&view, (&sought, *rows), on_more, props, &on_draft, (doomed.as_deref(), &on_doomed)) }
+                if count == 0 {
+                    <Empty title="No keys yet">
+                        <p>{ "Set one above: it spreads to every member." }</p>
+                        <p>{ "New here? " }<a href={story::address()}>{ "See how gossip works" }</a></p>
+                    </Empty>
+                } else {
+                    { list.table("Keys and counters", columns, found, |entry| entry_row(entry, &view, props, &on_draft, &doomed, &opened)) }
+                }
             </div>
             { props.ways.clone() }
         </Panel>
     }
 }
 
-/// The key that is to be deleted, once that is confirmed, and the way to name one.
-type Doomed<'a> = (Option<&'a str>, &'a Callback<Option<String>>);
+/// One key or none: that which is opened, or that which is deleted once this is confirmed.
+type Chosen = UseStateHandle<Option<String>>;
 
-/// The entries whose keys hold some letters, and so many of them at most.
-fn entries(
-    view: &View,
-    (sought, rows): (&str, usize),
-    on_more: Callback<()>,
-    props: &KeysProps,
-    on_draft: &Callback<Draft>,
-    doomed: Doomed<'_>,
-) -> Html {
-    if view.entries.is_empty() {
-        return html! {
-            <Empty title="No keys yet"><p>{ "Set one above: it spreads to every member." }</p></Empty>
-        };
-    }
-    let letters = sought.to_lowercase();
-    let is_sought = |key: &str| letters.is_empty() || key.to_lowercase().contains(&letters);
-    let mut matching = view.entries.iter().filter(|((key, _), _)| is_sought(key)).map(|(_, entry)| entry);
-    let shown: Vec<_> = matching.by_ref().take(rows).collect();
-    let left_out = matching.count();
-    if shown.is_empty() {
-        let title = format!("No key holds “{sought}”");
-        return html! { <Empty {title}><p>{ "Search for less to see more." }</p></Empty> };
-    }
-    let columns = vec![Column::text("Key"), Column::text("Value"), Column::text("Acts")];
-    html! {
-        <>
-            <Table caption="Keys and counters" {columns} testid="live-entries">
-                { for shown.into_iter().map(|entry| entry_row(entry, view, props, on_draft, doomed)) }
-            </Table>
-            if left_out > 0 {
-                <Button label={format!("Show more: {} left", counted(left_out, "key is", "keys are"))} kind={ButtonKind::Quiet}
-                    testid="live-keys-more" onclick={on_more} />
-            }
-        </>
-    }
+fn choose<E>(chosen: &Chosen, key: Option<String>) -> Callback<E> {
+    let chosen = chosen.clone();
+    Callback::from(move |_| chosen.set(key.clone()))
 }
 
 fn entry_row(
@@ -138,7 +108,8 @@ fn entry_row(
     view: &View,
     props: &KeysProps,
     on_draft: &Callback<Draft>,
-    (doomed, on_doomed): Doomed<'_>,
+    doomed: &Chosen,
+    opened: &Chosen,
 ) -> Html {
     let seen = &entry.view;
     let text = shown(&seen.value);
@@ -187,62 +158,84 @@ fn entry_row(
                 kind={ButtonKind::Quiet} pressed={is_sought} {onclick} testid={format!("live-who-{}", seen.key)} />
         }
     };
-    let delete = {
-        let key = seen.key.clone();
-        let onclick = on_doomed.reform(move |()| Some(key.clone()));
-        html! {
-            <Button label={format!("Delete {}", seen.key)} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
-                disabled={!props.can_write} {onclick} testid={format!("live-delete-{}", seen.key)} />
-        }
-    };
+    let is_open = opened.as_ref() == Some(&seen.key);
+    let toggle: Callback<MouseEvent> = choose(opened, (!is_open).then(|| seen.key.clone()));
+    let line: String =
+        text.chars().take(LINE_MAX).map(|letter| if letter == '\n' { '↵' } else { letter }).collect();
+    let written = origin(entry, view, props.now_ms);
     html! {
-        <tr key={format!("{} {}", seen.kind, seen.key)} class={is_fresh.then_some("is-fresh")} data-testid="live-entry"
-            data-key={seen.key.clone()}>
-            <td>
-                <span class="mono entry-key" dir="auto">{ for shown_key(&seen.key).split_inclusive('/').map(|part| html! { <>{ part.to_owned() }<wbr /></> }) }</span>
-                <div class="sub num">{ origin(entry, view, props.now_ms) }</div>
-            </td>
-            <td class="mono" title={text.clone()}>
-                <span class="entry-value" dir="auto" tabindex="0" data-testid={format!("live-value-{}", seen.key)}>{ text }</span>
-                { parts(seen, props) }
-            </td>
-            <td class="cell-act">
-                if doomed == Some(seen.key.as_str()) {
-                    { is_sure(&seen.key, props, on_doomed) }
-                } else {
-                    { who }{ act }{ delete }
-                }
-            </td>
-        </tr>
+        <key={format!("{} {}", seen.kind, seen.key)}>
+            <tr class={classes!("entry", is_fresh.then_some("is-fresh"))} data-testid="live-entry" data-key={seen.key.clone()}>
+                <td class="mono" onclick={&toggle}>{ one_line(&shown_key(&seen.key)) }</td>
+                <td class="sub">{ type_word(seen) }</td>
+                <td class="mono">
+                    <button type="button" class="entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
+                        data-testid={format!("live-value-{}", seen.key)}>{ line }</button>
+                </td>
+                <td class="sub num">{ one_line(&written) }</td>
+                <td class="cell-act">
+                    if doomed.as_ref() == Some(&seen.key) {
+                        { is_sure(&seen.key, props, doomed) }
+                    } else {
+                        { who }{ act }
+                        <Button label={format!("Delete {}", seen.key)} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
+                            disabled={!props.can_write} onclick={choose::<()>(doomed, Some(seen.key.clone()))} testid={format!("live-delete-{}", seen.key)} />
+                    }
+                </td>
+            </tr>
+            if is_open || is_conflict(seen) {
+                <tr class="entry-whole" data-testid="live-entry-whole"><td colspan="5">
+                    if is_open {
+                        <p class="mono"><b><bdi>{ shown_key(&seen.key) }</bdi></b></p>
+                        <p class="sub">{ type_word(seen) }{ " " }{ &written }</p>
+                    }
+                    { whole(seen, text, props) }
+                </td></tr>
+            }
+        </>
     }
 }
 
+/// What kind of value stands under a key.
+fn type_word(seen: &EntryView) -> &'static str {
+    match (seen.kind, &seen.value) {
+        (Kind::Register, Value::String(_)) => "text",
+        (Kind::Register, Value::Number(_)) => "number",
+        (Kind::Register, _) => "JSON",
+        (kind, _) => words::kind(kind),
+    }
+}
+
+fn is_conflict(seen: &EntryView) -> bool {
+    seen.kind == Kind::MultiValue && seen.value.as_array().is_some_and(|values| values.len() > 1)
+}
+
 /// A deleted key is gone at every node, and nobody can bring it back: so it takes two clicks.
-fn is_sure(key: &str, props: &KeysProps, on_doomed: &Callback<Option<String>>) -> Html {
+fn is_sure(key: &str, props: &KeysProps, doomed: &Chosen) -> Html {
     let (ask, on_ask, on_done) =
-        (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), on_doomed.clone());
+        (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), choose(doomed, None));
     let onclick = Callback::from(move |()| {
         on_ask.emit(ask.clone());
-        on_done.emit(None);
+        on_done.emit(());
     });
     html! {
         <>
             <Button label="Delete" kind={ButtonKind::Danger} title={format!("Delete {key} at every node")}
                 disabled={!props.can_write} {onclick} testid="live-delete-sure" />
             <Button label={format!("Keep {key}")} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
-                onclick={on_doomed.reform(|()| None)} testid="live-delete-keep" />
+                onclick={choose::<()>(doomed, None)} testid="live-delete-keep" />
         </>
     }
 }
 
-/// The values of a conflict, each with the way to keep it alone; the elements of a set, each with the way out.
-fn parts(seen: &EntryView, props: &KeysProps) -> Html {
-    let Some(values) = seen.value.as_array() else { return Html::default() };
-    let is_conflict = seen.kind == Kind::MultiValue && values.len() > 1;
-    if !is_conflict && seen.kind != Kind::Set {
-        return Html::default();
-    }
-    let part = |(at, value): (usize, &serde_json::Value)| {
+/// All of a value. The values of a conflict have each the way to keep it alone, the elements of a set each the way out.
+fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
+    let is_conflict = is_conflict(seen);
+    let whole = html! { <p class="entry-value mono" dir="auto">{ text }</p> };
+    let Some(values) = seen.value.as_array().filter(|_| is_conflict || seen.kind == Kind::Set) else {
+        return whole;
+    };
+    let part = |(at, value): (usize, &Value)| {
         let (verb, ask) = match is_conflict {
             true => ("Keep", Command::Put { key: seen.key.clone(), value: value.clone() }),
             false => ("Take out", Command::Remove { key: seen.key.clone(), element: value.clone() }),
@@ -251,7 +244,7 @@ fn parts(seen: &EntryView, props: &KeysProps) -> Html {
         let onclick = props.on_ask.reform(move |_: MouseEvent| ask.clone());
         html! {
             <li>
-                <span class="entry-value">{ &text }</span>
+                <bdi class="entry-value mono">{ &text }</bdi>
                 <button type="button" class="link-button" {onclick} disabled={!props.can_write}
                     aria-label={format!("{verb} {text}")} data-testid={format!("live-part-{}-{at}", seen.key)}>{ verb }</button>
             </li>
@@ -265,7 +258,7 @@ fn parts(seen: &EntryView, props: &KeysProps) -> Html {
             }
             <ul class="entry-parts">{ for values.iter().enumerate().take(PARTS_MAX).map(part) }</ul>
             if values.len() > PARTS_MAX {
-                <span class="sub">{ format!("and {} more", values.len() - PARTS_MAX) }</span>
+                <span class="sub">{ format!("and {} more. All of them:", values.len() - PARTS_MAX) }</span>{ whole }
             }
         </>
     }
@@ -275,7 +268,7 @@ fn parts(seen: &EntryView, props: &KeysProps) -> Html {
 fn origin(entry: &SeenEntry, view: &View, now_ms: u64) -> String {
     let seen = &entry.view;
     if seen.kind != Kind::Register {
-        return words::kind(seen.kind).to_owned();
+        return String::new();
     }
     let author = seen.author.as_ref().map_or("unknown", |author| author.as_str());
     match seen.stamp_us {

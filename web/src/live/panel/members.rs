@@ -2,16 +2,13 @@
 //! reports a choice; what a row says is decided by [`crate::live::model::knowledge`].
 
 use crate::draw::nodes::News;
-use crate::format::{age, counted};
+use crate::format::age;
 use crate::live::model::knowledge::{self, Knowledge, MemberRow};
 use crate::live::picture::legend::{has_mark, health_mark};
 use crate::live::session::Model;
-use crate::ui::{Column, RowField, Table};
+use crate::ui::{Column, Panel, RowField, one_line, use_list};
 use rumormill_core::NodeId;
 use yew::prelude::*;
-
-/// Most rows; a longer table is of no use to a reader. The rest is counted below it.
-const ROWS_MAX: usize = 300;
 
 /// What the table and its export tell of a member. Scripts read the export: a new field stands last.
 pub(crate) const MEMBER_FIELDS: &[RowField<MemberRow>] = &[
@@ -48,25 +45,30 @@ pub(in crate::live) struct MembersProps {
     pub selected: Option<NodeId>,
     /// A member was chosen, or the choice taken back.
     pub on_select: Callback<Option<NodeId>>,
+    /// The way back, where it is a panel of its own.
+    #[prop_or_default]
+    pub back: Option<Html>,
 }
 
 /// The table.
 #[component]
 pub(in crate::live) fn MembersTable(props: &MembersProps) -> Html {
+    let list = use_list("live-members-table");
     let view = props.model.view.borrow();
     let rows = knowledge::rows(&view, props.now_ms);
     let mut columns = vec![Column::text("Member")];
     columns.extend(MEMBER_FIELDS.iter().filter_map(RowField::column));
-    let left_out = rows.len().saturating_sub(ROWS_MAX);
-    html! {
-        <>
-            <Table caption="Members, those that need attention first" {columns} testid="live-members-table">
-                { for rows.iter().take(ROWS_MAX).map(|row| row_html(row, props)) }
-            </Table>
-            if left_out > 0 {
-                <p class="muted">{ format!("and {}", counted(left_out, "more", "more")) }</p>
-            }
-        </>
+    let found = rows.iter().filter(|row| list.finds(&[row.id.as_str(), &place(row), row.health.as_str()]));
+    let table =
+        list.table("Members, those that need attention first", columns, found, |row| row_html(row, props));
+    let search = list.search(rows.len(), "Only members that mention");
+    match props.back.clone() {
+        Some(back) => html! {
+            <Panel title="Members" testid="live-member-list" class="live-member-list" scrolls=true actions={html! { <>{ search }{ back }</> }}>
+                { table }
+            </Panel>
+        },
+        None => html! { <>{ search }{ table }</> },
     }
 }
 
@@ -75,11 +77,11 @@ fn row_html(row: &MemberRow, props: &MembersProps) -> Html {
     let chosen = (!is_selected).then(|| row.id.clone());
     let onclick = props.on_select.reform(move |_: MouseEvent| chosen.clone());
     html! {
-        <tr key={row.id.to_string()} aria-selected={is_selected.then_some("true")} data-testid="live-member"
+        <tr key={row.id.to_string()} class="member-row" aria-selected={is_selected.then_some("true")} data-testid="live-member"
             data-member={row.id.to_string()} data-health={row.health.as_str()}>
             <td>
                 <button type="button" class="link-button" {onclick} aria-pressed={is_selected.to_string()}
-                    data-testid={format!("live-member-{}", row.id)}>{ row.id.to_string() }</button>
+                    data-testid={format!("live-member-{}", row.id)}>{ one_line(row.id.as_str()) }</button>
             </td>
             { for MEMBER_FIELDS.iter().filter_map(|field| field.cell(row)) }
         </tr>
@@ -111,7 +113,7 @@ pub(in crate::live) fn contact(row: &MemberRow) -> String {
 }
 
 /// Its address without what all addresses have in common.
-fn place(row: &MemberRow) -> String {
+pub(in crate::live) fn place(row: &MemberRow) -> String {
     let address = row.address.as_deref().unwrap_or("no address");
     address.strip_prefix("ws://").unwrap_or(address).trim_end_matches("/gossip").to_owned()
 }

@@ -4,6 +4,7 @@ pub(super) mod beliefs;
 pub(super) mod chart;
 pub(super) mod configure;
 pub(super) mod connect_bar;
+pub(super) mod day;
 pub(super) mod events;
 pub(super) mod export;
 pub(super) mod health;

@@ -13,6 +13,9 @@ use rumormill_api::Command;
 use serde_json::Value;
 use yew::prelude::*;
 
+/// The `id` of the field for the value.
+pub(in crate::live) const CONTENT_ID: &str = "live-write-content";
+
 /// How many of the latest requests are shown.
 const FATES_MAX: usize = 3;
 
@@ -197,7 +200,7 @@ pub(in crate::live) fn WriteForm(props: &WriteFormProps) -> Html {
                 <input class="input mono" type="text" id={WRITE_ID} aria-label="Key" placeholder="key" value={draft.key().to_owned()}
                     oninput={edited(Draft::with_key)} autocomplete="off" autocapitalize="off" spellcheck="false"
                     data-testid="live-key" aria-describedby="live-write-help" />
-                <textarea class="input mono" rows="1" aria-label={content_label} {placeholder} value={content.clone()}
+                <textarea class="input mono" id={CONTENT_ID} rows="1" aria-label={content_label} {placeholder} value={content.clone()}
                     oninput={edited(Draft::with_content)} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false"
                     inputmode={if kind == "add" { "numeric" } else { "text" }}
                     data-testid="live-content" aria-describedby="live-write-help" />

@@ -1,0 +1,146 @@
+//! What nodes remember of the time before the page was opened: incidents, minutes, and the last events. The observed node
+//! knows nothing of the time before its start, or of its own troubles; the other member that has run longest fills that in.
+//! Pure.
+
+use crate::format::age;
+use crate::live::model::feed::Line;
+use rumormill_api::{IncidentView, MinuteView};
+use rumormill_core::{NodeId, sort::sort_by};
+use std::rc::Rc;
+
+/// Two nodes that notice the same do so at most so far apart, in microseconds. A guess.
+const APART_US: u64 = 5_000_000;
+
+/// Who is asked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Source {
+    /// The observed node.
+    Observed,
+    /// The other member that has run longest.
+    Oldest,
+}
+
+/// The answers, by [`Source`].
+#[derive(Debug, Clone, Default)]
+pub struct Remembered {
+    /// Incidents; none from a node that has not told, or is too old to.
+    pub incidents: [Option<Rc<Vec<IncidentView>>>; 2],
+    /// Minutes, oldest first.
+    pub minutes: [Rc<Vec<MinuteView>>; 2],
+    /// What happened at the observed node before the page watched, oldest first; none before it told.
+    pub events: Option<Rc<Vec<Rc<Line>>>>,
+}
+
+impl Remembered {
+    /// Each incident once: those that last, then the others, the newest first.
+    pub fn incidents(&self) -> Vec<IncidentView> {
+        let mut all = self.incidents[0].as_deref().cloned().unwrap_or_default();
+        let own = all.len();
+        for other in self.incidents[1].iter().flat_map(|told| told.iter()) {
+            match all[..own].iter_mut().find(|ours| is_same(ours, other)) {
+                Some(ours) => {
+                    if ours.began_earlier {
+                        (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
+                    }
+                    if ours.reason.is_empty() {
+                        ours.reason.clone_from(&other.reason);
+                    }
+                }
+                // How things stand now is the observed node's to say.
+                None if other.until_us.is_some() => all.push(other.clone()),
+                None => {}
+            }
+        }
+        sort_by(&mut all, |a, b| (is_open(b), b.since_us).cmp(&(is_open(a), a.since_us)));
+        all
+    }
+
+    /// The incident of a member that has not ended.
+    pub fn of_member(&self, id: &NodeId) -> Option<IncidentView> {
+        self.incidents()
+            .into_iter()
+            .find(|it| it.node == *id && it.service.is_none() && it.until_us.is_none())
+    }
+
+    /// The minutes of the observed node, and before them those of the other one.
+    pub fn minutes(&self) -> impl Iterator<Item = &MinuteView> + Clone {
+        let first_us = self.minutes[0].first().map_or(u64::MAX, |first| first.until_us);
+        self.minutes[1]
+            .iter()
+            .filter(move |minute| minute.until_us + APART_US < first_us)
+            .chain(&*self.minutes[0])
+    }
+}
+
+fn is_same(a: &IncidentView, b: &IncidentView) -> bool {
+    let is_before =
+        |a: &IncidentView, b: &IncidentView| a.until_us.is_some_and(|us| us + APART_US < b.since_us);
+    (&a.node, &a.service) == (&b.node, &b.service) && !is_before(a, b) && !is_before(b, a)
+}
+
+/// Does it last, and want attention? A member that has left does not.
+pub fn is_open(incident: &IncidentView) -> bool {
+    incident.until_us.is_none() && incident.state != "left"
+}
+
+/// An incident in a sentence, without the time at which it began.
+pub fn sentence(incident: &IncidentView, now_us: u64) -> String {
+    let IncidentView { node, service, state, reason, since_us, began_earlier, until_us, then } = incident;
+    let who = service.as_ref().map_or_else(|| node.to_string(), |service| format!("{service} on {node}"));
+    let lasted = age(until_us.unwrap_or(now_us).saturating_sub(*since_us) / 1_000);
+    let lasted = if *began_earlier { format!("at least {lasted}") } else { lasted };
+    let why = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
+    let state = if state == "suspect" { "suspected" } else { state };
+    match (state, then.as_deref()) {
+        ("left", None) => format!("{who} left {lasted} ago"),
+        ("left", Some(_)) => format!("{who} left, and came back after {lasted}"),
+        (_, None) => format!("{who} has been {state} for {lasted}{why}"),
+        (_, Some("left")) => format!("{who} was {state} for {lasted}{why}, then given up"),
+        (_, Some(then)) => format!("{who} was {state} for {lasted}{why}, then {then}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::id;
+
+    fn down(node: &str, since_s: u64, until_s: Option<u64>, reason: &str) -> IncidentView {
+        IncidentView {
+            node: id(node),
+            service: None,
+            state: "down".into(),
+            reason: reason.into(),
+            since_us: since_s * 1_000_000,
+            began_earlier: false,
+            until_us: until_s.map(|s| s * 1_000_000),
+            then: until_s.map(|_| "restarted".into()),
+        }
+    }
+
+    #[test]
+    fn the_oldest_member_tells_what_was_before_the_observed_one_started() {
+        let own = vec![
+            IncidentView { began_earlier: true, ..down("c", 100, None, "") },
+            down("d", 110, Some(125), ""),
+        ];
+        let mut remembered = Remembered { incidents: [Some(Rc::new(own)), None], ..Remembered::default() };
+        let said = |remembered: &Remembered| {
+            remembered.incidents().iter().map(|it| sentence(it, 130_000_000)).collect::<Vec<_>>()
+        };
+        assert_eq!(said(&remembered)[0], "c has been down for at least 30 s");
+        let oldest = vec![
+            down("c", 10, None, "refused"),
+            down("a", 80, Some(100), ""),
+            down("d", 111, None, ""),
+            down("e", 120, None, ""),
+        ];
+        remembered.incidents[1] = Some(Rc::new(oldest));
+        let expected = [
+            "c has been down for 2 min (refused)",
+            "d was down for 15 s, then restarted",
+            "a was down for 20 s, then restarted",
+        ];
+        assert_eq!(said(&remembered), expected);
+    }
+}

@@ -1,0 +1,79 @@
+//! The bar of time for hours: how many members were up in each minute that nodes remember, and where incidents began. Of those
+//! minutes only counts are known, so the slider tells them and leaves the rest of the page as it is.
+
+use crate::browser::element;
+use crate::format::{bytes, counted};
+use crate::live::course::{self, curve};
+use crate::live::model::time::percent;
+use crate::live::model::{remembered, words};
+use crate::live::session::Model;
+use rumormill_api::MinuteView;
+use yew::prelude::*;
+
+const MINUTE_US: u64 = 60_000_000;
+
+/// Props of [`DayBar`].
+#[derive(Clone, Debug, PartialEq, Properties)]
+pub(in crate::live) struct DayProps {
+    pub model: Model,
+    /// Counts the changes of what others say.
+    pub revision: u64,
+    /// How far it goes back.
+    pub hours: u64,
+}
+
+#[component]
+pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
+    let chosen_us = use_state(|| None::<u64>);
+    let view = props.model.view.borrow();
+    let (now_us, steps) = (view.told_at().0, props.hours * 60);
+    let start_us = now_us.saturating_sub(steps * MINUTE_US);
+    let minutes = view.around.remembered.minutes().filter(|minute| minute.until_us >= start_us);
+    let most = minutes.clone().map(|minute| minute.members_active).max().unwrap_or(1).max(1);
+    let parts =
+        minutes.clone().map(|minute| (minute.until_us, Some(minute.members_active as f32 / most as f32)));
+    let at_us = chosen_us.unwrap_or(now_us).max(start_us);
+    let nearest = minutes.min_by_key(|minute| minute.until_us.abs_diff(at_us));
+    let mut said = match nearest.filter(|minute| minute.until_us.abs_diff(at_us) <= 2 * MINUTE_US) {
+        Some(minute) => sentence(minute, now_us),
+        None => format!("No minute around {} is remembered.", words::when(at_us, now_us)),
+    };
+    let incidents = view.around.remembered.incidents();
+    // A step of the slider may be several minutes under a finger.
+    let reach_us = MINUTE_US.max(steps * MINUTE_US / 200);
+    if let Some(incident) = incidents.iter().find(|incident| incident.since_us.abs_diff(at_us) <= reach_us) {
+        said += &format!(
+            " {}: {}.",
+            words::when(incident.since_us, now_us),
+            remembered::sentence(incident, now_us)
+        );
+    }
+    let marks = incidents.iter().filter(|incident| incident.since_us >= start_us).map(|incident| {
+        html! { <i class="mark mark-fault" style={format!("left:{:.2}%", percent(incident.since_us, now_us, now_us - start_us))}></i> }
+    });
+    let oninput = Callback::from(move |event: InputEvent| {
+        let step = element::number(&event).map(|step| step as u64).filter(|step| *step < steps);
+        chosen_us.set(step.map(|step| start_us + step * MINUTE_US));
+    });
+    let slider = html! {
+        <input type="range" min="0" max={steps.to_string()} value={(at_us - start_us).div_ceil(MINUTE_US).to_string()} {oninput}
+            aria-label="Minute" aria-valuetext={said.clone()} data-testid="live-day" />
+    };
+    html! {
+        <>
+            <p class="live-minute num" data-testid="live-minute">{ said }</p>
+            { course::html(curve(parts, start_us, now_us), "Members that were up", slider, marks.collect(), format!("−{} h", props.hours)) }
+        </>
+    }
+}
+
+fn sentence(minute: &MinuteView, now_us: u64) -> String {
+    format!(
+        "The minute until {}: {} up, {}, {} sent, {}.",
+        words::when(minute.until_us, now_us),
+        counted(minute.members_active as usize, "member", "members"),
+        counted(minute.writes as usize, "write", "writes"),
+        bytes(minute.sent_bytes),
+        counted(minute.links_broken as usize, "failed link", "failed links"),
+    )
+}

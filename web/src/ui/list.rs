@@ -1,0 +1,89 @@
+//! A long list that one can work with: a search anywhere in its rows, more rows on request, and names that keep to one line.
+
+use super::{Button, ButtonKind, Column, Empty, Table};
+use crate::browser::element;
+use crate::format::group;
+use yew::prelude::*;
+
+/// How many rows are shown at first, and how many more each time that one asks for them.
+const ROWS: usize = 200;
+
+/// So many rows are found without a search.
+const UNSEARCHED_MAX: usize = 8;
+
+/// So many letters at the end of a long name stay in sight: names that begin alike differ there.
+const TAIL: usize = 10;
+
+/// What is searched for in a list, and how many rows it shows.
+#[derive(Debug)]
+pub struct List {
+    /// The name by which tests find its table; `-search` and `-more` after it find its controls.
+    testid: &'static str,
+    state: UseStateHandle<(String, usize)>,
+    letters: String,
+}
+
+/// The state of a list.
+#[hook]
+pub fn use_list(testid: &'static str) -> List {
+    let state = use_state(|| (String::new(), ROWS));
+    List { testid, letters: state.0.trim().to_lowercase(), state }
+}
+
+impl List {
+    /// The search field of a list of so many rows.
+    pub fn search(&self, rows: usize, label: &'static str) -> Html {
+        let state = self.state.clone();
+        let oninput = Callback::from(move |event: InputEvent| state.set((element::value(&event), ROWS)));
+        html! {
+            if rows > UNSEARCHED_MAX || !self.state.0.is_empty() {
+                <input class="input panel-filter" type="search" placeholder="Search" aria-label={label} value={self.state.0.clone()}
+                    {oninput} data-testid={format!("{}-search", self.testid)} autocomplete="off" spellcheck="false" />
+            }
+        }
+    }
+
+    /// Is a row wanted that has these texts?
+    pub fn finds(&self, texts: &[&str]) -> bool {
+        self.letters.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&self.letters))
+    }
+
+    /// The table of the rows that were found.
+    pub fn table<R>(
+        &self,
+        caption: &'static str,
+        columns: Vec<Column>,
+        mut found: impl Iterator<Item = R>,
+        row: impl FnMut(R) -> Html,
+    ) -> Html {
+        let rows = found.by_ref().take(self.state.1).map(row).collect();
+        self.framed(caption, columns, rows, found.count())
+    }
+
+    fn framed(&self, caption: &'static str, columns: Vec<Column>, rows: Vec<Html>, left: usize) -> Html {
+        if rows.is_empty() {
+            let title = format!("Nothing has “{}” in it", self.state.0);
+            return html! { <Empty {title}><p>{ "Search for less to see more." }</p></Empty> };
+        }
+        let state = self.state.clone();
+        let onclick = Callback::from(move |()| state.set((state.0.clone(), state.1 + ROWS)));
+        html! {
+            <>
+                <Table {caption} {columns} testid={self.testid}>{ for rows }</Table>
+                if left > 0 {
+                    <Button label={format!("Show more: {} left", group(left as u64))} kind={ButtonKind::Quiet}
+                        testid={format!("{}-more", self.testid)} {onclick} />
+                }
+            </>
+        }
+    }
+}
+
+/// A name on one line. Where it has no room, it loses its middle.
+pub fn one_line(name: &str) -> Html {
+    // Cut in two, a name with both directions of writing would read in another order.
+    let is_plain = !name.chars().any(|letter| ('\u{590}'..'\u{900}').contains(&letter));
+    let cut = name.char_indices().rev().nth(TAIL - 1).filter(|(at, _)| *at > TAIL && is_plain);
+    let (head, tail) = name.split_at(cut.map_or(name.len(), |(at, _)| at));
+    html! { <span class="one-line" title={name.to_owned()}><bdi>{ head }</bdi>{ tail }</span> }
+}
