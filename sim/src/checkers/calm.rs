@@ -126,6 +126,7 @@ impl Calm {
                 | Act::DelayLink { .. }
                 | Act::Zones { .. }
                 | Act::Distances { .. }
+                | Act::Move { .. }
         );
         let is_plain = match act {
             Act::Tune(tuning) => answers_in_time(tuning, &self.network),

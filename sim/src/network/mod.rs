@@ -337,6 +337,6 @@ impl Wires {
 
     fn latency(&mut self, a: u32, b: u32) -> Duration {
         let latency = self.paths.latency(a, b).unwrap_or(self.network.latency);
-        latency.draw(&mut self.latency_dice)
+        latency.draw(&mut self.latency_dice) + self.paths.away(a) + self.paths.away(b)
     }
 }

@@ -21,6 +21,8 @@ pub(crate) struct Paths {
     distances: Option<(Duration, Duration)>,
     /// Who reads frames so much after they came.
     late: Map<u32, Latency>,
+    /// Who stands so much further from all others.
+    away: Map<u32, Duration>,
 }
 
 impl Paths {
@@ -71,6 +73,15 @@ impl Paths {
 
     pub(crate) fn part_nodes(&mut self, min: Duration, max: Duration) {
         self.distances = Some((min, max));
+    }
+
+    pub(crate) fn move_away(&mut self, node: u32, by: Duration) {
+        self.away.insert(node, by);
+    }
+
+    /// How much longer frames to and from a node take.
+    pub(super) fn away(&self, node: u32) -> Duration {
+        self.away.get(&node).copied().unwrap_or_default()
     }
 
     /// How long after it came a node reads a frame, if not at once.

@@ -283,6 +283,13 @@ pub enum Act {
         /// Which.
         node: u32,
     },
+    /// A node stands further from all others: frames to and from it take longer.
+    Move {
+        /// Which.
+        node: u32,
+        /// How much longer, in microseconds; 0 brings it back.
+        away_us: Duration,
+    },
 }
 
 impl Act {
@@ -318,6 +325,9 @@ impl Act {
             Self::DelayLink { a, b, latency } => {
                 check_link(*a, *b)?;
                 check_latency(*latency)
+            }
+            Self::Move { away_us, .. } => {
+                check_latency((*away_us > Duration::ZERO).then_some(Latency::Fixed(*away_us)))
             }
             Self::ReadLate { by, .. } => check_latency(*by),
             Self::Zones { latency, .. } => check_latency(Some(*latency)),
@@ -379,6 +389,7 @@ impl Act {
             | Self::Resume { node }
             | Self::Slow { node, .. }
             | Self::ReadLate { node, .. }
+            | Self::Move { node, .. }
             | Self::Clock { node, .. }
             | Self::Drift { node, .. }
             | Self::Publish { node, .. }

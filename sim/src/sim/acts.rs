@@ -139,6 +139,7 @@ impl Sim {
     fn change(&mut self, act: &Act) {
         match act {
             Act::Slow { node, delay_us } => self.slow(*node, *delay_us),
+            Act::Move { node, away_us } => self.wires.paths.move_away(*node, *away_us),
             Act::ReadLate { node, by } => self.wires.read_late(*node, *by),
             Act::Clock { node, skew_us } => self.set_clock(*node, *skew_us),
             Act::Drift { node, ppm } => self.drift(*node, *ppm),

@@ -24,6 +24,12 @@ impl Point {
         Self { x: self.x + (other.x - self.x) * part, y: self.y + (other.y - self.y) * part }
     }
 
+    /// The point so far from here in a direction: radians, clockwise from the right.
+    #[must_use]
+    pub fn beside(self, angle: f32, far: f32) -> Self {
+        Self::new(self.x + far * angle.cos(), self.y + far * angle.sin())
+    }
+
     /// How far apart two points are.
     pub fn distance(self, other: Self) -> f32 {
         (self.x - other.x).hypot(self.y - other.y)
@@ -109,7 +115,7 @@ impl Layout {
         let place = |index: u32| {
             let angle = angle(index, slots);
             let row_radius = radius - row_gap * (index % rows) as f32;
-            Point::new(center.x + row_radius * angle.cos(), center.y + row_radius * angle.sin())
+            center.beside(angle, row_radius)
         };
         let per_label = (LABEL_PX * count as f32 / (TAU * (radius + MARGIN / 2.0))).ceil() as u32;
         Self {
@@ -136,7 +142,7 @@ impl Layout {
     pub fn label(&self, index: u32) -> Point {
         let angle = angle(index, self.slots);
         let out = self.radius + self.node_radius + 11.0;
-        Point::new(self.center.x + out * angle.cos(), self.center.y + out * angle.sin())
+        self.center.beside(angle, out)
     }
 
     /// The names for which there is room, and where they stand.

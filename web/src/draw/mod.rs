@@ -11,3 +11,4 @@ pub mod palette;
 pub mod shapes;
 pub mod sign;
 pub mod space_time;
+pub mod zones;

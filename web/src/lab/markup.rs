@@ -163,7 +163,7 @@ impl Lab {
             <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} nodes={view.nodes()} source={source(view, on)} hint={hint(view)}
                 caption={view.caption(self.stage.rows()).map(AttrValue::from)} options={super::panel::view_options::options(view, on)}
                 selection={selection(view)} back={self.stage.back.clone()} front={self.stage.front.clone()} {table}
-                on_click={ctx.link().callback(Msg::Click)} />
+                on_pointer={ctx.link().callback(Msg::Pointer)} />
         }
     }
 

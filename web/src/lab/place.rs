@@ -8,6 +8,7 @@ use super::model::opening::LinkNote;
 use super::model::pace::Pace;
 use super::model::state::View;
 use super::model::story::Move;
+use super::panel::picture_panel::Pointer;
 use super::picture::stage::Stage;
 use super::picture::theory_line::TheoryLine;
 use super::sharing::{ShareMsg, Sharing};
@@ -87,8 +88,8 @@ pub enum Msg {
     Again,
     /// Nobody has looked for some time.
     Rest,
-    /// The picture was clicked.
-    Click(Point),
+    /// The pointer did something at a place of the picture.
+    Pointer((Pointer, Point)),
     /// A script asks for the hash of a named scenario.
     Ask(u32, String),
     /// The user wants things to stand still, or to move.
@@ -122,6 +123,8 @@ pub struct Lab {
     pub(super) still: bool,
     /// Was something pointed at, so that what is said of it has to come in sight?
     pub(super) is_pointed: bool,
+    /// Was a node dragged since the pointer went down? That is no click.
+    pub(super) was_dragged: bool,
     /// How many branches there were, and which one was looked at, when they were last drawn.
     drawn_branch: (usize, u32),
     /// Where the focus is to go, once that stands on the page.
@@ -167,6 +170,7 @@ impl Component for Lab {
             sharing: None,
             still: page::matches(page::REDUCED_MOTION),
             is_pointed: false,
+            was_dragged: false,
             drawn_branch: (0, 0),
             wants_focus: None,
             theory: None,
@@ -235,7 +239,11 @@ impl Component for Lab {
                 self.send(vec![Command::Rest { look }]);
                 return false;
             }
-            Msg::Click(at) => self.on_click(ctx, at),
+            Msg::Pointer((pointer, at)) => {
+                if !self.on_pointer(ctx, pointer, at) {
+                    return false;
+                }
+            }
             Msg::Ask(id, name) => {
                 self.send(vec![Command::TraceHash { id, name }]);
                 return false;
@@ -318,7 +326,7 @@ impl Lab {
     }
 
     /// False if nothing of it is to be seen here.
-    fn on_act(&mut self, ctx: &Context<Self>, mut action: Action) -> bool {
+    pub(super) fn on_act(&mut self, ctx: &Context<Self>, mut action: Action) -> bool {
         if let Action::OpenFile(given) = &mut action {
             match given.bytes.as_ref().ok().and_then(|bytes| saved::run_in(bytes)) {
                 Some(Ok(run)) => {

@@ -1,7 +1,8 @@
-//! A click on the picture: what is under it is selected. It does nothing to the cluster.
+//! The pointer on the picture: a click selects what is under it, and among zones a node can be dragged away.
 
 use crate::draw::layout::Point;
-use crate::lab::model::action::Action;
+use crate::lab::model::action::{Action, ViewKind};
+use crate::lab::panel::picture_panel::Pointer;
 use crate::lab::place::Lab;
 use crate::lab::wire::protocol::MessageRef;
 use yew::prelude::*;
@@ -10,8 +11,37 @@ use yew::prelude::*;
 const HIT_SLACK_PX: f32 = 10.0;
 
 impl Lab {
+    /// Follows the pointer. False if nothing comes of it.
+    pub(in crate::lab) fn on_pointer(&mut self, ctx: &Context<Self>, pointer: Pointer, at: Point) -> bool {
+        let view = self.view.borrow();
+        match (pointer, self.stage.held) {
+            (Pointer::Down, _) => {
+                let may_drag = view.view_kind == ViewKind::Zones && view.replay.is_none();
+                self.stage.held =
+                    self.stage.node_at(at, HIT_SLACK_PX).filter(|_| may_drag).map(|node| (node, at));
+                self.was_dragged = false;
+            }
+            (Pointer::Moved, Some((node, from))) if self.was_dragged || from.distance(at) > HIT_SLACK_PX => {
+                (self.stage.moving, self.was_dragged) = (view.move_to(node, at, &self.stage.discs), true);
+            }
+            (Pointer::Up, Some(_)) => {
+                drop(view);
+                self.stage.held = None;
+                if let Some(operation) = self.stage.moving.take() {
+                    self.on_act(ctx, Action::Do(operation));
+                }
+            }
+            (Pointer::Click, _) if !self.was_dragged => {
+                drop(view);
+                self.on_click(ctx, at);
+            }
+            _ => return false,
+        }
+        true
+    }
+
     /// Selects the node or the message at a place of the picture, or nothing.
-    pub(in crate::lab) fn on_click(&mut self, ctx: &Context<Self>, at: Point) {
+    fn on_click(&mut self, ctx: &Context<Self>, at: Point) {
         let view = self.view.borrow();
         let light = self.light(ctx, &view);
         let hit = self.stage.hit(&view, &self.frame, &light, at, HIT_SLACK_PX);

@@ -537,14 +537,13 @@ impl Live {
             if self.is_dialling && self.session.connection().is_live() {
                 (self.is_dialling, self.focus, self.is_dirty) = (false, Some(PICTURE_ID), true);
             }
-            self.session.look_around(
-                Wants {
-                    beliefs: self.shown == ViewKind::Matrix,
-                    events: self.from_all,
-                    talk: self.shown == ViewKind::SpaceTime,
-                },
-                self.hours.is_some(),
-            );
+            self.session.look_around(Wants {
+                beliefs: self.shown == ViewKind::Matrix,
+                events: self.from_all,
+                talk: self.shown == ViewKind::SpaceTime,
+                round_trips: self.shown == ViewKind::Zones,
+                minutes: self.hours.is_some(),
+            });
         }
         self.is_dirty |= *self.session.connection().phase() != phase_before;
         let (revisions, painted_ms) = self.painted;

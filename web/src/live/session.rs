@@ -190,11 +190,11 @@ impl Session {
     }
 
     /// Asks what is in sight and due of other members, through the observed node.
-    pub(super) fn look_around(&mut self, wants: Wants, wants_minutes: bool) {
+    pub(super) fn look_around(&mut self, wants: Wants) {
         self.question(|view, now_ms| {
             let mut around = std::mem::take(&mut view.around);
             let mut due = around.due(view, wants, now_ms);
-            due.extend(around.due_remembered(view, wants_minutes, now_ms));
+            due.extend(around.due_remembered(view, wants, now_ms));
             view.around = around;
             due
         });

@@ -13,7 +13,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 const IN_SIGHT: &str = "const [words, kinds] = arguments;
     for (const thing of document.querySelectorAll(kinds)) {
         const text = (thing.innerText || thing.getAttribute('aria-label') || '').trim();
-        if (!text.startsWith(words) || thing.disabled || !thing.checkVisibility()) continue;
+        if (!text.startsWith(words) || thing.disabled || thing.ariaDisabled || !thing.checkVisibility()) continue;
         thing.scrollIntoView({ block: 'center' });
         const { x, y, width, height } = thing.getBoundingClientRect();
         const place = [x + width / 2, y + height / 2];
@@ -55,14 +55,17 @@ async fn whoever_comes_for_the_first_time_gets_there_by_what_can_be_read() {
         let browser = Browser::start().await;
         browser.look(look).await;
         browser.open(&server.url()).await;
-        read(&browser, "they tell the rest").await;
+        read(&browser, "hollow does not yet").await;
         browser.screenshot(&format!("{name}-1-arrived")).await;
+        press(&browser, "Tell the others").await;
         read(&browser, "All 50 have it after 2 hops").await;
         browser.screenshot(&format!("{name}-2-played")).await;
 
         press(&browser, "Crash").await;
+        read(&browser, "Nobody knows that yet").await;
         read(&browser, "49 of 49").await;
         browser.screenshot(&format!("{name}-3-crashed")).await;
+        press(&browser, "Close the story").await;
         press(&browser, "Cut the network").await;
         read(&browser, "Partitioned").await;
         browser.screenshot(&format!("{name}-4-cut")).await;

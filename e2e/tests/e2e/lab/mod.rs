@@ -10,6 +10,7 @@ pub(crate) mod page;
 mod replay;
 /// Links and files.
 mod share;
+mod story;
 /// The Lab on a phone.
 mod fingers;
 

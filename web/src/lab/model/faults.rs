@@ -114,6 +114,22 @@ pub const FAULTS: &[Fault] = &[
         }),
     ),
     fault(
+        "node-away",
+        "Move away",
+        "e",
+        "Its messages take 300 ms longer, either way",
+        Effect::Node(|node| {
+            vec![Operation::Move { node, away_us: 300_000, degrees: (node * 137 % 360) as i16 }]
+        }),
+    ),
+    fault(
+        "node-near",
+        "Move back",
+        "E",
+        "It stands among the others again",
+        Effect::Node(|node| vec![Operation::Move { node, away_us: 0, degrees: 0 }]),
+    ),
+    fault(
         "cut-one-way",
         "Cut one way",
         "o",

@@ -2,6 +2,7 @@
 //! derived from it.
 
 pub mod action;
+pub mod distance;
 pub mod doing;
 pub mod faults;
 pub mod follow;

@@ -2,6 +2,7 @@
 //! for.
 
 use crate::lab::model::action::ViewKind;
+use crate::lab::model::distance;
 use crate::lab::model::pace::SPEED_DEFAULT;
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Field, LimiterKind, Setup, Variation};
@@ -44,6 +45,7 @@ fn made() -> Vec<Preset> {
         flapping(),
         suspicion(),
         slow(),
+        ocean(),
         mass_restart(),
         thousand(),
     ]
@@ -61,6 +63,7 @@ pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operatio
             Operation::Cut(_) if nodes < 2 => return None,
             // A script's cut is a half, whatever the size.
             Operation::Cut(_) => Operation::Cut((nodes / 2..nodes).collect()),
+            Operation::Zones { sizes, .. } => distance::zones(sizes.len() as u32, nodes),
             operation if node_of(operation).is_some_and(|node| node >= nodes) => return None,
             operation => operation.clone(),
         };
@@ -88,6 +91,7 @@ fn node_of(operation: &Operation) -> Option<u32> {
         | Operation::Delete { node, .. }
         | Operation::Slow { node, .. }
         | Operation::Skew { node, .. }
+        | Operation::Move { node, .. }
         | Operation::Crash(node)
         | Operation::Restart(node)
         | Operation::RestartWithData(node)
@@ -98,6 +102,7 @@ fn node_of(operation: &Operation) -> Option<u32> {
         Operation::Cut(_)
         | Operation::Drop(_)
         | Operation::Heal
+        | Operation::Zones { .. }
         | Operation::Tune(_)
         | Operation::Network(_) => None,
     }
@@ -284,6 +289,21 @@ fn slow() -> Preset {
     }
 }
 
+fn ocean() -> Preset {
+    Preset {
+        setup: steady(Strategy::Hybrid, "24"),
+        script: vec![(250_000, distance::zones(2, 24)), write(2_000, 0, "color", "green")],
+        view_kind: Some(ViewKind::Zones),
+        speed: -0.4,
+        ..preset(
+            "ocean",
+            "Across an ocean",
+            "The nodes stand in two zones, far apart. The write at 2 s crosses once, and then spreads over there. Drag a node out of \
+             its zone and write again: the further it stands, the later it hears.",
+        )
+    }
+}
+
 fn mass_restart() -> Preset {
     let crashes = (10..40).map(|node| (3_000_000, Operation::Crash(node)));
     let restarts = (10..40).map(|node| (4_000_000, Operation::Restart(node)));
@@ -386,6 +406,18 @@ mod tests {
             }
             panic!("that is over");
         }
+    }
+
+    #[test]
+    fn a_write_crosses_the_ocean_once_and_a_node_that_is_moved_hears_that_much_later() {
+        let mut run = Watched::new(ocean());
+        let flights = run.at(2_150, 0).flights;
+        assert_eq!(flights.iter().filter(|it| it.payload && (it.from < 12) != (it.to < 12)).count(), 1);
+        let learned = |run: &mut Watched| text(&run.at(4_000, 5)).node.as_ref().and_then(|node| node.learned);
+        assert_eq!(learned(&mut run), Some((2_100_000, 1)));
+        let mut moved = ocean();
+        moved.script.push((1_900_000, Operation::Move { node: 5, away_us: 300_000, degrees: 0 }));
+        assert_eq!(learned(&mut Watched::new(moved)), Some((2_400_000, 1)));
     }
 
     /// How many nodes hold one for this.

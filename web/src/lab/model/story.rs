@@ -146,10 +146,10 @@ const SCENES: &[Scene] = &[
         speed: SLOW - 0.3,
         operations: Vec::new,
         is_over: has_spread,
-        during: "n00 has found its link to n20 broken, and has given that node’s job to the next one.",
+        during: "n00 has found its link to n20 broken, and takes over that node’s job.",
         result: |view, _| {
             format!(
-                "n00 found its link to n20 broken and gave the job to n21. All {} have it after {}: any node can take another’s place.",
+                "n00 found its link to n20 broken and told the nine itself. All {} have it after {}: any node can take another’s place.",
                 view.spread.up,
                 span(took_us(view))
             )

@@ -36,7 +36,7 @@ fn what_the_story_says_happens_in_its_run() {
     assert_eq!((pair.view.spread.up, &pair.view.suspect), (49, &None), "nobody knows of the crash");
     assert!(go(pair, Move::Next).contains("9 nodes are still waiting"));
     go(pair, Move::Next);
-    assert_eq!(pair.view.parents().expect("the way is shown")[22..30], [Some(21); 8]);
+    assert_eq!(pair.view.parents().expect("the way is shown")[21..30], [Some(0); 9]);
     for _ in 0..3 {
         go(pair, Move::Next);
     }

@@ -20,6 +20,8 @@ pub enum ViewKind {
     Table,
     /// Who has which of the latest writes. In the Lab only: members do not tell.
     Writes,
+    /// Nodes in a group for each zone.
+    Zones,
 }
 
 /// What a view is made of.
@@ -43,6 +45,7 @@ const VIEWS: &[(ViewKind, &str, &str, Form, bool)] = &[
     (ViewKind::SpaceTime, "space-time", "Space-time", Form::Lanes, true),
     (ViewKind::Table, "table", "Table", Form::Table, true),
     (ViewKind::Writes, "writes", "Who has what", Form::Matrix, false),
+    (ViewKind::Zones, "zones", "Zones", Form::Places, true),
 ];
 
 impl ViewKind {
@@ -166,7 +169,7 @@ mod tests {
         }
         assert_eq!(ViewKind::parse("globe"), None);
         assert_eq!(
-            ["1", "8", "0", "9", "x"].map(ViewKind::of_key),
+            ["1", "8", "0", "99", "x"].map(ViewKind::of_key),
             [Some(ViewKind::Ring), Some(ViewKind::Writes), None, None, None]
         );
     }

@@ -51,7 +51,7 @@ impl View {
 
     /// Has the strategy a tree of its own? One that only asks has none.
     pub fn has_tree(&self) -> bool {
-        self.scenario.is_some() && self.strategy() != Some(Strategy::Random)
+        self.tree().is_some() || self.strategy() == Some(Strategy::Plumtree)
     }
 
     /// What there is to show: where there is no tree, the way of the write stands in its place.
@@ -111,6 +111,12 @@ impl View {
                 Some(no_write(self.replay.is_some()).to_owned())
             }
             ViewKind::Way => Some("Who learned it from whom; below, who lacks it".to_owned()),
+            ViewKind::Zones if self.replay.is_some() => {
+                Some("A recording does not tell where nodes stand".to_owned())
+            }
+            ViewKind::Zones => {
+                Some("Drag a node out of its circle: the further, the later it hears".to_owned())
+            }
             ViewKind::Matrix => Some(self.matrix_caption("Row: who believes. Column: of whom")),
             ViewKind::Writes => Some(self.matrix_caption("Row: a node. Column: a write")),
             ViewKind::SpaceTime if nodes > LANES_MAX => {

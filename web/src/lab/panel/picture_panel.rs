@@ -9,6 +9,19 @@ use crate::lab::panel::help::{legend, matrix_legend, path_legend};
 use crate::lab::wire::paths::PathSigns;
 use yew::prelude::*;
 
+/// What a mouse or a finger does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pointer {
+    /// It is pressed.
+    Down,
+    /// It moves, pressed or not.
+    Moved,
+    /// It is released, or leaves the picture.
+    Up,
+    /// It was pressed and released.
+    Click,
+}
+
 /// Props of [`PicturePanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PicturePanelProps {
@@ -36,8 +49,8 @@ pub struct PicturePanelProps {
     pub front: NodeRef,
     /// The table, if it is in sight.
     pub table: Html,
-    /// The picture was clicked.
-    pub on_click: Callback<Point>,
+    /// The pointer did something at a place.
+    pub on_pointer: Callback<(Pointer, Point)>,
 }
 
 /// The picture.
@@ -75,17 +88,20 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
 }
 
 fn picture(props: &PicturePanelProps) -> Html {
-    let onclick = props.on_click.reform(|event: MouseEvent| {
-        let (x, y) = canvas::place_of(&event);
+    let at = |event: &MouseEvent| {
+        let (x, y) = canvas::place_of(event);
         Point::new(x, y)
-    });
+    };
+    let onclick = props.on_pointer.reform(move |event: MouseEvent| (Pointer::Click, at(&event)));
+    let on = |pointer| props.on_pointer.reform(move |event: PointerEvent| (pointer, at(&event)));
     let label = format!("{} of {}. Arrow keys select a node.", props.view_kind.title(), nodes(props.nodes));
     html! {
         <>
             <canvas class="lab-canvas" ref={props.back.clone()} aria-hidden="true"></canvas>
             <canvas class="lab-canvas" ref={props.front.clone()}
                 id={RING_ID} tabindex="0" role="application" aria-label={label} aria-describedby="ring-selection"
-                data-testid="ring" {onclick}>
+                data-testid="ring" {onclick} onpointerdown={on(Pointer::Down)} onpointermove={on(Pointer::Moved)}
+                onpointerup={on(Pointer::Up)} onpointerout={on(Pointer::Up)}>
             </canvas>
             <p class="sr-only" id="ring-selection" aria-live="polite" data-testid="selection">{ &props.selection }</p>
         </>

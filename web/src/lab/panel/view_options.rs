@@ -1,7 +1,9 @@
 //! The choice of the view, and what can be chosen for the one in sight: how much time, and by which write nodes are
 //! coloured.
 
+use crate::format::counted;
 use crate::lab::model::action::{Action, ViewKind};
+use crate::lab::model::distance;
 use crate::lab::model::state::View;
 use crate::lab::model::views::WINDOWS;
 use crate::ui::{Choice, Segmented, Select};
@@ -13,6 +15,9 @@ pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
         <>
             if view.view_kind == ViewKind::SpaceTime {
                 { window(view, on) }
+            }
+            if view.view_kind == ViewKind::Zones && view.replay.is_none() {
+                { zones(view, on) }
             }
             if view.writes.len() > 1 && !view.view_kind.is_matrix() {
                 { by_write(view, on) }
@@ -42,6 +47,19 @@ pub(crate) fn views(
             <label class="sr-only" for={id}>{ "View" }</label>
             <Select testid={id} {id} value={shown.as_str()} {options}
                 onchange={on.reform(|word: String| ViewKind::parse(&word).unwrap_or_default())} />
+        </>
+    }
+}
+
+fn zones(view: &View, on: &Callback<Action>) -> Html {
+    let (nodes, count) = (view.nodes(), view.zones().0.last().map_or(1, |last| last + 1));
+    let options =
+        [1, 2, 3, 4].map(|count| (count.to_string().into(), counted(count, "zone", "zones").into())).to_vec();
+    html! {
+        <>
+            <label class="sr-only" for="zones">{ "Zones" }</label>
+            <Select testid="zones" id="zones" value={count.to_string()} {options}
+                onchange={on.reform(move |count: String| Action::Do(distance::zones(count.parse().unwrap_or(1), nodes)))} />
         </>
     }
 }

@@ -173,9 +173,7 @@ fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     let arcs: Vec<(f32, f32)> = arcs.iter().map(|(start, end, _)| (start + gap, end - gap)).collect();
     // Beyond the names.
     let radius = layout.radius + layout.node_radius + 33.0;
-    let border = |angle: f32, out: f32| {
-        Point::new(layout.center.x + out * angle.cos(), layout.center.y + out * angle.sin())
-    };
+    let border = |angle: f32, out: f32| layout.center.beside(angle, out);
     let (inner, outer) = (layout.radius * 0.2, layout.radius + layout.node_radius + 35.0);
     let borders = arcs.iter().map(|(start, _)| (border(start - gap, inner), border(start - gap, outer)));
     vec![

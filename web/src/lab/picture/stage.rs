@@ -9,6 +9,7 @@ use crate::draw::painter;
 use crate::draw::palette::Palette;
 use crate::draw::shapes::Layer;
 use crate::draw::space_time::{self, Diagram};
+use crate::draw::zones::Discs;
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::state::View;
 use crate::lab::picture::chart::{self, Chart};
@@ -17,7 +18,7 @@ use crate::lab::picture::matrix_scene::Board;
 use crate::lab::picture::scene::{self, Subject};
 use crate::lab::picture::theory_line::TheoryLine;
 use crate::lab::wire::paths::Path;
-use crate::lab::wire::protocol::{Frame, Matrix, Shown};
+use crate::lab::wire::protocol::{Frame, Matrix, Operation, Shown};
 use crate::runs::Band;
 use std::{cell::Cell, rc::Rc};
 use yew::NodeRef;
@@ -33,6 +34,12 @@ pub struct Stage {
     pub chart: NodeRef,
     canvases: Option<Canvases>,
     layout: Layout,
+    /// The zones, where they are drawn.
+    pub discs: Discs,
+    /// The node on which the pointer went down, and where.
+    pub held: Option<(u32, Point)>,
+    /// Its move, once it is dragged.
+    pub moving: Option<Operation>,
     /// What the nodes are called in pictures, and the run whose nodes these are, with their number.
     names: Vec<String>,
     /// The same, whole.
@@ -148,6 +155,11 @@ impl Stage {
         }
     }
 
+    /// The node at a place of a picture in which nodes have places.
+    pub fn node_at(&self, place: Point, slack: f32) -> Option<u32> {
+        self.layout.hit(place, slack)
+    }
+
     /// Paints what has changed.
     pub fn paint(&mut self, view: &View, frame: &Frame, light: &Light<'_>) {
         self.lay_out(view, frame, light);
@@ -159,8 +171,10 @@ impl Stage {
         let backdrop_of = (frame.run, nodes, groups, paths, up, tree, light.is_dark, self.edges.clone());
         if self.backdrop_of.as_ref() != Some(&backdrop_of) {
             let has_places = view.view_kind.has_places();
-            let layers =
-                if has_places { scene::backdrop(&self.subject(view, frame, light)) } else { Vec::new() };
+            let mut layers = self.discs.layers().to_vec();
+            if has_places {
+                layers.extend(scene::backdrop(&self.subject(view, frame, light)));
+            }
             if let Some(canvases) = &mut self.canvases {
                 painter::paint(&mut canvases.back, &layers, palette);
                 self.backdrop_of = Some(backdrop_of);
@@ -208,7 +222,12 @@ impl Stage {
         let view_kind = view.view_kind_shown();
         let tree = view.tree().filter(|_| view_kind != ViewKind::Way);
         let is_by_parents = matches!(view_kind, ViewKind::Tree | ViewKind::Way) && tree.is_none();
-        let key = (view_kind, nodes, tree, if is_by_parents { light.revision } else { 0 });
+        let key = (
+            view_kind,
+            nodes,
+            tree,
+            if is_by_parents || view_kind == ViewKind::Zones { light.revision } else { 0 },
+        );
         let resized = canvases.resized.take();
         if resized {
             canvases.back.fit();
@@ -223,8 +242,13 @@ impl Stage {
             return;
         }
         let (width, height) = canvases.front.size();
-        let mut edges = Vec::new();
+        let (mut edges, discs_before) = (Vec::new(), std::mem::take(&mut self.discs));
         let layout = match (view_kind, tree) {
+            (ViewKind::Zones, _) => {
+                let (discs, layout) = view.map(self.moving.as_ref(), (width, height));
+                self.discs = discs;
+                layout
+            }
             (ViewKind::Grid, _) => Layout::grid(nodes, width, height),
             (ViewKind::Tree, Some(tree)) => tree.layout(nodes, width, height),
             (ViewKind::Tree | ViewKind::Way, _) => {
@@ -245,7 +269,10 @@ impl Stage {
             }
             _ => names::ring(&self.names, width, height),
         };
-        if layout != self.layout || self.layout_of.is_none_or(|of| of.0 != view_kind) {
+        if layout != self.layout
+            || self.discs != discs_before
+            || self.layout_of.is_none_or(|of| of.0 != view_kind)
+        {
             (self.backdrop_of, self.front_of) = (None, None);
         }
         self.named = names::beside(&layout, &texts(&self.whole_names), names::CHARS_MAX, None);

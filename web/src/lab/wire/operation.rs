@@ -34,6 +34,12 @@ pub(in crate::lab) fn act(operation: &Operation, groups: &[u8]) -> Act {
             Act::DelayLink { a: *a, b: *b, latency }
         }
         Operation::Drop(frame) => Act::Drop { frame: *frame },
+        Operation::Zones { sizes, latency_us } => {
+            Act::Zones { sizes: sizes.clone(), latency: Latency::Fixed(Duration::from_micros(*latency_us)) }
+        }
+        Operation::Move { node, away_us, .. } => {
+            Act::Move { node: *node, away_us: Duration::from_micros(*away_us) }
+        }
         Operation::Heal => Act::Heal,
         Operation::Tune(tuning) => Act::Tune(*tuning),
         Operation::Network(network) => Act::Network(*network),
@@ -64,6 +70,8 @@ pub fn name(operation: &Operation, called: &dyn Fn(u32) -> String) -> String {
         }
         Operation::DelayLink { a, b, .. } => format!("delay {} - {}", called(*a), called(*b)),
         Operation::Drop(_) => "drop".to_owned(),
+        Operation::Zones { .. } => "zones".to_owned(),
+        Operation::Move { node, .. } => of("move", *node),
         Operation::Heal => "heal".to_owned(),
         Operation::Tune(_) => "tuned".to_owned(),
         Operation::Network(_) => "network".to_owned(),

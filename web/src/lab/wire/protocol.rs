@@ -276,6 +276,22 @@ pub enum Operation {
         /// The element, as the value for [`Operation::Write`].
         element: String,
     },
+    /// Let the nodes stand in zones.
+    Zones {
+        /// How many nodes each zone has, from the first node on. Those that are left are one more.
+        sizes: Vec<u32>,
+        /// How long messages take from one zone to another, in microseconds.
+        latency_us: u64,
+    },
+    /// Let a node stand far from all others.
+    Move {
+        /// Which.
+        node: u32,
+        /// How much longer its messages take, either way, in microseconds; 0 brings it back.
+        away_us: u64,
+        /// Where it is drawn, seen from its zone: degrees, clockwise from the right.
+        degrees: i16,
+    },
 }
 
 /// What the worker tells the page.

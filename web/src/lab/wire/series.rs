@@ -88,7 +88,10 @@ impl Series {
 
 /// Does it stay in force until the next of its kind?
 fn sets(operation: &Operation) -> bool {
-    matches!(operation, Operation::Tune(_) | Operation::Network(_))
+    matches!(
+        operation,
+        Operation::Tune(_) | Operation::Network(_) | Operation::Zones { .. } | Operation::Move { .. }
+    )
 }
 
 #[cfg(test)]

@@ -57,6 +57,10 @@ pub struct Wants {
     pub events: bool,
     /// Their messages too?
     pub talk: bool,
+    /// How far the zones are.
+    pub round_trips: bool,
+    /// The minutes of the last day.
+    pub minutes: bool,
 }
 
 /// What one member believes.
@@ -88,6 +92,7 @@ enum Question {
     Incidents(Source, NodeId),
     Minutes(Source, NodeId),
     Earlier,
+    RoundTrip(NodeId),
 }
 
 /// The book.
@@ -107,6 +112,8 @@ pub struct Around {
     pub sought: Option<Rc<Sought>>,
     /// What the members remember, while that is being gathered.
     pub past: Option<Gathering>,
+    /// How long a question of the observed node to a member and its answer took last, in microseconds.
+    pub round_trips_us: Map<NodeId, u64>,
     /// What nodes remember.
     pub remembered: Remembered,
     /// The message that is looked at.
@@ -167,6 +174,13 @@ impl Around {
                 due.push((Question::Beliefs(id), AGAIN_MS));
             }
         }
+        if wants.round_trips {
+            due.extend(
+                super::zones::measured(view)
+                    .take(ASKED_MAX)
+                    .map(|id| (Question::RoundTrip(id.clone()), AGAIN_MS)),
+            );
+        }
         if view.known() < view.members.len() {
             due.push((Question::Beliefs(own.clone()), AGAIN_MS));
         }
@@ -177,7 +191,7 @@ impl Around {
     }
 
     /// What is to be asked now of what nodes remember.
-    pub fn due_remembered(&mut self, view: &View, wants_minutes: bool, now_ms: u64) -> Vec<Request> {
+    pub fn due_remembered(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
         let Some(own) = view.node() else { return Vec::new() };
         let others = view.members.values().map(|member| &member.view);
         let others = others.filter(|it| !it.is_self && it.status == Status::Alive && it.address.is_some());
@@ -189,7 +203,7 @@ impl Around {
                 Question::Incidents(source, id.clone()),
                 if id == own { SERVICES_MS } else { PATIENCE_MS },
             ));
-            due.extend(wants_minutes.then(|| (Question::Minutes(source, id.clone()), MINUTES_MS)));
+            due.extend(wants.minutes.then(|| (Question::Minutes(source, id.clone()), MINUTES_MS)));
         }
         self.ask_due(due, own, now_ms)
     }
@@ -317,6 +331,12 @@ impl Around {
                     self.remembered.minutes[source as usize] = Rc::new(minutes);
                 }
             }
+            Question::RoundTrip(member) => {
+                match read::<PastView>(value) {
+                    Ok(past) => self.round_trips_us.insert(member, past.within_us.saturating_mul(2)),
+                    Err(_) => self.round_trips_us.remove(&member),
+                };
+            }
             Question::Earlier => {
                 let line = |(number, record)| {
                     Rc::new(Line { number, what: What::Record(record), stretch: None, is_here: true })
@@ -423,6 +443,8 @@ impl Around {
             Question::Past(member) | Question::OtherEnd(member) => (member.clone(), PeerQuery::Past),
             Question::Incidents(_, member) => (member.clone(), PeerQuery::Incidents),
             Question::Minutes(_, member) => (member.clone(), PeerQuery::Minutes),
+            // No events, only the comparison of the two clocks.
+            Question::RoundTrip(member) => (member.clone(), PeerQuery::Recent { after_us: u64::MAX }),
             Question::Earlier => (own.clone(), PeerQuery::Trace { after_us: 0 }),
             Question::Config => (own.clone(), PeerQuery::Config),
             Question::Services | Question::Tune(_) => (own.clone(), PeerQuery::Services),

@@ -27,7 +27,7 @@ fn only_what_is_in_sight_is_asked_and_not_too_often() {
     let (view, mut around) = (view(), Around::default());
     assert_eq!(asks(&around.due(&view, Wants::default(), 1_000)), [("a", PeerQuery::Services)]);
     assert!(around.due(&view, Wants::default(), 2_500).is_empty(), "it has not been answered");
-    let wants = Wants { beliefs: true, events: true, talk: false };
+    let wants = Wants { beliefs: true, events: true, ..Wants::default() };
     let due = around.due(&view, wants, 3_000);
     let (members, trace) = (PeerQuery::Members, PeerQuery::Trace { after_us: 7_000_000 });
     assert_eq!(asks(&due), [("a", members.clone()), ("b", trace), ("b", members)]);
@@ -39,7 +39,7 @@ fn only_what_is_in_sight_is_asked_and_not_too_often() {
 #[test]
 fn answers_find_their_place_and_failures_keep_what_was_known() {
     let (view, mut around) = (view(), Around::default());
-    let wants = Wants { beliefs: true, events: true, talk: false };
+    let wants = Wants { beliefs: true, events: true, ..Wants::default() };
     let ids: Vec<u64> = around.due(&view, wants, 1_000).iter().map(|request| request.id).collect();
     let services =
         json!({ "services": [{ "node": "b", "name": "web", "health": "down", "reason": "", "tags": {} }] });

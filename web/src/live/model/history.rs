@@ -466,7 +466,7 @@ mod tests {
         assert_eq!((history.first_us(), history.marks().count()), (Some(S), 1), "the past stays");
         tell(&mut view, &mut history, 11 * S, snapshot(70 * S, status("c", 1), vec![own("c")]));
         assert!(history.in_sync().map(|(at_us, _)| at_us).is_sorted(), "though its clock is behind");
-        let other = rumormill_api::StatusView { cluster: "another".into(), ..status("d", 1) };
+        let other = StatusView { cluster: "another".into(), ..status("d", 1) };
         tell(&mut view, &mut history, 12 * S, snapshot(80 * S, other, vec![own("d")]));
         assert_eq!(history.first_us(), Some(80 * S));
     }

@@ -20,3 +20,4 @@ pub mod time;
 pub mod way;
 pub mod what_if;
 pub mod words;
+pub mod zones;

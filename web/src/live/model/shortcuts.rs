@@ -30,7 +30,7 @@ pub enum Intent {
 
 /// Keys and what they do, for the help.
 pub const HELP: [(&str, &str); 11] = [
-    ("1 … 7", "The views, in the order of their list"),
+    ("1 … 7", "The views, in the order of their list; 9 the zones"),
     ("Space", "Pause, or go back to live"),
     (". ,", "One event further, back"),
     ("] [", "One round further, back"),

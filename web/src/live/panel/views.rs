@@ -1,4 +1,4 @@
-//! The panel in which the members are shown, in one of seven ways, and what can be chosen for each. It picks the component;
+//! The panel in which the members are shown, in one of several ways, and what can be chosen for each. It picks the component;
 //! what that shows is its own business.
 
 use crate::lab::model::view_kind::ViewKind;

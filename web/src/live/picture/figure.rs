@@ -5,10 +5,12 @@ use crate::draw::broadcast_tree::BroadcastTree;
 use crate::draw::{
     layout::{Layout, Point, Shape},
     names,
+    zones::Discs,
 };
 use crate::lab::model::view_kind::ViewKind;
 use crate::live::model::knowledge::MemberRow;
 use crate::live::model::measure::{Arrival, Measure};
+use crate::live::model::{state::View, zones};
 use rumormill_core::NodeId;
 
 /// The longest name that is drawn, in characters.
@@ -39,6 +41,8 @@ pub(in crate::live) struct Figure {
     pub back: Vec<(Point, Point)>,
     /// Names, each around its place.
     pub names: Vec<(Point, String)>,
+    /// The zones, where they are drawn.
+    pub discs: Discs,
 }
 
 impl Figure {
@@ -65,7 +69,23 @@ impl Figure {
         let line = |(from, to): (u32, u32)| (place(from), place(to));
         let (back, lines) = edges.into_iter().map(line).partition(|(from, to)| to.y <= from.y);
         let own = rows.iter().position(|row| row.is_self).map(|at| at as u32);
-        Self { names: names::beside(&layout, &ids, NAME_CHARS_MAX, own), layout, lines, back }
+        Self {
+            names: names::beside(&layout, &ids, NAME_CHARS_MAX, own),
+            layout,
+            lines,
+            back,
+            discs: Discs::default(),
+        }
+    }
+
+    /// The members by zone.
+    pub(in crate::live) fn of_zones(view: &View, size: (f32, f32)) -> Self {
+        let (titles, zones) = zones::groups(view);
+        let (discs, mut layout) = Discs::new(&titles, &zones, size);
+        // Room for the circle around the observed node.
+        layout.names_px = 4.0;
+        let ids: Vec<&str> = view.members.keys().map(NodeId::as_str).collect();
+        Self { names: names::beside(&layout, &ids, NAME_CHARS_MAX, None), layout, discs, ..Self::default() }
     }
 
     /// How many members stand in a row of the picture.

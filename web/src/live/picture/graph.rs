@@ -199,7 +199,7 @@ impl Picture {
             view.members.values().map(|member| knowledge::row(member, &view, props.now_ms)).collect();
         let is_same_ring = rows.iter().map(|row| &row.id).eq(self.rows.iter().map(|row| &row.id));
         // In a tree it matters who is up, and who had what from whom.
-        let is_elsewhere = matches!(props.view_kind, ViewKind::Tree | ViewKind::Way)
+        let is_elsewhere = matches!(props.view_kind, ViewKind::Tree | ViewKind::Way | ViewKind::Zones)
             || props.view_kind != self.view_kind
             || props.model != self.model;
         self.view_kind = props.view_kind;
@@ -222,7 +222,10 @@ impl Picture {
         let Some(canvas) = &self.brush.canvas else { return };
         let view = self.model.view.borrow();
         let branches = branches(&view, self.view_kind);
-        self.figure = Figure::new(self.view_kind, &self.rows, branches, canvas.size());
+        self.figure = match self.view_kind {
+            ViewKind::Zones => Figure::of_zones(&view, canvas.size()),
+            view_kind => Figure::new(view_kind, &self.rows, branches, canvas.size()),
+        };
         self.brush.is_changed = true;
     }
 

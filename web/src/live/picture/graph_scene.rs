@@ -71,6 +71,7 @@ pub(in crate::live) enum Motion {
 /// Everything, the lowest layer first.
 pub(in crate::live) fn layers(subject: &Subject<'_>) -> Vec<Layer> {
     let mut layers = links(subject);
+    layers.extend(subject.figure.discs.layers());
     layers.push(names(subject));
     layers.extend(messages(subject));
     layers.extend(members(subject));

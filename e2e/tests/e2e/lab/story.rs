@@ -1,0 +1,59 @@
+//! The story by a link to one of its steps, a node that is dragged away, and a run in a page of another origin.
+
+use super::page::{LIMIT, by_testid, click, clock, drag, lab, ring, rounds, status, view};
+use crate::looks::{check, with_axe};
+use rumormill_e2e::{FileServer, new_folder, until};
+use serde_json::json;
+use std::fs;
+
+#[tokio::test]
+async fn a_link_leads_to_a_step_and_the_address_follows_the_story() {
+    let (browser, server) = lab().await;
+    browser.open(&format!("{}#/lab?story=3", server.url())).await;
+    browser.text(&by_testid("story-text"), |text| text.starts_with("n20 has crashed")).await;
+    click(&browser, "story-next").await;
+    browser.text(&by_testid("story-text"), |text| text.contains("9 nodes are still waiting")).await;
+    assert_eq!(browser.script("return location.hash", vec![]).await, json!("#/lab?story=4"));
+    with_axe(&browser).await;
+    check(&browser, "story").await;
+    browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn a_node_is_dragged_away_and_the_run_plays_in_a_page_of_another_origin() {
+    let (browser, server) = lab().await;
+    view(&browser, "zones").await;
+    rounds(&browser, 1).await;
+    // The first of fifty nodes stands just right of the middle.
+    let [x, y, width, height] = ring(&browser).await;
+    let middle = (x + width / 2.0 + height * 0.03, y + height / 2.0);
+    drag(&browser, middle, (x + width - 60.0, middle.1)).await;
+    click(&browser, "share-open").await;
+    browser.text(&by_testid("share"), |text| text.contains("all 2 things done")).await;
+    let link = browser.script("return document.getElementById('share-link').value", vec![]).await;
+
+    let folder = new_folder("host");
+    let page = format!(
+        r#"<!doctype html><link rel="icon" href="data:,"><script src="{}rumormill-lab.js"></script><rumormill-lab run={link}></rumormill-lab>"#,
+        server.url()
+    );
+    fs::write(folder.join("index.html"), page).expect("the folder takes it");
+    let host = FileServer::start(&folder, "/");
+    browser.open(&host.url()).await;
+    let loaded = "return performance.getEntriesByType('resource').length";
+    assert_eq!(browser.script(loaded, vec![]).await, json!(1), "only the script, until the click");
+    browser.click("rumormill-lab").await;
+    // The driver finds no frame within a shadow.
+    let lift =
+        "document.body.append(document.querySelector('rumormill-lab').shadowRoot.querySelector('iframe'));
+        document.querySelector('iframe').style.cssText = 'width: 900px; height: 600px'";
+    browser.script(lift, vec![]).await;
+    browser.client().enter_frame(0).await.expect("there is a frame");
+    browser.text(".covered", |text| text.contains("50")).await;
+    until("the moment that was shared", LIMIT, async || (clock(&browser).await >= 1.0).then_some(())).await;
+    browser.text("[data-playing=false]", |_| true).await;
+    // What is hidden has no text.
+    status(&browser, "").await;
+    browser.client().enter_parent_frame().await.expect("there is a page around it");
+    fs::remove_dir_all(folder).expect("it was made here");
+}

@@ -1,0 +1,86 @@
+//! Nodes by zone: a disc for each, with room around it for nodes that stand far away. Pure geometry, in CSS pixels.
+
+use super::layout::{Layout, Point, Shape};
+use super::shapes::{Anchor, Color, Ink, Layer, Shapes, layer};
+
+/// The angle from one seed of a sunflower to the next, in radians: so any number of nodes fills a disc evenly.
+const GOLDEN_ANGLE: f32 = 2.399_963;
+
+/// How much of its share of the canvas a disc spans.
+const SPAN: f32 = 0.66;
+
+/// Where the zones lie.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Discs {
+    /// Their middles.
+    pub centers: Vec<Point>,
+    /// The radius of each.
+    pub radius: f32,
+    /// Lines of words, each around its place.
+    pub words: Vec<(Point, String)>,
+}
+
+impl Discs {
+    /// The zones that have these words above and below them, and the places of nodes that are in those zones.
+    pub fn new(titles: &[[String; 2]], zones: &[usize], (width, height): (f32, f32)) -> (Self, Layout) {
+        let cell =
+            |columns: usize| (width / columns as f32, height / titles.len().div_ceil(columns).max(1) as f32);
+        let side = |columns: &usize| cell(*columns).0.min(cell(*columns).1);
+        let columns = (1..=titles.len()).max_by(|a, b| side(a).total_cmp(&side(b))).unwrap_or(1);
+        let ((across, down), radius) = (cell(columns), side(&columns) * SPAN / 2.0);
+        let center = |at: usize| {
+            Point::new(across * ((at % columns) as f32 + 0.5), down * ((at / columns) as f32 + 0.5))
+        };
+        let (mut sizes, mut turns) = (vec![0.0_f32; titles.len()], Vec::new());
+        for zone in zones {
+            turns.push(sizes[*zone]);
+            sizes[*zone] += 1.0;
+        }
+        let place = |(zone, turn): (&usize, f32)| {
+            center(*zone)
+                .beside(turn * GOLDEN_ANGLE, radius * 0.88 * ((turn + 0.5) / (sizes[*zone] + 0.5)).sqrt())
+        };
+        let node_radius = (radius * 0.4 / sizes.iter().copied().fold(1.0, f32::max).sqrt()).clamp(1.5, 10.0);
+        let layout = Layout {
+            nodes: zones.iter().zip(turns).map(place).collect(),
+            node_radius,
+            shape: Shape::Levels,
+            ..Layout::default()
+        };
+        let centers: Vec<Point> = (0..titles.len()).map(center).collect();
+        let words = centers.iter().zip(titles).flat_map(|(at, [above, below])| {
+            [(-1.0, above), (1.0, below)]
+                .map(|(side, text)| (Point::new(at.x, at.y + side * (radius + 11.0)), text.clone()))
+        });
+        (Self { words: words.collect(), centers, radius }, layout)
+    }
+
+    /// Their rims and words.
+    pub fn layers(&self) -> [Layer; 2] {
+        [
+            layer(Color::Line, 1.0, Ink::Stroke(1.5), Shapes::Circles(self.radius, self.centers.clone())),
+            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(Anchor::Middle, self.words.clone())),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_node_stands_in_its_zone_and_on_no_other_node() {
+        for (count, nodes, size) in
+            [(1, 1, (900.0, 600.0)), (2, 1_000, (900.0, 600.0)), (5, 50, (370.0, 330.0))]
+        {
+            let zones: Vec<usize> = (0..nodes).map(|node| node % count).collect();
+            let (discs, layout) = Discs::new(&vec![Default::default(); count], &zones, size);
+            for (node, at) in layout.nodes.iter().enumerate() {
+                assert!(at.distance(discs.centers[zones[node]]) + layout.node_radius < discs.radius);
+                assert!(
+                    layout.nodes[..node].iter().all(|other| other.distance(*at) > 2.0 * layout.node_radius)
+                );
+            }
+        }
+    }
+}

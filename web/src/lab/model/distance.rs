@@ -1,0 +1,106 @@
+//! Where the nodes stand, as far as it follows from what was done: their zones, and who was moved away. How far a node is drawn
+//! from its zone and how late it hears are one thing. Pure.
+
+use crate::draw::layout::{Layout, Point};
+use crate::draw::zones::Discs;
+use crate::format::{nodes, span};
+use crate::lab::model::state::View;
+use crate::lab::wire::protocol::Operation;
+
+/// How long messages take between two zones, in microseconds: long enough to be seen beside the Lab's usual 100 ms.
+const BETWEEN_US: u64 = 300_000;
+
+/// How much later a node hears that stands a zone's radius outside of it, and how much later at most, in microseconds.
+const RADIUS_US: f32 = 600_000.0;
+const AWAY_MAX_US: u64 = 2_000_000;
+
+/// How near to the canvas's edge a node is drawn at most, in pixels.
+const EDGE_PX: f32 = 28.0;
+
+/// Parts the nodes into so many zones of about one size.
+pub fn zones(count: u32, nodes: u32) -> Operation {
+    let sizes = (0..count).map(|zone| (zone + 1) * nodes / count - zone * nodes / count);
+    Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
+}
+
+impl View {
+    /// The zone of each node, and how long messages take between two.
+    pub fn zones(&self) -> (Vec<usize>, u64) {
+        let set = self.done().filter_map(|operation| match operation {
+            Operation::Zones { sizes, latency_us } => Some((sizes.as_slice(), *latency_us)),
+            _ => None,
+        });
+        let (sizes, latency_us) = set.last().unwrap_or_default();
+        let sizes = sizes.iter().copied().chain([self.nodes()]).enumerate();
+        let zones = sizes.flat_map(|(zone, size)| (0..size).map(move |_| zone));
+        (zones.take(self.nodes() as usize).collect(), latency_us)
+    }
+
+    /// The picture of that on a canvas of this size, with a move that is still being made.
+    pub fn map(&self, moving: Option<&Operation>, size: (f32, f32)) -> (Discs, Layout) {
+        let (zones, latency_us) = self.zones();
+        let count = zones.last().map_or(1, |last| last + 1);
+        let title = |zone: usize| {
+            let nodes = nodes(zones.iter().filter(|other| **other == zone).count() as u32);
+            match count {
+                1 => [nodes, String::new()],
+                _ => [format!("zone z{zone}, {nodes}"), format!("{} to other zones", span(latency_us))],
+            }
+        };
+        let (mut discs, mut layout) = Discs::new(&(0..count).map(title).collect::<Vec<_>>(), &zones, size);
+        let mut moves = vec![(0, 0); zones.len()];
+        for operation in self.done().chain(moving) {
+            if let Operation::Move { node, away_us, degrees } = *operation
+                && let Some(last) = moves.get_mut(node as usize)
+            {
+                *last = (away_us, degrees);
+            }
+        }
+        for (node, (away_us, degrees)) in
+            moves.into_iter().enumerate().filter(|(_, (away_us, _))| *away_us > 0)
+        {
+            let at = discs.centers[zones[node]]
+                .beside(f32::from(degrees).to_radians(), discs.radius * (1.0 + away_us as f32 / RADIUS_US));
+            let at =
+                Point::new(at.x.min(size.0 - EDGE_PX).max(EDGE_PX), at.y.min(size.1 - EDGE_PX).max(EDGE_PX));
+            discs.words.push((
+                Point::new(at.x, at.y - layout.node_radius - 11.0),
+                format!("+{} ms", away_us / 1_000),
+            ));
+            layout.nodes[node] = at;
+        }
+        (discs, layout)
+    }
+
+    /// The move that brings a node to a place of that picture. Within its zone it is back.
+    pub fn move_to(&self, node: u32, at: Point, discs: &Discs) -> Option<Operation> {
+        let center = *discs.centers.get(*self.zones().0.get(node as usize)?)?;
+        let away_us = ((at.distance(center) / discs.radius - 1.0) * RADIUS_US) as u64 / 10_000 * 10_000;
+        let degrees = (at.y - center.y).atan2(at.x - center.x).to_degrees().round() as i16;
+        Some(Operation::Move { node, away_us: away_us.min(AWAY_MAX_US), degrees })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lab::model::{action::Action, state::tests::Pair};
+
+    #[test]
+    fn a_node_stands_where_it_was_dropped_from_that_moment_on() {
+        let (mut pair, size, far) = (Pair::new(), (900.0, 600.0), Point::new(820.0, 70.0));
+        pair.act(Action::Do(zones(2, 50)));
+        pair.play_to(100_000);
+        let (discs, before) = pair.view.map(None, size);
+        for (to, expected) in [(far, far), (discs.centers[1], before.nodes[30]), (far, far)] {
+            pair.act(Action::Do(pair.view.move_to(30, to, &discs).expect("there is such a node")));
+            assert!(
+                pair.view.map(None, size).1.nodes[30].distance(expected) < 6.0,
+                "{:?}",
+                pair.view.refused
+            );
+        }
+        pair.act(Action::Seek(50_000));
+        assert_eq!(pair.view.map(None, size).1, before);
+    }
+}

@@ -1,0 +1,74 @@
+//! The members by the tag `zone`, and how far each zone is from the observed node. Pure.
+
+use crate::format::{nodes, span};
+use crate::live::model::state::View;
+use rumormill_api::MemberView;
+use rumormill_core::{NodeId, Status, sort::sort};
+
+const TAG: &str = "zone";
+
+fn zone(member: &MemberView) -> &str {
+    member.tags.get(TAG).map_or("", String::as_str)
+}
+
+fn members(view: &View) -> impl Iterator<Item = &MemberView> {
+    view.members.values().map(|member| &member.view)
+}
+
+fn names(view: &View) -> Vec<&str> {
+    let mut names: Vec<&str> = members(view).map(zone).collect();
+    sort(&mut names);
+    names.dedup();
+    names
+}
+
+/// To whom the round trip into a zone is measured.
+fn measured_in<'a>(name: &str, view: &'a View) -> Option<&'a NodeId> {
+    let can_be_asked = |it: &&MemberView| {
+        zone(it) == name && !it.is_self && it.status == Status::Alive && it.address.is_some()
+    };
+    members(view).find(can_be_asked).map(|member| &member.id)
+}
+
+/// One such member for each zone that has one.
+pub fn measured(view: &View) -> impl Iterator<Item = &NodeId> {
+    names(view).into_iter().filter_map(|name| measured_in(name, view))
+}
+
+/// What stands above and below each zone, and the zone of each member.
+pub fn groups(view: &View) -> (Vec<[String; 2]>, Vec<usize>) {
+    let names = names(view);
+    let title = |name: &&str| {
+        let count = nodes(members(view).filter(|member| zone(member) == *name).count() as u32);
+        let round_trip = measured_in(name, view).and_then(|id| view.around.round_trips_us.get(id));
+        let name = if name.is_empty() { "no zone" } else { name };
+        [
+            format!("{name}, {count}"),
+            round_trip.map(|us| format!("round trip {}", span(*us))).unwrap_or_default(),
+        ]
+    };
+    let zones = members(view).map(|member| names.partition_point(|name| *name < zone(member)));
+    (names.iter().map(title).collect(), zones.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::{id, member, own, snapshot, status};
+
+    #[test]
+    fn a_zone_tells_the_round_trip_to_one_of_its_living_members() {
+        let far =
+            |name, status| MemberView { tags: [(TAG.into(), "us".into())].into(), ..member(name, status) };
+        let mut view = View::default();
+        view.apply(
+            snapshot(1, status("a", 1), vec![own("a"), far("b", Status::Down), far("c", Status::Alive)]),
+            0,
+        );
+        assert!(measured(&view).eq([&id("c")]));
+        view.around.round_trips_us.insert(id("c"), 80_000);
+        let (titles, zones) = groups(&view);
+        assert_eq!(titles, [["no zone, 1 node", ""], ["us, 2 nodes", "round trip 80.0 ms"]]);
+        assert_eq!(zones, [0, 1, 1]);
+    }
+}
