@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod incidents;
 pub mod observe;
 pub mod role;
+pub mod room;
 pub mod text;
 pub mod values;
 

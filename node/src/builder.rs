@@ -314,7 +314,7 @@ impl NodeBuilder {
         let advertise = self.advertise.as_deref().map(join_address).transpose()?;
         let origins = self.origins.iter().map(|origin| origin.parse()).collect::<Result<Vec<Origin>, _>>()?;
         let hosts = self.hosts.iter().map(|name| name.parse()).collect::<Result<Vec<HostName>, _>>()?;
-        let page = match self.page {
+        let page = match self.page.clone() {
             Some(folder) => Page::folder(&folder).ok_or(StartError::Page(folder))?,
             None => Page::default(),
         };
@@ -420,6 +420,8 @@ impl NodeBuilder {
             address,
             local,
             caller,
+            acceptor: acceptor.clone(),
+            page: self.page,
             ending,
             served,
             disk: watch,

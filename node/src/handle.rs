@@ -122,6 +122,9 @@ pub(crate) struct Inner {
     pub(crate) address: Address,
     pub(crate) local: SocketAddr,
     pub(crate) caller: StoreCaller,
+    pub(crate) acceptor: crate::driver::Acceptor,
+    /// The folder of its page, if that is not built in.
+    pub(crate) page: Option<std::path::PathBuf>,
     pub(crate) ending: watch::Receiver<Option<ExitReason>>,
     pub(crate) served: watch::Receiver<()>,
     pub(crate) disk: Option<DiskWatch>,

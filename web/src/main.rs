@@ -1,5 +1,12 @@
 //! The page.
 
+use rumormill_web::app::App;
+use rumormill_web::live::member::room::{self, Room};
+
 fn main() {
-    yew::Renderer::<rumormill_web::app::App>::new().render();
+    if room::token().is_some() {
+        yew::Renderer::<Room>::new().render();
+    } else {
+        yew::Renderer::<App>::new().render();
+    }
 }

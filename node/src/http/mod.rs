@@ -28,12 +28,14 @@ mod origin;
 mod page;
 mod problem;
 mod requests;
+mod room;
 mod server;
 mod upgrade;
 
 pub use keys::PAGE_MAX;
 pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
 pub use origin::{HostName, InvalidOrigin, Origin};
+pub use room::Room;
 
 pub(crate) use door::{Door, Lock};
 pub(crate) use origin::Access;
@@ -187,10 +189,7 @@ async fn middleware(
     headers.extend(proof.map(|proof| (KEY, proof)));
     let server = HeaderValue::from_static(concat!("rumormill/", env!("CARGO_PKG_VERSION")));
     headers.insert(header::SERVER, server);
-    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("frame-ancestors 'none'"));
-    // For browsers that do not know the line above.
-    headers.insert(header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    page::protect(headers);
     headers.append(header::VARY, HeaderValue::from_static("origin"));
     if let Some(Asker::Page(origin)) = asker {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);

@@ -127,6 +127,14 @@ impl Page {
     }
 }
 
+/// Lets no other page show an answer inside itself, and no browser take it for something else.
+pub(super) fn protect(headers: &mut HeaderMap) {
+    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("frame-ancestors 'none'"));
+    // For browsers that do not know the line above.
+    headers.insert(header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+}
+
 /// Reads a file, unless a link leads out of the folder.
 fn read_within(folder: &Path, name: &str) -> io::Result<Vec<u8>> {
     let folder = folder.canonicalize()?;

@@ -215,6 +215,9 @@ pub(crate) struct DemoArgs {
     /// Make each node a process of its own
     #[arg(long)]
     pub(crate) processes: bool,
+    /// Print a QR code by which phones in this network become members [default: this machine's address, the port after the nodes']
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["processes", "manual", "insecure", "scenario"])]
+    pub(crate) room: Option<Option<SocketAddr>>,
     /// Do not open the dashboard in a browser
     #[arg(long)]
     pub(crate) no_open: bool,

@@ -3,7 +3,7 @@
 use crate::args::{DemoArgs, Scenario};
 use crate::exit::Exit;
 use crate::stage::{Place, Stage, client};
-use crate::{config, connect, dashboard, keyfile, scenarios, signals, table};
+use crate::{config, connect, dashboard, keyfile, room, scenarios, signals, table};
 use rumormill_api::Role;
 use rumormill_node::NodeHandle;
 use rumormill_node::trust::Keys;
@@ -30,6 +30,10 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     }
     let pid = std::process::id();
     print_places(&stage.places, |_| pid);
+    let _room = match args.room {
+        Some(address) => Some(room::open(address, &stage).await?),
+        None => None,
+    };
     announce(&args, &stage.places, stage.keys.as_ref()).await?;
     let outcome = tokio::select! {
         () = signals::end() => Ok(()),

@@ -27,6 +27,7 @@ mod owners;
 mod pages;
 mod processes;
 mod render;
+mod room;
 mod run;
 mod runner;
 mod scenarios;

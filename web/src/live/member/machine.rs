@@ -1,12 +1,12 @@
 //! The tab's member: the same engine that native nodes run, with the page's orders going in and the browser's sockets
 //! around it. It knows no browser: time, sockets and timers are handed in and asked for, so it is tested natively.
 
-use super::protocol::{Change, End, Join, Order, Reads, Report, Standing};
+use super::protocol::{Change, End, Heard, Join, Order, Reads, Report, Standing};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
-    Address, CloseCode, Codec, Engine, EngineConfig, Event, Generation, Input, Instant, Kind, LinkId, Output,
-    State, Status, Store, Value,
+    Address, CloseCode, Codec, Engine, EngineConfig, Event, Generation, Input, Instant, Kind, LinkId, NodeId,
+    Output, State, Status, Store, Value,
 };
 use std::collections::VecDeque;
 use std::mem;
@@ -64,6 +64,7 @@ pub struct Machine {
     passes: Vec<(String, String)>,
     todo: VecDeque<Todo>,
     trouble: Option<String>,
+    heard: Option<(Key, Option<NodeId>)>,
     end: Option<End>,
     /// Did anything happen since the last report?
     is_stirred: bool,
@@ -187,6 +188,7 @@ impl Machine {
                 Output::Event(Event::Stopped) => {
                     self.end.get_or_insert(End::Left);
                 }
+                Output::Event(Event::Changed { key, from, .. }) => self.heard = Some((key, from)),
                 Output::Event(_) => {}
             }
         }
@@ -212,6 +214,10 @@ impl Machine {
             sent: (sent.messages, sent.bytes),
             received: (received.messages, received.bytes),
             refutations: stats.refutations,
+            heard: self.heard.clone().map(|(key, from)| {
+                let value = engine.state().get(&key).next().map(|reading| text(&reading));
+                Heard { key: key.as_str().to_owned(), value, from }
+            }),
             end: self.end.clone(),
         };
         self.tell(&Report::Standing(Box::new(standing)));

@@ -114,8 +114,21 @@ pub struct Standing {
     pub refutations: u64,
     /// Why the latest link broke or could not be made, while there is none.
     pub trouble: Option<String>,
+    /// The latest change of its store.
+    pub heard: Option<Heard>,
     /// How it ended, if it has.
     pub end: Option<End>,
+}
+
+/// A change of the member's store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Heard {
+    /// The key.
+    pub key: String,
+    /// What is read there, as JSON text; none if nothing is.
+    pub value: Option<String>,
+    /// From whom it came; none for its own write.
+    pub from: Option<NodeId>,
 }
 
 /// How a member ended.

@@ -1,0 +1,46 @@
+//! `demo --room`: a phone becomes a member, and its token opens nothing else.
+
+use super::page::{LIMIT, there_is};
+use crate::looks::{check, with_axe};
+use rumormill_e2e::{Browser, Cluster, until};
+
+#[tokio::test]
+async fn a_phone_turns_green_when_it_hears_of_another_and_its_token_opens_nothing_else() {
+    let cluster = Cluster::with_key(2, &["--room", "127.0.0.1:0"]).await;
+    let link = until("the link", LIMIT, async || {
+        cluster.output().iter().find_map(|line| Some(line.split_once("Room: ")?.1.to_owned()))
+    })
+    .await;
+    let (room, token) = link.split_once("#room=").expect("a token");
+    let browser = Browser::start().await;
+    browser.open(&link).await;
+    browser.text("[data-testid=room]", |text| text.contains("one of 3 members")).await;
+    with_axe(&browser).await;
+    check(&browser, "room").await;
+    browser.click("[data-testid=room-rumor]").await;
+    browser.text("[data-testid=room]", |text| text.contains("You started")).await;
+
+    let other = browser.client().new_window(true).await.expect("a second tab").handle;
+    browser.client().switch_to_window(other).await.expect("it is there");
+    browser.open(&link).await;
+    there_is(&browser, "[data-testid=room].has-heard").await;
+    browser
+        .text("[data-testid=room]", |text| text.contains("Heard from n") && text.contains("rumors = 1"))
+        .await;
+
+    let status = async |url: String| {
+        reqwest::Client::new().get(url).bearer_auth(token).send().await.expect("an answer").status()
+    };
+    for path in [
+        "api/v1/keys",
+        "metrics",
+        "observe",
+        "gossip",
+        "room/guessed/seat",
+        "room/guessed/0/gossip",
+        &format!("room/{token}/0/observe"),
+    ] {
+        assert_eq!(status(format!("{room}{path}")).await, 404, "{path}");
+    }
+    assert_eq!(status(format!("{}api/v1/keys", cluster.url(0))).await, 401);
+}

@@ -1,0 +1,51 @@
+//! `rumormill demo --room`: opens the room, prints its QR code, and says what is open.
+
+use crate::exit::Exit;
+use crate::stage::Stage;
+use anstyle::{Ansi256Color, Style};
+use anyhow::Context;
+use qrcode::render::unicode::Dense1x2;
+use qrcode::{EcLevel, QrCode};
+use rumormill_node::http::Room;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use tokio::net::TcpListener;
+
+/// White on black, whatever colours the terminal has.
+const CODE_STYLE: Style =
+    Ansi256Color(231).on_default().bg_color(Some(anstyle::Color::Ansi256(Ansi256Color(16))));
+
+/// Opens it at an address; without one, in this machine's network and at the port after the last node's.
+pub(crate) async fn open(address: Option<SocketAddr>, stage: &Stage) -> anyhow::Result<Room> {
+    let next_port = stage.places.last().map_or(0, |last| last.listen.port().wrapping_add(1));
+    let address = address.or_else(|| Some(SocketAddr::new(own_address()?, next_port)));
+    let Some(address) = address.filter(|address| !address.ip().is_unspecified()) else {
+        return Err(Exit::usage(format!(
+            "name the address at which phones reach this machine, like --room 192.168.1.20:{next_port}"
+        )));
+    };
+    let listener = TcpListener::bind(address)
+        .await
+        .with_context(|| format!("cannot open the room at {address}; name another address after --room"))?;
+    let address = listener.local_addr()?;
+    let room = Room::open(listener, &stage.nodes).await?;
+    let link = format!("http://{address}/#room={}", room.token());
+    let code = QrCode::with_error_correction_level(&link, EcLevel::L)?;
+    println!();
+    for line in code.render().dark_color(Dense1x2::Light).light_color(Dense1x2::Dark).build().lines() {
+        anstream::println!("{CODE_STYLE}{line}{CODE_STYLE:#}");
+    }
+    println!(
+        "\nRoom: {link}\n\
+         This opens {address} to the network, without TLS, until the demo ends. Whoever has the link,\n\
+         or overhears it, can be a member: read this demo's keys and write them. It opens no API and no dashboard."
+    );
+    Ok(room)
+}
+
+/// The address by which this machine would speak to others. Nothing is sent to find that out.
+fn own_address() -> Option<IpAddr> {
+    let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
+    // An address that is kept for examples (RFC 5737).
+    socket.connect("192.0.2.1:9").ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}

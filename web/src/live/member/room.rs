@@ -1,0 +1,134 @@
+//! The page of a phone in `rumormill demo --room`: it is a member, and its screen turns green when it hears something.
+
+use super::protocol::{Heard, Standing};
+use super::{Tab, Word};
+use crate::browser::page;
+use crate::browser::socket::{Seen, look_at};
+use crate::browser::time::{Timeout, random_u32};
+use crate::live::dial::pass;
+use crate::ui::{Button, ButtonKind};
+use rumormill_api::{Command, room::Seat};
+use yew::prelude::*;
+
+/// How long the screen stays green, in milliseconds: the next news is to be seen as well.
+const GREEN_MS: u32 = 5_000;
+
+/// Most nodes to which a phone connects.
+const NODES_MAX: u32 = 2;
+
+/// The token in the page's address, if that leads into a room.
+pub fn token() -> Option<String> {
+    page::hash().strip_prefix("#room=").map(str::to_owned)
+}
+
+/// The whole page.
+#[derive(Debug)]
+pub struct Room {
+    tab: Tab,
+    is_refused: bool,
+    /// Ends the green.
+    green: Option<Timeout>,
+    /// The code of the next demo differs behind `#` only, for which a browser loads nothing.
+    _other_code: crate::browser::Listener,
+}
+
+/// What can happen to it.
+#[derive(Debug)]
+pub enum Msg {
+    /// The room has answered.
+    Seat(Seen),
+    /// The member's worker said something, in this turn.
+    Tab((u64, Word)),
+    /// The user starts a rumor.
+    Rumor,
+    /// The news is old.
+    Fade,
+}
+
+fn ask_for_seat(link: &html::Scope<Room>) {
+    link.send_future(async {
+        Msg::Seat(look_at(&format!("room/{}/seat", token().unwrap_or_default())).await)
+    });
+}
+
+impl Component for Room {
+    type Message = Msg;
+    type Properties = ();
+
+    fn create(ctx: &Context<Self>) -> Self {
+        let link = ctx.link().clone();
+        ask_for_seat(&link);
+        let tab = Tab::new(link.callback(Msg::Tab));
+        Self {
+            tab,
+            is_refused: false,
+            green: None,
+            _other_code: page::on_hash_change(move |_| ask_for_seat(&link)),
+        }
+    }
+
+    fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
+        match message {
+            Msg::Seat(seen) => self.is_refused = self.join(seen).is_none(),
+            Msg::Tab((turn, word)) => {
+                let heard = |tab: &Tab| tab.standing().and_then(|standing| standing.heard.clone());
+                let before = heard(&self.tab);
+                self.tab.hear(turn, word);
+                if heard(&self.tab).is_some_and(|heard| Some(heard) != before) {
+                    let link = ctx.link().clone();
+                    self.green = Some(Timeout::new(GREEN_MS, move || link.send_message(Msg::Fade)));
+                }
+            }
+            Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 })),
+            Msg::Fade => self.green = None,
+        }
+        true
+    }
+
+    fn view(&self, ctx: &Context<Self>) -> Html {
+        let standing = self.tab.standing();
+        let member = standing.filter(|standing| !standing.linked.is_empty() && !self.is_refused);
+        let (title, words) = match (member, self.tab.failure()) {
+            (Some(Standing { heard: Some(Heard { key, value, from }), .. }), _) => (
+                from.as_ref().map_or("You started a rumor".to_owned(), |from| format!("Heard from {from}")),
+                value.as_ref().map_or_else(|| format!("{key} is gone"), |value| format!("{key} = {value}")),
+            ),
+            (Some(_), _) => {
+                ("You are a node".into(), "This screen turns green when it hears something.".into())
+            }
+            _ if self.is_refused => (
+                "This code opens no room".into(),
+                "Its demo may have ended. Scan the code that is shown now.".into(),
+            ),
+            (None, Some(why)) => ("This page cannot take part".into(), why.into()),
+            _ if standing.is_some_and(|standing| standing.trouble.is_some()) => (
+                "No connection".into(),
+                "The demo has ended, or the network is away. This page keeps trying.".into(),
+            ),
+            _ => ("Joining…".into(), String::new()),
+        };
+        html! {
+            <main class={classes!("room", member.and(self.green.as_ref()).map(|_| "has-heard"))} data-testid="room">
+                <div role="status"><h1>{ title }</h1><p class="room-news">{ words }</p></div>
+                if let Some(member) = member {
+                    <Button label="Start a rumor" kind={ButtonKind::Primary} testid="room-rumor" onclick={ctx.link().callback(|()| Msg::Rumor)} />
+                    <p>{ format!("You are {}, one of {} members.", member.name, member.active) }</p>
+                }
+            </main>
+        }
+    }
+}
+
+impl Room {
+    /// Takes part through nodes that are drawn at random, so that phones spread over all.
+    fn join(&mut self, seen: Seen) -> Option<()> {
+        let Seen::Answer { status: 200, body } = seen else { return None };
+        let Seat { cluster, badge, tuning, nodes } = serde_json::from_str(&body).ok()?;
+        let (room, token, first) = (page::own_socket_address()?, token()?, random_u32() / 2);
+        let at = (0..nodes.min(NODES_MAX))
+            .map(|turn| format!("{room}/room/{token}/{}/gossip", (first + turn) % nodes));
+        pass::keep_badge(Some(badge));
+        self.tab.join(cluster, at.collect(), tuning);
+        Some(())
+    }
+}
