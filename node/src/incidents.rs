@@ -2,10 +2,14 @@
 //! within seconds; this is still there when somebody is called at night.
 
 use rumormill_api::{IncidentList, IncidentView};
-use rumormill_core::{Event, Generation, Health, Instant, Members, NodeId, Status};
+use rumormill_core::{Duration, Event, Generation, Health, Instant, Members, NodeId, Status};
+use std::collections::VecDeque;
 
 /// How many are kept. Those that are over go first. A guess: more than anybody reads.
 const KEPT_MAX: usize = 256;
+
+/// A link that failed so long before a member is suspected says why. A guess: longer than a probe takes.
+const CAUSE_WITHIN: Duration = Duration::from_secs(10);
 
 /// The incidents that one node has seen, oldest first, each with the run of its member.
 #[derive(Debug, Default)]
@@ -13,6 +17,8 @@ pub(crate) struct Incidents {
     kept: Vec<(IncidentView, Generation)>,
     /// Of whom the node has just heard for the first time: the events of its services follow.
     newcomer: Option<(NodeId, Instant)>,
+    /// The links that failed last, oldest first.
+    failed: VecDeque<(NodeId, Instant, String)>,
 }
 
 impl Incidents {
@@ -26,6 +32,11 @@ impl Incidents {
                 // Whoever was down and counts as having left was forgotten: that ends an incident and begins none.
                 let is_forgotten = status == Status::Left && matches!(was, Some(Status::Down | Status::Left));
                 self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
+                let cause =
+                    self.failed.iter().rfind(|(peer, at, _)| peer == id && now.since(*at) <= CAUSE_WITHIN);
+                if let Some((.., reason)) = cause.cloned() {
+                    self.explain((id, None), &reason);
+                }
             }
             // The services of a member that is gone are part of its own incident.
             Event::Service { node, name, health, reason } => {
@@ -38,7 +49,11 @@ impl Incidents {
                     self.note((node, Some(name)), "gone with its node", false, members, now);
                 }
             }
-            Event::LinkDown { peer: Some(peer), code: None, reason } => self.explain((peer, None), reason),
+            Event::LinkDown { peer: Some(peer), code: None, reason } => {
+                self.explain((peer, None), reason);
+                self.failed.drain(..self.failed.len().saturating_sub(KEPT_MAX));
+                self.failed.push_back((peer.clone(), now, reason.to_string()));
+            }
             _ => {}
         }
     }
@@ -105,7 +120,7 @@ mod tests {
     use super::*;
     use rumormill_core::Member;
 
-    /// A member's runs and states, one a microsecond; after each a link to it fails.
+    /// A member's runs and states, one a microsecond; before each a link to it fails.
     fn play(incidents: &mut Incidents, name: &str, course: &[(u64, Status)]) {
         let (id, mut was) = (NodeId::new(name).expect("valid"), None);
         for (at, (run, status)) in (0..).zip(course) {
@@ -118,7 +133,7 @@ mod tests {
             };
             let failed = Event::LinkDown { peer: Some(id.clone()), code: None, reason: "refused".into() };
             let members = [member].into_iter().collect();
-            [event, failed]
+            [failed, event]
                 .iter()
                 .for_each(|event| incidents.on_event(event, &members, Instant::from_micros(at)));
         }

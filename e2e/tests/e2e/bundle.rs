@@ -30,7 +30,7 @@ async fn a_first_visit_fetches_each_file_once_and_compressed() {
     let cluster = Cluster::demo(1, &[]).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/lab", cluster.url(0))).await;
-    browser.text("[data-testid=status-chip]", |text| text == "Quiet").await;
+    browser.text("[data-testid=status-chip]", |text| text == "Spreading 1 of 50").await;
     let fetched = browser
         .script(
             "return performance.getEntriesByType('resource').map((it) => [it.name, it.transferSize, it.encodedBodySize, it.decodedBodySize])",

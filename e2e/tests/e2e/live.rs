@@ -7,6 +7,8 @@ mod keyboard;
 mod member;
 mod page;
 mod replay;
+mod night;
+mod room;
 mod rough;
 mod spread;
 mod time;

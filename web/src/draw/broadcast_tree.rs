@@ -1,6 +1,6 @@
 //! How news goes from node to node, where that follows from the list of members alone. Pure.
 
-use super::layout::Layout;
+use super::layout::{Layout, Point};
 use rumormill_core::broadcast::{sender, tree::Tree};
 use rumormill_core::{Strategy, Tuning};
 
@@ -41,10 +41,26 @@ impl BroadcastTree {
             Self::Fixed(tree) => Layout::tree(count, tree, width, height),
             Self::FromFirst => {
                 let parents: Vec<Option<u32>> = (0..count).map(|node| Some(sender(node))).collect();
-                Layout::by_parents(&parents, width, height)
+                let mut layout = Layout::by_parents(&parents, width, height);
+                above_their_children(&mut layout.nodes);
+                layout
             }
         }
     }
+}
+
+/// Those whom the first node tells trade places, so that the ones who tell others are spread over the row, as those others are
+/// over theirs.
+fn above_their_children(places: &mut [Point]) {
+    let count = places.len() as u32;
+    let row: Vec<u32> = (1..count).filter(|node| sender(*node) == 0).collect();
+    let (parents, mut order): (Vec<u32>, Vec<u32>) =
+        row.iter().partition(|node| **node + 1 < count && sender(**node + 1) == **node);
+    for (turn, parent) in parents.iter().enumerate() {
+        order.insert(((2 * turn + 1) * row.len() / (2 * parents.len())).min(order.len()), *parent);
+    }
+    let before: Vec<Point> = row.iter().map(|node| places[*node as usize]).collect();
+    order.into_iter().zip(before).for_each(|(node, place)| places[node as usize] = place);
 }
 
 #[cfg(test)]

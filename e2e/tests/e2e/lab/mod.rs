@@ -105,7 +105,7 @@ async fn a_worker_that_cannot_be_loaded_is_said_and_tried_again() {
     fs::rename(&folder, &away).expect("it can be moved");
     let server = FileServer::start(copy.folder(), "/");
     let browser = Browser::start().await;
-    browser.open(&format!("{}#/lab", server.url())).await;
+    browser.open(&format!("{}#/lab?view=ring", server.url())).await;
     browser
         .text(&by_testid("failed"), |text| {
             text.contains("The simulation stopped") && text.contains("worker_loader.js")

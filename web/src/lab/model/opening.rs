@@ -207,6 +207,9 @@ impl View {
 
     /// The worker failed, and there is a new one, which knows nothing.
     pub fn begin_again(&mut self) -> Vec<Command> {
+        if let Some(step) = self.story_step() {
+            return self.move_story(super::story::Move::To(step));
+        }
         if !self.is_replay {
             return self.start();
         }

@@ -46,7 +46,7 @@ const FIRST: Scene = Scene {
     strategy: Strategy::Hybrid,
     view_kind: ViewKind::Tree,
     speed: SLOW,
-    operations: || vec![write(0, "green")],
+    operations: || vec![write(0, "water")],
     is_over: |_| true,
     during: "",
     result: |_, _| {
@@ -81,8 +81,8 @@ const HEAL: Scene = Scene {
              the two send each other what is missing.",
     result: |view, _| {
         format!(
-            "Nodes compared fingerprints of their data and sent what was missing. All {} agree, without anybody’s help: the color is \
-             blue, the later write, and both visits count. Click a node to see its data.",
+            "Nodes compared fingerprints of their data and sent what was missing. All {} agree, without anybody’s help: the drink is \
+             coffee, the later write, and both visits count. Click a node to see its data.",
             view.spread.up
         )
     },
@@ -126,7 +126,7 @@ const SCENES: &[Scene] = &[
         button: "Write again",
         at_ms: 1_500,
         speed: SLOW - 0.3,
-        operations: || vec![write(0, "yellow")],
+        operations: || vec![write(0, "juice")],
         is_over: |view| view.spread.informed >= 40,
         during: "n00 tells the same nodes as before. What it sends to n20 is lost.",
         result: |view, _| {
@@ -146,7 +146,7 @@ const SCENES: &[Scene] = &[
         speed: SLOW - 0.3,
         operations: Vec::new,
         is_over: has_spread,
-        during: "n00 has found its link to n20 broken, and takes over that node’s job.",
+        during: "n00 finds its link to n20 broken, and takes over that node’s job.",
         result: |view, _| {
             format!(
                 "n00 found its link to n20 broken and told the nine itself. All {} have it after {}: any node can take another’s place.",
@@ -159,22 +159,22 @@ const SCENES: &[Scene] = &[
     CUT,
     Scene {
         button: "Write on the right",
-        operations: || vec![visit(0), write(0, "red")],
+        operations: || vec![visit(0), write(0, "tea")],
         is_over: |view| view.spread.informed >= 24,
-        during: "n00 sets the color to red, and counts a visit.",
+        during: "n00 sets the drink to tea, and counts a visit.",
         result: |_, _| {
-            "The right half knows that the color is red, and counts one visit. The left half hears nothing of it.".into()
+            "The right half knows that the drink is tea, and counts one visit. The left half hears nothing of it.".into()
         },
         ..CUT
     },
     Scene {
         button: "Write on the left",
         at_ms: 5_500,
-        operations: || vec![visit(25), write(25, "blue")],
+        operations: || vec![visit(25), write(25, "coffee")],
         is_over: |view| view.spread.informed >= 25,
-        during: "n25 sets the color to blue, and counts a visit. Green shows who has this latest write.",
+        during: "n25 sets the drink to coffee, and counts a visit. Green shows who has this latest write.",
         result: |_, _| {
-            "The left half says blue, the right half still says red, and each has counted one visit. They disagree.".into()
+            "The left half says coffee, the right half still says tea, and each has counted one visit. They disagree.".into()
         },
         ..CUT
     },
@@ -187,7 +187,7 @@ const SCENES: &[Scene] = &[
         during: "Time goes back, and the cut ends two seconds earlier.",
         result: |view, story| {
             format!(
-                "Healed two seconds earlier, all have blue after {}, not {}. Both runs stay below. You can drag the bar of time back \
+                "Healed two seconds earlier, all have coffee after {}, not {}. Both runs stay below. You can drag the bar of time back \
                  in any run, and act otherwise.",
                 span(took_us(view)),
                 span(story.took_before_us)
@@ -400,8 +400,8 @@ fn took_us(view: &View) -> u64 {
     view.spread.complete_us.zip(view.spread.since_us).map_or(0, |(end_us, since_us)| end_us - since_us)
 }
 
-fn write(node: u32, color: &str) -> Operation {
-    Operation::Write { node, key: "color".into(), value: color.into() }
+fn write(node: u32, drink: &str) -> Operation {
+    Operation::Write { node, key: "drink".into(), value: drink.into() }
 }
 
 fn visit(node: u32) -> Operation {

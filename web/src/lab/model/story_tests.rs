@@ -35,16 +35,19 @@ fn what_the_story_says_happens_in_its_run() {
     go(pair, Move::Next);
     assert_eq!((pair.view.spread.up, &pair.view.suspect), (49, &None), "nobody knows of the crash");
     assert!(go(pair, Move::Next).contains("9 nodes are still waiting"));
+    pair.act(Action::Select(Some(25)));
+    let why = pair.view.detail.as_ref().and_then(|detail| detail.why.clone()).expect("it lacks the write");
+    assert_eq!(why.because, "n20, which sends to n25, lacks it too: n20 is not running.");
     go(pair, Move::Next);
     assert_eq!(pair.view.parents().expect("the way is shown")[21..30], [Some(0); 9]);
     for _ in 0..3 {
         go(pair, Move::Next);
     }
-    assert_eq!([24, 49].map(|node| values(pair, node)), ["red 1", "blue 1"]);
+    assert_eq!([24, 49].map(|node| values(pair, node)), ["tea 1", "coffee 1"]);
     go(pair, Move::Next);
     assert_eq!(
         ([24, 49].map(|node| values(pair, node)), pair.view.branches.len()),
-        (["blue 2"; 2].map(String::from), 1)
+        (["coffee 2"; 2].map(String::from), 1)
     );
     let before_us = took_us(&pair.view);
     assert!(go(pair, Move::Next).contains(&format!("not {}.", span(before_us))));

@@ -140,7 +140,10 @@ impl<'a> Case<'a> {
     /// Who sends to the node at once, and why that has not happened.
     fn upstream(&self, node: u32, up: u32) -> (Reason, String) {
         let (name, id) = (self.name(node), self.sim.node(node).id);
-        let senders = &self.senders.get_or_init(|| senders(self.sim))[node as usize];
+        let senders = &self
+            .senders
+            .get_or_init(|| by_ranges(self.sim, self.watch.node).unwrap_or_else(|| senders(self.sim)))
+            [node as usize];
         if let Some(&from) = senders.iter().find(|&&from| self.has(from)) {
             let linked = self.engine(from).is_some_and(|engine| engine.linked_peers().contains(id));
             if !linked {
@@ -209,7 +212,13 @@ impl<'a> Case<'a> {
             }
             _ => {}
         }
-        self.repair(node)
+        let is_hybrid = self.engine(node).is_some_and(|it| it.config().tuning.strategy == Strategy::Hybrid);
+        let takes_over = if is_hybrid && reason == Reason::Upstream {
+            "That node, or whoever finds its link broken and takes over. Failing that: "
+        } else {
+            ""
+        };
+        [takes_over, &self.repair(node)].concat()
     }
 
     /// What a comparison of whole states brings, and when.
@@ -244,6 +253,22 @@ impl<'a> Case<'a> {
             seconds(wait.as_micros())
         )
     }
+}
+
+/// For each node, who is to send it a write of this one, where that follows from the writer's member list: with `hybrid`, and
+/// without zones.
+fn by_ranges(sim: &Sim, writer: u32) -> Option<Vec<Vec<u32>>> {
+    let engine =
+        sim.node(writer).engine.filter(|engine| engine.config().tuning.strategy == Strategy::Hybrid)?;
+    let members =
+        Some(engine.members()).filter(|all| all.iter().all(|member| member.metadata.tags.is_empty()))?;
+    let (first, count) = (members.tree_position(engine.id())?, members.tree_count());
+    let at = |distance: u32| sim.index_of(&members.tree_at((first + distance) % count)?.id);
+    let mut senders = vec![Vec::new(); sim.nodes() as usize];
+    for distance in 1..count {
+        senders[at(distance)? as usize].extend(at(rumormill_core::broadcast::sender(distance)));
+    }
+    Some(senders)
 }
 
 /// For each node, who sends to it at once.

@@ -60,6 +60,8 @@ pub struct View {
     pub entries: Rc<BTreeMap<(String, Kind), Rc<SeenEntry>>>,
     /// The key that was written last, by whomever.
     pub latest: Option<String>,
+    /// When that was, on the observed node's clock.
+    latest_us: Option<u64>,
     /// Its traffic.
     pub rates: RateSeries,
     /// What happened at it.
@@ -119,19 +121,16 @@ impl View {
                 // What changed while nobody watched has no time of its own.
                 self.around.moved(None, now_ms);
                 self.members = Rc::default();
-                self.entries = Rc::default();
+                (self.entries, self.latest, self.latest_us) = (Rc::default(), None, None);
                 self.revisions.members += 1;
                 self.revisions.entries += 1;
                 self.on_update(at_us, status, members, entries, None, now_ms);
-                let written =
-                    self.entries.values().filter_map(|entry| Some((entry.view.stamp_us?, &entry.view.key)));
-                self.latest = written.max().map(|(_, key)| key.clone());
             }
             ServerMessage::Update { at_us, status, members, entries, gone } => {
                 self.on_update(at_us, status, members, entries, Some(now_ms), now_ms);
                 for Gone { key, kind } in gone {
                     self.around.moved(Some(&key), now_ms);
-                    self.latest = Some(key.clone());
+                    (self.latest, self.latest_us) = (Some(key.clone()), Some(at_us));
                     if Rc::make_mut(&mut self.entries).remove(&(key, kind)).is_some() {
                         self.revisions.entries += 1;
                     }
@@ -308,8 +307,8 @@ impl View {
 
     fn enter(&mut self, view: EntryView, changed_ms: Option<u64>) {
         let at = (view.key.clone(), view.kind);
-        if changed_ms.is_some() {
-            self.latest = Some(view.key.clone());
+        if changed_ms.is_some() || view.stamp_us > self.latest_us {
+            (self.latest, self.latest_us) = (Some(view.key.clone()), view.stamp_us.or(Some(self.at_us)));
         }
         Rc::make_mut(&mut self.entries).insert(at, Rc::new(SeenEntry { view, changed_ms }));
     }

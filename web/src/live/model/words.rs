@@ -49,6 +49,13 @@ pub fn when(at_us: u64, now_us: u64) -> String {
     }
 }
 
+/// A member's name where there is little room. Long names differ at their ends.
+pub fn short(id: &rumormill_core::NodeId) -> String {
+    // Names of nodes are ASCII.
+    let name = id.as_str();
+    if name.len() > 24 { format!("{}…{}", &name[..6], &name[name.len() - 12..]) } else { name.to_owned() }
+}
+
 /// What kind of entry it is.
 pub fn kind(kind: Kind) -> &'static str {
     match kind {

@@ -1,6 +1,7 @@
 //! Through which node the user looks: an address that is typed, or one of the members. It passes on what was said and
 //! judges nothing.
 
+use crate::live::model::words::short;
 use crate::{
     browser::element,
     ui::{Button, ButtonKind, IconName, Select},
@@ -81,8 +82,8 @@ pub(in crate::live) fn seen_from(
     on_connect_to: Callback<String>,
     on_other: Callback<()>,
 ) -> Html {
-    let options = members.iter().map(|(id, _)| AttrValue::from(id.to_string()));
-    let mut options: Vec<_> = options.map(|name| (name.clone(), name)).collect();
+    let mut options: Vec<(AttrValue, AttrValue)> =
+        members.iter().map(|(id, _)| (id.to_string().into(), short(id).into())).collect();
     options.push((OTHER.into(), "Another address".into()));
     let onchange =
         Callback::from(move |name: String| match members.iter().find(|(id, _)| id.as_str() == name) {

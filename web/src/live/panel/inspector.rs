@@ -47,7 +47,7 @@ pub(in crate::live) fn Inspector(props: &InspectorProps) -> Html {
     let facts = facts(&row, &view);
     let actions = back("live-deselect", props.on_select.reform(|()| None));
     html! {
-        <Panel title={format!("Member {}", row.id)} testid="live-inspector" class="live-inspector" {actions}
+        <Panel title={format!("Member {}", words::short(&row.id))} testid="live-inspector" class="live-inspector" {actions}
             scrolls=true>
             <p class="inspector-head">
                 { health_mark(row.health) }
@@ -118,7 +118,7 @@ fn see_through(row: &MemberRow, props: &InspectorProps) -> Html {
     let onclick = props.on_connect_to.reform(move |()| address.clone());
     html! {
         <p class="inspector-act">
-            <Button label={format!("See through {}", row.id)} icon={IconName::Link} testid="live-see-through" {onclick} />
+            <Button label={format!("See through {}", words::short(&row.id))} icon={IconName::Link} testid="live-see-through" {onclick} />
         </p>
     }
 }
@@ -143,6 +143,7 @@ fn facts(row: &MemberRow, view: &View) -> Vec<(AttrValue, AttrValue)> {
         }
         _ => {}
     }
+    add("Name", row.id.to_string());
     add("Address", row.address.clone().unwrap_or_else(|| "none".to_owned()));
     add("Incarnation", row.incarnation.to_string());
     facts

@@ -172,7 +172,7 @@ fn entry_row(
                     <button type="button" class="entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
                         data-testid={format!("live-value-{}", seen.key)}>{ line }</button>
                 </td>
-                <td class="sub num">{ one_line(&written) }</td>
+                <td class="sub num"><div class="one-line">{ &written }</div></td>
                 <td class="cell-act">
                     if doomed.as_ref() == Some(&seen.key) {
                         { is_sure(&seen.key, props, doomed) }
@@ -270,11 +270,11 @@ fn origin(entry: &SeenEntry, view: &View, now_ms: u64) -> String {
     if seen.kind != Kind::Register {
         return String::new();
     }
-    let author = seen.author.as_ref().map_or("unknown", |author| author.as_str());
+    let author = seen.author.as_ref().map_or("unknown".to_owned(), words::short);
     match seen.stamp_us {
         Some(stamp_us) => {
             let age_ms = view.node_clock_us(now_ms).saturating_sub(stamp_us) / 1_000;
-            format!("by {author}, {} ago", age(age_ms))
+            format!("{} ago by {author}", age(age_ms))
         }
         None => format!("by {author}"),
     }

@@ -142,7 +142,9 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
         let mut those = rows.iter().filter(|row| row.health == health);
         match (those.next(), those.count()) {
             (None, _) => {}
-            (Some(row), 0) => unwell.push_str(&format!(", {} is {word}", row.id)),
+            (Some(row), 0) => {
+                unwell.push_str(&format!(", {} is {word}", crate::live::model::words::short(&row.id)))
+            }
             (Some(_), more) => unwell.push_str(&format!(", {} {word}", more + 1)),
         }
     }

@@ -134,7 +134,7 @@ impl Component for PictureView {
         html! {
             <div class="live-ring">
                 <canvas class="live-ring-canvas" ref={ctx.props().canvas.clone()} tabindex="0" role="listbox"
-                    aria-label={format!("Members in a {}. Arrow keys choose one, Escape takes the choice back.", picture.view_kind.as_str())}
+                    aria-label={format!("Members, view “{}”. Arrow keys choose one, Escape takes the choice back.", picture.view_kind.title())}
                     aria-activedescendant={active} data-testid={format!("live-{}", picture.view_kind.as_str())}
                     data-messages={picture.in_flight.len().to_string()}
                     onpointerup={link.callback(Msg::Pointed)} onkeydown={link.callback(Msg::Key)}>
