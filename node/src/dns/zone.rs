@@ -1,6 +1,6 @@
 //! The records that members and services make. Pure: it knows neither queries nor sockets.
 
-use crate::cluster::healthiest;
+use crate::cluster::{self, healthiest, is_label, usable};
 use data_encoding::HEXLOWER;
 use hickory_proto::rr::rdata::{CNAME, SRV};
 use hickory_proto::rr::{Name, RData};
@@ -26,15 +26,15 @@ impl Zone {
         let mut zone = Self::default();
         zone.records.entry(APEX.clone()).or_default();
         cluster.members.iter().for_each(|member| zone.add_node(member));
-        let mut services: BTreeMap<String, Vec<&ServiceView>> = BTreeMap::new();
+        let mut services: BTreeMap<String, Vec<ServiceView>> = BTreeMap::new();
         for service in &cluster.services {
-            if name(&[&service.name]).is_none() {
+            if !is_label(&service.name) {
                 zone.left_out.insert(format!("service '{}'", service.name));
-            } else if service.address.as_deref().and_then(host).is_none() {
+            } else if let Some(service) = usable(service) {
+                services.entry(service.name.to_ascii_lowercase()).or_default().push(service);
+            } else {
                 zone.left_out
                     .insert(format!("the address of service '{}' on '{}'", service.name, service.node));
-            } else {
-                services.entry(service.name.to_ascii_lowercase()).or_default().push(service);
             }
         }
         for (label, instances) in services {
@@ -56,7 +56,7 @@ impl Zone {
         }
     }
 
-    fn add_service(&mut self, label: &str, instances: &[&ServiceView]) {
+    fn add_service(&mut self, label: &str, instances: &[ServiceView]) {
         let (mut hosts, mut ports) = (Vec::new(), Vec::new());
         for instance in instances {
             let Some(host) = instance.address.as_deref().and_then(host) else { continue };
@@ -104,13 +104,14 @@ fn name(labels: &[&str]) -> Option<Name> {
 }
 
 fn absolute(labels: &[&str]) -> Option<Name> {
-    let is_plain = labels.concat().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+    let is_plain = labels.iter().all(|label| is_label(label));
     Name::from_labels(labels.iter().map(|label| label.as_bytes())).ok().filter(|_| is_plain)
 }
 
 /// The A, AAAA or CNAME record for a host.
 fn host(text: &str) -> Option<RData> {
-    if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+    let text = cluster::host(text)?;
+    if let Ok(address) = text.parse::<IpAddr>() {
         return Some(address.into());
     }
     let labels: Vec<&str> = text.strip_suffix('.').unwrap_or(text).split('.').collect();

@@ -1,6 +1,7 @@
 use super::scene::Scene;
 use super::{signal, until};
 use crate::support::{ask, node};
+use rumormill_node::cluster::instances;
 use serde_json::{Value, json};
 
 /// Waits until the only instance of a service does so, and returns its record.
@@ -77,4 +78,18 @@ async fn no_request_can_declare_a_check() {
         assert_eq!(ask(&node, method, path, &[], &body.to_string()).await.status, 422, "{path}");
     }
     assert_eq!(node.services().await, Ok(Vec::new()));
+}
+
+#[tokio::test]
+async fn the_route_takes_any_address_but_only_hosts_are_used() {
+    let node = node("any-address").start().await.expect("start");
+    for (name, address, port, health) in
+        [("shop", "127.0.0.1:1; server 127.0.0.1", 80, "up"), ("Shop", "[::1]", 0, "degraded")]
+    {
+        let body = json!({ "name": name, "address": address, "port": port, "health": health });
+        assert_eq!(ask(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
+    }
+    let cluster = node.watch_cluster().await.expect("it runs").next().await.expect("at once");
+    let used = instances("shop", &cluster);
+    assert_eq!(Vec::from_iter(used.iter().map(|it| (it.address.as_deref(), it.port))), [(Some("::1"), None)]);
 }
