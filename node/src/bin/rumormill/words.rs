@@ -2,6 +2,8 @@
 //! and everybody has another word for yes: all of them are read here.
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use rumormill_core::Service;
+use rumormill_node::cluster;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -37,6 +39,20 @@ pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
     match text.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(()),
         _ => Err("it must be an address and a port, like 127.0.0.1:7700 or [::1]:7700".to_owned()),
+    }
+}
+
+/// The host of a service.
+pub(crate) fn host(text: &str) -> Result<String, &'static str> {
+    let why = "it must be an IP address or a host name, without scheme and port, like 10.0.0.9 or db.example";
+    cluster::host(text).map(str::to_owned).ok_or(why)
+}
+
+/// The name of a service.
+pub(crate) fn service_name(text: &str) -> Result<String, String> {
+    match Service::new(text).check() {
+        Ok(()) => Ok(text.to_owned()),
+        Err(rule) => Err(format!("{rule}; neither it nor a part between slashes may be empty, '.' or '..'")),
     }
 }
 

@@ -93,3 +93,22 @@ async fn the_route_takes_any_address_but_only_hosts_are_used() {
     let used = instances("shop", &cluster);
     assert_eq!(Vec::from_iter(used.iter().map(|it| (it.address.as_deref(), it.port))), [(Some("::1"), None)]);
 }
+
+#[test]
+fn what_is_no_host_port_or_name_is_refused() {
+    let scene = Scene::new("no-host", "");
+    let refused = |arguments: &str, service: Value, part: &str| {
+        scene.fails(&format!("rumormill service add {arguments}"), 2, part);
+        scene.write("bad.yaml", &json!({ "services": [service] }).to_string());
+        scene.fails("rumormill run --config bad.yaml --print-config", 2, part);
+    };
+    for address in ["127.0.0.1:80", "http://x", "", "a b;", "[::1", "[a]", "a..b", "10.0.0.256"] {
+        refused(&format!("a --address '{address}'"), json!({ "name": "a", "address": address }), "host name");
+    }
+    refused("a --port 0", json!({ "name": "a", "port": 0 }), "port");
+    refused("..", json!({ "name": ".." }), "'.' or '..'");
+    assert_eq!(
+        scene.node.ask(&["service", "add", "a", "--address", "[::1]"])["services"][0]["address"],
+        "::1"
+    );
+}

@@ -229,12 +229,13 @@ pub(crate) enum ServiceCommand {
                       For a service that has a check or outlasts a restart, use `services` in the node's configuration.")]
     Add {
         /// What it is called; it replaces one of this name
+        #[arg(value_parser = words::service_name)]
         name: String,
         /// Its port
-        #[arg(long)]
+        #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
         port: Option<u16>,
         /// Its host, as an IP address or a name [default: that of the node]
-        #[arg(long, value_name = "HOST")]
+        #[arg(long, value_name = "HOST", value_parser = words::host)]
         address: Option<String>,
         /// A label, like version=2; may be given several times
         #[arg(long, value_name = "NAME=VALUE", value_parser = read_tag)]

@@ -2,12 +2,13 @@
 //! nothing that comes over the network can make a node run a program or probe an address.
 
 use crate::words;
+use anyhow::anyhow;
 use hyper::Uri;
 use rumormill_core::Service;
 use rumormill_core::membership::metadata::read_tag;
 use serde::Deserialize;
 use serde_json::Value;
-use std::num::NonZeroU32;
+use std::num::{NonZeroU16, NonZeroU32};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -48,7 +49,7 @@ pub(crate) enum Probe {
 struct ServiceFields {
     name: String,
     address: Option<String>,
-    port: Option<u16>,
+    port: Option<NonZeroU16>,
     #[serde(default)]
     tags: Vec<String>,
     check: Option<CheckFields>,
@@ -89,7 +90,10 @@ pub(super) fn read(list: &Value) -> Result<Vec<Declared>, String> {
 
 fn declared(fields: ServiceFields) -> anyhow::Result<Declared> {
     let tags = fields.tags.iter().map(|tag| read_tag(tag)).collect::<Result<_, _>>()?;
-    let service = Service { address: fields.address, port: fields.port, tags, ..Service::new(&fields.name) };
+    let name = words::service_name(&fields.name).map_err(anyhow::Error::msg)?;
+    let address =
+        fields.address.as_deref().map(words::host).transpose().map_err(|why| anyhow!("'address': {why}"))?;
+    let service = Service { address, port: fields.port.map(NonZeroU16::get), tags, ..Service::new(&name) };
     service.check()?;
     Ok(Declared { service, check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)? })
 }
