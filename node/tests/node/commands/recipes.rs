@@ -68,6 +68,13 @@ fn a_certificate_on_all_machines() {
     here.says("out", "reload");
     there.run("rumormill set certs/shop nonsense");
     here.says("log", "the check did not pass");
+    there.run("openssl genpkey -algorithm ed25519 -out other.pem");
+    // Each try has a folder and a log of its own, so that no earlier refusal counts.
+    for (folder, files) in [("no-key", "fullchain.pem"), ("wrong-key", "fullchain.pem other.pem")] {
+        there.run(&format!("mkdir {folder}; cat {files} | rumormill set certs/shop -"));
+        let _render = there.spawn(&format!("cd {folder}; exec 2>log\n{everywhere}"));
+        there.says(&format!("{folder}/log"), "the check did not pass");
+    }
     assert_eq!(here.read("shop.pem"), there.run("cat fullchain.pem privkey.pem"));
     assert!(here.run("ls -l shop.pem").starts_with("-rw-------"));
 }
