@@ -29,6 +29,7 @@ fn an_nginx_upstream_list() {
     let [service, script] = recipe("An nginx");
     let (proxy, front) = (Scene::new("proxy", ""), free_ports(1));
     proxy.run("nginx -v # `cargo xtask setup` installs it");
+    proxy.run("rumormill service add shop # without a port");
     let _nginx = proxy.spawn(&script.replace("127.0.0.1:8000", &front));
     let answers = |status: &str| {
         until(&format!("nginx to answer {status}"), || {
@@ -53,6 +54,8 @@ fn an_nginx_upstream_list() {
     answers("200");
     drop(other_node);
     answers("502");
+    proxy.run("rumormill service add shop --address ::1 --port 81 --health down");
+    proxy.says("nginx.conf", "server [::1]:81;");
 }
 
 #[test]
