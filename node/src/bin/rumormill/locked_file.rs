@@ -3,7 +3,7 @@
 
 use anyhow::{Context, bail, ensure};
 use rumormill_node::draft::Draft;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -41,9 +41,10 @@ impl LockedFile {
         helper(&self.path, extension)
     }
 
-    /// The next version of the file. `mode` counts only if there is none yet.
-    pub(crate) fn draft(&self, text: &str, mode: u32) -> io::Result<Draft> {
-        Draft::write(self.helper("new"), text, Some(&self.path), mode)
+    /// The next version of the file, as `.NAME.new` and then `extension`. `mode` counts only if there is none yet.
+    pub(crate) fn draft(&self, text: &str, extension: Option<&OsStr>, mode: u32) -> io::Result<Draft> {
+        let path = self.helper("new").with_added_extension(extension.unwrap_or_default());
+        Draft::write(path, text, Some(&self.path), mode)
     }
 }
 

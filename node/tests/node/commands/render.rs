@@ -64,3 +64,11 @@ fn a_command_that_has_not_succeeded_runs_after_a_restart() {
     );
     assert_eq!(scene.run("rumormill render t file --once --exec cat file"), "");
 }
+
+#[test]
+fn the_file_that_is_checked_has_the_extension_of_the_output() {
+    let scene = Scene::new("render-extension", "");
+    for (out, tried) in [("app.js", ".app.js.new.js\n"), ("app", ".app.new\n")] {
+        assert_eq!(scene.run(&format!("echo 1 | rumormill render - {out} --once --check basename")), tried);
+    }
+}

@@ -99,7 +99,7 @@ impl Journal {
         let mut text = line(&Header { rumormill_watch: FORMAT, prefix: self.prefix.clone() });
         text.extend(self.records.iter().map(|record| line(&record)));
         self.room = self.records.len() + SLACK_LINES;
-        let written = file.draft(&text, PRIVATE).and_then(|draft| draft.replace(file.path()));
+        let written = file.draft(&text, None, PRIVATE).and_then(|draft| draft.replace(file.path()));
         written.with_context(|| format!("cannot write {}", file.path().display()))
     }
 }

@@ -26,7 +26,9 @@ pub(super) async fn replace(
     }
     let out = args.out.display();
     let cannot_write = || format!("cannot write {out}");
-    let draft = file.draft(text, NEW_FILE).with_context(cannot_write)?;
+    // A check may tell the format by it. Without a check, it would only draw programs that read the whole folder.
+    let extension = args.out.extension().filter(|_| args.check.is_some());
+    let draft = file.draft(text, extension, NEW_FILE).with_context(cannot_write)?;
     if let Some(check) = &args.check {
         let checked = runner.run(command(&with_path(check, draft.path())), text).await;
         checked.with_context(|| format!("the check did not pass, so {out} stays as it is"))?;
