@@ -72,3 +72,26 @@ fn the_file_that_is_checked_has_the_extension_of_the_output() {
         assert_eq!(scene.run(&format!("echo 1 | rumormill render - {out} --once --check basename")), tried);
     }
 }
+
+#[test]
+fn missing_values_and_functions_are_not_printed() {
+    let scene = Scene::new("render-json", "");
+    for (mistake, part) in [
+        ("key('no') | tojson", "undefined"),
+        ("{'a': [key('no')]} | tojson", "undefined"),
+        ("[key('no')]", "undefined"),
+        ("services", "parentheses"),
+    ] {
+        scene.write("t", &format!("{{{{ {mistake} }}}}"));
+        scene.fails("rumormill render t -", 2, part);
+    }
+    for (template, text) in [
+        ("{{ [none] | tojson(indent=1) }}{{ 1 if false }}", "[\n null\n]"),
+        ("{{ [true, none] | reverse }}", "[null,true]"),
+        ("{{ 'x' ~ true }} {{ [true, key('no'), none] | join(',') }}", "xTrue True,,None"),
+        ("{{ 'x' ~ true | tojson }} {{ [true, none] | map('tojson') | join(',') }}", "xtrue true,null"),
+    ] {
+        scene.write("t", template);
+        assert_eq!(scene.run("rumormill render t -"), text);
+    }
+}

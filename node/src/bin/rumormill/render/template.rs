@@ -4,8 +4,10 @@ use super::sources::Shared;
 use crate::exit::Exit;
 use crate::input;
 use minijinja::syntax::SyntaxConfig;
-use minijinja::value::{Serde, ValueKind};
-use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value, escape_formatter};
+use minijinja::value::{Kwargs, Serde, ValueKind};
+use minijinja::{
+    AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, Value, escape_formatter, filters,
+};
 use rumormill_api::exact::EntryView;
 use rumormill_api::{ClusterView, MemberView};
 use rumormill_core::Address;
@@ -31,12 +33,22 @@ impl Template {
         environment.set_debug(true);
         // Values read as they were written, not as in Python (`True`, `None`).
         environment.set_formatter(|out, state, value| match value.kind() {
-            ValueKind::Bool | ValueKind::None | ValueKind::Seq | ValueKind::Map
+            ValueKind::Bool
+            | ValueKind::None
+            | ValueKind::Seq
+            | ValueKind::Iterable
+            | ValueKind::Map
+            | ValueKind::Plain
                 if let Ok(json) = serde_json::to_string(value) =>
             {
+                check_printable(value)?;
                 Ok(out.write_str(&json)?)
             }
             _ => escape_formatter(out, state, value),
+        });
+        environment.add_filter("tojson", |value: &Value, indent: Option<Value>, options: Kwargs| {
+            let json = filters::tojson(value, indent, options)?;
+            check_printable(value).map(|()| json)
         });
         add_functions(&mut environment, data);
         environment.add_template_owned(name.clone(), source).map_err(mistake)?;
@@ -45,6 +57,17 @@ impl Template {
 
     pub(super) fn render(&self) -> anyhow::Result<String> {
         self.environment.get_template(&self.name).and_then(|template| template.render(())).map_err(mistake)
+    }
+}
+
+/// JSON would hide a missing value as `null`, and show a function by its name in Rust.
+fn check_printable(value: &Value) -> Result<(), Error> {
+    match value.kind() {
+        ValueKind::Undefined => Err(ErrorKind::UndefinedError.into()),
+        ValueKind::Plain => Err(Error::new(ErrorKind::InvalidOperation, "a function needs parentheses")),
+        ValueKind::Seq | ValueKind::Iterable => value.try_iter()?.try_for_each(|item| check_printable(&item)),
+        ValueKind::Map => value.try_iter()?.try_for_each(|key| check_printable(&value.get_item(&key)?)),
+        _ => Ok(()),
     }
 }
 
@@ -92,7 +115,7 @@ fn member(member: &MemberView) -> serde_json::Value {
 }
 
 /// The error with its line, but without the values of variables, which may be secret.
-fn mistake(error: minijinja::Error) -> anyhow::Error {
+fn mistake(error: Error) -> anyhow::Error {
     let place = error.template_source().zip(error.line());
     match place.and_then(|(source, line)| source.lines().nth(line.saturating_sub(1))) {
         Some(line) => Exit::usage(format!("{error}: {}", line.trim())),
