@@ -6,9 +6,17 @@ use std::path::Path;
 
 /// The text of a file. The error does not name it.
 pub(crate) fn read(path: &Path) -> Result<String, String> {
+    read_text(&bytes(path)?).map_err(|error| error.to_string())
+}
+
+/// The same, with its line ends as they are.
+pub(crate) fn read_verbatim(path: &Path) -> Result<String, String> {
+    decode_text(&bytes(path)?).map_err(|error| error.to_string())
+}
+
+fn bytes(path: &Path) -> Result<Vec<u8>, String> {
     let bytes = if path == Path::new("-") { stdin() } else { std::fs::read(path) };
-    let bytes = bytes.map_err(|error| format!("cannot be read ({error})"))?;
-    read_text(&bytes).map_err(|error| error.to_string())
+    bytes.map_err(|error| format!("cannot be read ({error})"))
 }
 
 /// A value that is piped in. What a shell's `echo` adds at its end is no part of it.

@@ -95,3 +95,10 @@ fn missing_values_and_functions_are_not_printed() {
         assert_eq!(scene.run("rumormill render t -"), text);
     }
 }
+
+#[test]
+fn line_ends_are_kept() {
+    let scene = Scene::new("render-crlf", "");
+    scene.write("t", "a\r\n{{ 1 }}\nb\r\n");
+    assert_eq!(scene.run("rumormill render t -"), "a\r\n1\nb\r\n");
+}

@@ -24,7 +24,7 @@ pub(super) struct Template {
 impl Template {
     pub(super) fn read(path: &Path, data: &Shared) -> anyhow::Result<Self> {
         let name = path.display().to_string();
-        let source = input::read(path).map_err(|why| Exit::usage(format!("{name}: {why}")))?;
+        let source = input::read_verbatim(path).map_err(|why| Exit::usage(format!("{name}: {why}")))?;
         let mut environment = Environment::new();
         environment.set_syntax(SyntaxConfig::builder().keep_trailing_newline(true).build()?);
         // A key that is missing must not leave a hole in a configuration.
