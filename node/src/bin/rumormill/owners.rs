@@ -21,7 +21,13 @@ pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
         }
     };
     if !args.watch {
-        show(client(&args.target)?.get(&path).await.map_err(explain)?);
+        let list: OwnerList = client(&args.target)?.get(&path).await.map_err(explain)?;
+        anyhow::ensure!(
+            !list.owners.is_empty(),
+            "{} knows no healthy node: it is still joining, or is leaving; see `rumormill status`",
+            args.target.url
+        );
+        show(list);
         return Ok(());
     }
     tokio::select! {

@@ -112,3 +112,10 @@ fn what_is_no_host_port_or_name_is_refused() {
         "::1"
     );
 }
+
+#[test]
+fn a_node_that_is_still_joining_names_no_owner() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let scene = Scene::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
+    scene.fails("rumormill owners x", 1, "still joining");
+}
