@@ -62,7 +62,16 @@ pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
     if words.iter().any(|word| ["|", "||", "&&", ";", "<", ">"].contains(&word.as_str())) {
         return Err("it runs without a shell; for pipes and the like, write sh -c '...'");
     }
-    if words.is_empty() { Err("it names no program") } else { Ok(words.into()) }
+    if words.is_empty() { Err("it names no program") } else { with_home(&words) }
+}
+
+/// The words of a command, with the home folder for the `~` of those that begin with `~/`.
+pub(crate) fn with_home(words: &[String]) -> Result<Box<[String]>, &'static str> {
+    let fill = |word: &String| match word.strip_prefix("~/") {
+        Some(below) => Some(format!("{}/{below}", std::env::home_dir()?.to_str()?)),
+        None => Some(word.clone()),
+    };
+    words.iter().map(fill).collect::<Option<_>>().ok_or("there is no home folder here; write '~' out")
 }
 
 /// The file or folder that is meant. A shell fills in `~` and `$HOME` only where it sees them, and behind `=`, in quotes and in

@@ -102,3 +102,16 @@ fn line_ends_are_kept() {
     scene.write("t", "a\r\n{{ 1 }}\nb\r\n");
     assert_eq!(scene.run("rumormill render t -"), "a\r\n1\nb\r\n");
 }
+
+#[test]
+fn a_tilde_in_a_check_is_the_home_folder() {
+    let scene = Scene::new("check-home", "");
+    let said = scene.run("echo 1 | HOME=/h rumormill render - file --once --check 'echo ~/a/ ~b a~/'");
+    assert!(said.starts_with("/h/a/ ~b a~/ "), "{said}");
+    scene.write(
+        "home.yaml",
+        "services: [{name: a, check: {command: [cp, home.yaml, ~/copy], interval_ms: 100}}]",
+    );
+    let _node = scene.spawn("HOME=$PWD exec rumormill run --listen 127.0.0.1:0 --config home.yaml");
+    scene.says("copy", "services");
+}

@@ -108,7 +108,7 @@ fn check(fields: CheckFields) -> Result<Check, String> {
             Probe::Tcp(address)
         }
         (None, None, Some(Words::Line(line))) => Probe::Command(words::command(&line).map_err(|why| format!("'command': {why}"))?),
-        (None, None, Some(Words::List(words))) if !words.is_empty() => Probe::Command(words),
+        (None, None, Some(Words::List(words))) if !words.is_empty() => Probe::Command(words::with_home(&words)?),
         _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
     };
     let time = |name: &str, ms: u64| match TIMES_MS.contains(&ms) {
