@@ -5,7 +5,7 @@ use crate::args::{Ask, Target};
 use crate::connect::{Method, client, explain, plain, print_json};
 use crate::exit::Exit;
 use crate::table::{print, table, unread};
-use crate::{backup, exec, input, keyring, owners, render, service};
+use crate::{backup, exec, follow, input, keyring, owners, render, service};
 use anyhow::anyhow;
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
@@ -284,19 +284,15 @@ async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
             Ok(None) => format!("{} has ended the watch", target.url),
             Err(error) => error.to_string(),
         };
-        warn!("{why}; asking again until it answers");
-        let mut last = String::new();
+        follow::tell_outage(&why);
         while let Err(error) = changes.resume().await {
-            let why = error.to_string();
-            if why != last {
-                warn!("{why}");
-                last = why;
-            }
             if matches!(error, ClientError::Refused(ref problem) if problem.status < 500) {
                 return Err(explain(error));
             }
+            follow::tell_outage(&error.to_string());
             sleep(ASK_AGAIN_AFTER).await;
         }
+        follow::tell_return();
     }
 }
 

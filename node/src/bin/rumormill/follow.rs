@@ -7,7 +7,8 @@ use rumormill_api::exact::{EntryView, WatchEvent};
 use rumormill_core::Kind;
 use rumormill_node::client::{Client, ClientError, WatchStream, query_value};
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::sleep;
 use tracing::warn;
@@ -82,7 +83,7 @@ async fn events<T: DeserializeOwned>(
     target: &Target,
     mut tell: impl FnMut(Option<T>, &WatchStream),
 ) -> anyhow::Error {
-    let (mut was_connected, mut last_warning) = (false, String::new());
+    let mut was_connected = false;
     loop {
         // The key file is read each time, because the cluster's key may have been replaced.
         let client = match client(target) {
@@ -90,23 +91,23 @@ async fn events<T: DeserializeOwned>(
             Err(error) => return error,
         };
         let why = match open(path, &client).await {
-            Ok(Ok(mut stream)) => loop {
+            Ok(Ok(mut stream)) => {
                 was_connected = true;
-                match stream.next_as().await {
-                    Ok(Some(event)) => tell(event, &stream),
-                    Ok(None) => break format!("{} has ended the watch", target.url),
-                    Err(error) => break error.to_string(),
+                tell_return();
+                loop {
+                    match stream.next_as().await {
+                        Ok(Some(event)) => tell(event, &stream),
+                        Ok(None) => break format!("{} has ended the watch", target.url),
+                        Err(error) => break error.to_string(),
+                    }
                 }
-            },
+            }
             Ok(Err(not_ready)) => not_ready,
             Err(error @ ClientError::Untrusted { .. }) if !was_connected => return explain(error),
             Err(error) if error.status().is_some_and(|it| it.is_client_error()) => return explain(error),
             Err(error) => error.to_string(),
         };
-        if why != last_warning {
-            warn!("{why}; waiting for the node");
-            last_warning = why;
-        }
+        tell_outage(&why);
         sleep(RECONNECT_PAUSE).await;
     }
 }
@@ -119,4 +120,25 @@ async fn open(path: &str, client: &Client) -> Result<Result<WatchStream, String>
     let stream = client.follow(path, None).await?;
     // It may have been restarted between the two requests.
     Ok(client.readiness().await?.map(|()| stream))
+}
+
+/// Says why the node cannot be followed: each reason once for an outage, however many watches meet it.
+pub(crate) fn tell_outage(why: &str) {
+    if told_reasons().insert(why.to_owned()) {
+        warn!("{why}; waiting for the node");
+    }
+}
+
+/// Says that the outage is over, if there was one.
+pub(crate) fn tell_return() {
+    if !std::mem::take(&mut *told_reasons()).is_empty() {
+        // At the level of the outage, so that whoever saw that sees this.
+        warn!("the node is back");
+    }
+}
+
+/// A process follows one node, and has one log.
+fn told_reasons() -> MutexGuard<'static, BTreeSet<String>> {
+    static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    TOLD.lock().unwrap_or_else(PoisonError::into_inner)
 }

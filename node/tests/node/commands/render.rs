@@ -115,3 +115,23 @@ fn a_tilde_in_a_check_is_the_home_folder() {
     let _node = scene.spawn("HOME=$PWD exec rumormill run --listen 127.0.0.1:0 --config home.yaml");
     scene.says("copy", "services");
 }
+
+#[test]
+fn an_outage_is_told_once_and_so_is_its_end() {
+    let mut scene = Scene::new("render-outage", "");
+    let _watch = scene.spawn("unset RUST_LOG; exec rumormill watch 2>watch-log");
+    super::until("the watch to begin", || {
+        scene.run("rumormill incr n; cat out").matches("(counter)").next().map(drop)
+    });
+    scene.node.running.0.kill().expect("it ran");
+    scene.node.running.0.wait().expect("it ends");
+    scene.write("t", "{{ keys('a') }}{{ keys('b') }}");
+    let _render = scene.spawn("unset RUST_LOG; exec rumormill render t file");
+    scene.says("log", "waiting for the node");
+    let warning = scene.read("log");
+    scene.restart_node();
+    scene.holds("file", "{}{}");
+    assert_eq!(scene.read("log").matches("refused").count(), 1, "{warning}");
+    scene.says("log", "the node is back");
+    scene.says("watch-log", "the node is back");
+}
