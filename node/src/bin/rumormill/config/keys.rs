@@ -203,7 +203,7 @@ impl std::fmt::Display for Allowed {
             Self::Text | Self::Path => f.write_str("it must be text (put it in quotes)"),
             Self::List(what) => write!(f, "it must be a list of {what}"),
             Self::OneOf(words) => write!(f, "it must be one of {}", words.join(", ")),
-Self::Services => f.write_str(r#"it must be a list, like [{"name": "shop", "port": 8080}]"#),
+            Self::Services => f.write_str(r#"it must be a list, like [{"name": "shop", "port": 8080}]"#),
             Self::Bool => f.write_str("it must be true or false, yes or no, on or off, 1 or 0"),
             Self::Number { min, max } => write!(f, "it must be a whole number from {min} to {max}"),
             Self::Millis { min, max } => {
