@@ -2,6 +2,8 @@
 //! and everybody has another word for yes: all of them are read here.
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use rumormill_core::Service;
+use rumormill_node::cluster;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -40,13 +42,36 @@ pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
     }
 }
 
+/// The host of a service.
+pub(crate) fn host(text: &str) -> Result<String, &'static str> {
+    let why = "it must be an IP address or a host name, without scheme and port, like 10.0.0.9 or db.example";
+    cluster::host(text).map(str::to_owned).ok_or(why)
+}
+
+/// The name of a service.
+pub(crate) fn service_name(text: &str) -> Result<String, String> {
+    match Service::new(text).check() {
+        Ok(()) => Ok(text.to_owned()),
+        Err(rule) => Err(format!("{rule}; neither it nor a part between slashes may be empty, '.' or '..'")),
+    }
+}
+
 /// A program and its arguments from one text, with quotes as in a shell.
 pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
     let words = shlex::split(text).ok_or("a quote is not closed")?;
     if words.iter().any(|word| ["|", "||", "&&", ";", "<", ">"].contains(&word.as_str())) {
         return Err("it runs without a shell; for pipes and the like, write sh -c '...'");
     }
-    if words.is_empty() { Err("it names no program") } else { Ok(words.into()) }
+    if words.is_empty() { Err("it names no program") } else { with_home(&words) }
+}
+
+/// The words of a command, with the home folder for the `~` of those that begin with `~/`.
+pub(crate) fn with_home(words: &[String]) -> Result<Box<[String]>, &'static str> {
+    let fill = |word: &String| match word.strip_prefix("~/") {
+        Some(below) => Some(format!("{}/{below}", std::env::home_dir()?.to_str()?)),
+        None => Some(word.clone()),
+    };
+    words.iter().map(fill).collect::<Option<_>>().ok_or("there is no home folder here; write '~' out")
 }
 
 /// The file or folder that is meant. A shell fills in `~` and `$HOME` only where it sees them, and behind `=`, in quotes and in

@@ -29,6 +29,7 @@ fn an_nginx_upstream_list() {
     let [service, script] = recipe("An nginx");
     let (proxy, front) = (Scene::new("proxy", ""), free_ports(1));
     proxy.run("nginx -v # `cargo xtask setup` installs it");
+    proxy.run("rumormill service add shop # without a port");
     let _nginx = proxy.spawn(&script.replace("127.0.0.1:8000", &front));
     let answers = |status: &str| {
         until(&format!("nginx to answer {status}"), || {
@@ -53,6 +54,8 @@ fn an_nginx_upstream_list() {
     answers("200");
     drop(other_node);
     answers("502");
+    proxy.run("rumormill service add shop --address ::1 --port 81 --health down");
+    proxy.says("nginx.conf", "server [::1]:81;");
 }
 
 #[test]
@@ -68,6 +71,13 @@ fn a_certificate_on_all_machines() {
     here.says("out", "reload");
     there.run("rumormill set certs/shop nonsense");
     here.says("log", "the check did not pass");
+    there.run("openssl genpkey -algorithm ed25519 -out other.pem");
+    // Each try has a folder and a log of its own, so that no earlier refusal counts.
+    for (folder, files) in [("no-key", "fullchain.pem"), ("wrong-key", "fullchain.pem other.pem")] {
+        there.run(&format!("mkdir {folder}; cat {files} | rumormill set certs/shop -"));
+        let _render = there.spawn(&format!("cd {folder}; exec 2>log\n{everywhere}"));
+        there.says(&format!("{folder}/log"), "the check did not pass");
+    }
     assert_eq!(here.read("shop.pem"), there.run("cat fullchain.pem privkey.pem"));
     assert!(here.run("ls -l shop.pem").starts_with("-rw-------"));
 }

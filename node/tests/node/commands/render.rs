@@ -64,3 +64,74 @@ fn a_command_that_has_not_succeeded_runs_after_a_restart() {
     );
     assert_eq!(scene.run("rumormill render t file --once --exec cat file"), "");
 }
+
+#[test]
+fn the_file_that_is_checked_has_the_extension_of_the_output() {
+    let scene = Scene::new("render-extension", "");
+    for (out, tried) in [("app.js", ".app.js.new.js\n"), ("app", ".app.new\n")] {
+        assert_eq!(scene.run(&format!("echo 1 | rumormill render - {out} --once --check basename")), tried);
+    }
+}
+
+#[test]
+fn missing_values_and_functions_are_not_printed() {
+    let scene = Scene::new("render-json", "");
+    for (mistake, part) in [
+        ("key('no') | tojson", "undefined"),
+        ("{'a': [key('no')]} | tojson", "undefined"),
+        ("[key('no')]", "undefined"),
+        ("services", "parentheses"),
+    ] {
+        scene.write("t", &format!("{{{{ {mistake} }}}}"));
+        scene.fails("rumormill render t -", 2, part);
+    }
+    for (template, text) in [
+        ("{{ [none] | tojson(indent=1) }}{{ 1 if false }}", "[\n null\n]"),
+        ("{{ [true, none] | reverse }}", "[null,true]"),
+        ("{{ 'x' ~ true }} {{ [true, key('no'), none] | join(',') }}", "xTrue True,,None"),
+        ("{{ 'x' ~ true | tojson }} {{ [true, none] | map('tojson') | join(',') }}", "xtrue true,null"),
+    ] {
+        scene.write("t", template);
+        assert_eq!(scene.run("rumormill render t -"), text);
+    }
+}
+
+#[test]
+fn line_ends_are_kept() {
+    let scene = Scene::new("render-crlf", "");
+    scene.write("t", "a\r\n{{ 1 }}\nb\r\n");
+    assert_eq!(scene.run("rumormill render t -"), "a\r\n1\nb\r\n");
+}
+
+#[test]
+fn a_tilde_in_a_check_is_the_home_folder() {
+    let scene = Scene::new("check-home", "");
+    let said = scene.run("echo 1 | HOME=/h rumormill render - file --once --check 'echo ~/a/ ~b a~/'");
+    assert!(said.starts_with("/h/a/ ~b a~/ "), "{said}");
+    scene.write(
+        "home.yaml",
+        "services: [{name: a, check: {command: [cp, home.yaml, ~/copy], interval_ms: 100}}]",
+    );
+    let _node = scene.spawn("HOME=$PWD exec rumormill run --listen 127.0.0.1:0 --config home.yaml");
+    scene.says("copy", "services");
+}
+
+#[test]
+fn an_outage_is_told_once_and_so_is_its_end() {
+    let mut scene = Scene::new("render-outage", "");
+    let _watch = scene.spawn("unset RUST_LOG; exec rumormill watch 2>watch-log");
+    super::until("the watch to begin", || {
+        scene.run("rumormill incr n; cat out").matches("(counter)").next().map(drop)
+    });
+    scene.node.running.0.kill().expect("it ran");
+    scene.node.running.0.wait().expect("it ends");
+    scene.write("t", "{{ keys('a') }}{{ keys('b') }}");
+    let _render = scene.spawn("unset RUST_LOG; exec rumormill render t file");
+    scene.says("log", "waiting for the node");
+    let warning = scene.read("log");
+    scene.restart_node();
+    scene.holds("file", "{}{}");
+    assert_eq!(scene.read("log").matches("refused").count(), 1, "{warning}");
+    scene.says("log", "the node is back");
+    scene.says("watch-log", "the node is back");
+}

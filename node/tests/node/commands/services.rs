@@ -1,6 +1,7 @@
 use super::scene::Scene;
 use super::{signal, until};
 use crate::support::{ask, node};
+use rumormill_node::cluster::instances;
 use serde_json::{Value, json};
 
 /// Waits until the only instance of a service does so, and returns its record.
@@ -77,4 +78,44 @@ async fn no_request_can_declare_a_check() {
         assert_eq!(ask(&node, method, path, &[], &body.to_string()).await.status, 422, "{path}");
     }
     assert_eq!(node.services().await, Ok(Vec::new()));
+}
+
+#[tokio::test]
+async fn the_route_takes_any_address_but_only_hosts_are_used() {
+    let node = node("any-address").start().await.expect("start");
+    for (name, address, port, health) in
+        [("shop", "127.0.0.1:1; server 127.0.0.1", 80, "up"), ("Shop", "[::1]", 0, "degraded")]
+    {
+        let body = json!({ "name": name, "address": address, "port": port, "health": health });
+        assert_eq!(ask(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
+    }
+    let cluster = node.watch_cluster().await.expect("it runs").next().await.expect("at once");
+    let used = instances("shop", &cluster);
+    assert_eq!(Vec::from_iter(used.iter().map(|it| (it.address.as_deref(), it.port))), [(Some("::1"), None)]);
+}
+
+#[test]
+fn what_is_no_host_port_or_name_is_refused() {
+    let scene = Scene::new("no-host", "");
+    let refused = |arguments: &str, service: Value, part: &str| {
+        scene.fails(&format!("rumormill service add {arguments}"), 2, part);
+        scene.write("bad.yaml", &json!({ "services": [service] }).to_string());
+        scene.fails("rumormill run --config bad.yaml --print-config", 2, part);
+    };
+    for address in ["127.0.0.1:80", "http://x", "", "a b;", "[::1", "[a]", "a..b", "10.0.0.256"] {
+        refused(&format!("a --address '{address}'"), json!({ "name": "a", "address": address }), "host name");
+    }
+    refused("a --port 0", json!({ "name": "a", "port": 0 }), "port");
+    refused("..", json!({ "name": ".." }), "'.' or '..'");
+    assert_eq!(
+        scene.node.ask(&["service", "add", "a", "--address", "[::1]"])["services"][0]["address"],
+        "::1"
+    );
+}
+
+#[test]
+fn a_node_that_is_still_joining_names_no_owner() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let scene = Scene::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
+    scene.fails("rumormill owners x", 1, "still joining");
 }
