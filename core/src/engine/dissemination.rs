@@ -367,7 +367,10 @@ impl<S: State> Engine<S> {
         let many = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
         let targets = if until.is_some() || self.tells_ranges() {
             // What this node has seen of another one is seen by others as well, and who greets it greets them.
-            let is_greeting = until.is_none() && matches!(ids, [id] if Some(id) == from);
+            // But while a cluster forms, those who join have no links yet along which they could pass it on.
+            let is_greeting = until.is_none()
+                && matches!(ids, [id] if Some(id) == from)
+                && !self.broadcast.throttle.is_forming(self.pace());
             let is_seen = is_greeting || (from.is_none() && !ids.contains(&self.config.id));
             self.audience(until, from, ids, if many || is_seen { FEW } else { u32::MAX })
         } else {

@@ -89,6 +89,12 @@ fn updates_that_wait_for_the_limiter_wait_for_no_repair() {
     assert!(arrival.took.is_some_and(|took| took < Duration::from_millis(300)), "{arrival:?}");
 }
 
+#[test]
+fn ten_that_join_at_once_hear_of_each_other_from_the_first() {
+    let formed = formation::run(10, 1, |_, _| {});
+    assert!(formed.took.is_some_and(|took| took < Duration::from_millis(100)), "{formed:?}");
+}
+
 /// Where a thousand nodes shared two processors, links and lists that served nothing left them no time to answer each other.
 #[test]
 fn three_hundred_that_join_at_once_make_few_links_and_say_little() {
