@@ -50,6 +50,8 @@ impl Incidents {
                 }
             }
             Event::LinkDown { peer: Some(peer), code: None, reason } => {
+                // The advice after it is for whoever has typed an address.
+                let reason = reason.split(';').next().unwrap_or_default();
                 self.explain((peer, None), reason);
                 self.failed.drain(..self.failed.len().saturating_sub(KEPT_MAX));
                 self.failed.push_back((peer.clone(), now, reason.to_string()));
@@ -131,7 +133,11 @@ mod tests {
                 status: *status,
                 was: was.replace(*status),
             };
-            let failed = Event::LinkDown { peer: Some(id.clone()), code: None, reason: "refused".into() };
+            let failed = Event::LinkDown {
+                peer: Some(id.clone()),
+                code: None,
+                reason: "refused; is a node there?".into(),
+            };
             let members = [member].into_iter().collect();
             [failed, event]
                 .iter()

@@ -24,7 +24,8 @@ const keep = async () => {
 
 const answer = async ({ request }) => {
   const cache = await caches.open(CACHE);
-  const kept = await cache.match(request, { ignoreSearch: request.mode === "navigate" });
+  // A node's answers vary by `origin`, which the page sends for its program and this script does not.
+  const kept = await cache.match(request, { ignoreVary: true, ignoreSearch: request.mode === "navigate" });
   if (!kept) return fetch(request);
   if (isFixed(request.url)) return kept;
   // A server that has something newer is believed; one that cannot be reached is not needed.

@@ -9,7 +9,7 @@ async fn it_loads_wherever_it_is_mounted() {
     for mount in ["/", "/some/folder/"] {
         let server = FileServer::start(&settings::dist(), mount);
         browser.open(&server.url()).await;
-        browser.text("[data-testid=status-chip]", |text| text == "Quiet").await;
+        browser.text("[data-testid=status-chip]", |text| text == "Spreading 1 of 50").await;
         browser.assert_quiet_console().await;
     }
 }

@@ -215,7 +215,7 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => continue,
             Some(Err(Error::Capacity(error))) => Step::Received(Err(too_large(&error))),
             Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) | None => {
-                Step::End(Some(LinkFailure::Closed), "the connection ended without a goodbye".into())
+                Step::End(Some(LinkFailure::Closed), NO_GOODBYE.into())
             }
             Some(Err(Error::Protocol(error))) => Step::Received(Err(broken(&error.to_string()))),
             Some(Err(Error::Utf8(_))) => Step::Received(Err(broken("text that is not UTF-8"))),
@@ -298,8 +298,14 @@ fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
     }
 }
 
+const NO_GOODBYE: &str = "the connection ended without a goodbye";
+
 fn end(error: &Error) -> Step {
     match error {
+        // So TLS tells of it, with a link to its manual.
+        Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
+            Step::End(socket::failure(error), NO_GOODBYE.into())
+        }
         Error::Io(error) => {
             Step::End(socket::failure(error), format!("the connection broke: {error}").into())
         }

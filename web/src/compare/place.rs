@@ -140,7 +140,7 @@ impl Component for Compare {
                         { field(Field::Nodes, "compare-nodes", "Nodes", None) }
                         { field(Field::Latency, "compare-latency", "Latency", Some("ms")) }
                         <p class="field-hint" data-testid="compare-progress">
-                            { format!("One node writes; how long until all have it? Medians of {SEEDS} runs each") }
+                            { format!("All nodes stand in one zone, and one writes; how long until all have it? Medians of {SEEDS} runs each") }
                             if done < all { { format!(", {done} of {all} done") } }
                             { "." }
                         </p>

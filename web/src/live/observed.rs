@@ -31,7 +31,7 @@ impl Live {
                         </Notice>
                     </div>
                 }
-                if let Some(lost) = &self.moved_from {
+                if let Some((lost, _)) = &self.moved_from {
                     <div class="live-trouble">
                         <Notice tone={Tone::Warn} title={format!("{lost} does not answer")} testid="live-moved"
                             onclose={link.callback(|()| Msg::Moved)}>
@@ -77,8 +77,11 @@ impl Live {
                 self.reached = connection.address().map(|address| (observed.clone(), address.label()));
             }
             if let Some(lost) = self.fallback.on_word(observed) {
-                (self.moved_from, self.is_dirty) = (Some(lost), true);
+                (self.moved_from, self.is_dirty) = (Some((lost, view.told_at().0)), true);
             }
+            // It is back once it has reported to this one.
+            let reported_us = |id: &_| Some(view.members.get(id)?.view.report.as_ref()?.at_us);
+            self.moved_from.take_if(|(lost, since_us)| reported_us(lost) > Some(*since_us));
             return;
         }
         let members = status::reachable_members(&view);

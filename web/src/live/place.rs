@@ -247,8 +247,8 @@ pub struct Live {
     /// Are the buttons for single steps in sight?
     pub(super) steps: bool,
     pub(super) fallback: Fallback,
-    /// The node that fell silent, while it is to be said that another one is observed.
-    pub(super) moved_from: Option<NodeId>,
+    /// The node that fell silent, while it is to be said that another one is observed; and since when, by that one's clock.
+    pub(super) moved_from: Option<(NodeId, u64)>,
     /// The address that was observed until the user chose another member: if that one does not let the page in, it goes
     /// back.
     pub(super) back_to: Option<String>,
@@ -256,6 +256,8 @@ pub struct Live {
     pub(super) reached: Option<(NodeId, String)>,
     /// Does the focus go to the picture once there is one? The field in which it was goes away then.
     is_dialling: bool,
+    /// Was a member chosen, so that its card has to come in sight?
+    is_pointed: bool,
     /// Is the address of another node wanted, though one is connected?
     pub(super) is_elsewhere: bool,
     pub(super) painted: (Revisions, u64),
@@ -309,6 +311,7 @@ impl Component for Live {
             back_to: None,
             reached: None,
             is_dialling: false,
+            is_pointed: false,
             is_elsewhere: false,
             painted: (Revisions::default(), 0),
             is_dirty: false,
@@ -384,6 +387,7 @@ impl Component for Live {
             Msg::AcceptCluster => self.session.accept_cluster(),
             Msg::Select(node) => {
                 self.beside = if node.is_some() { Beside::Member } else { Beside::Keys };
+                self.is_pointed = node.is_some();
                 self.selected = node;
                 self.tell(ctx, false);
             }
@@ -497,6 +501,9 @@ impl Component for Live {
         let revisions = self.session.model().view.borrow().revisions;
         self.painted = (revisions, clock_ms());
         self.is_dirty = false;
+        if std::mem::take(&mut self.is_pointed) {
+            page::lift(".live .lab-side");
+        }
         if let Some(id) = self.focus.take() {
             page::focus(id);
         }

@@ -12,7 +12,7 @@ const ROWS: usize = 200;
 const UNSEARCHED_MAX: usize = 8;
 
 /// So many letters at the end of a long name stay in sight: names that begin alike differ there.
-const TAIL: usize = 10;
+const TAIL: usize = 13;
 
 /// What is searched for in a list, and how many rows it shows.
 #[derive(Debug)]

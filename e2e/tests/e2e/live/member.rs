@@ -1,6 +1,6 @@
 //! The tab as a member of a real cluster: native nodes see it, hear from it, and notice when it goes.
 
-use super::page::{LIMIT, all_answer, beside, choose, cluster_page, fill, set_in_page, there_is};
+use super::page::{LIMIT, all_answer, beside, choose, cluster_page, fill, open_again, set_in_page, there_is};
 use rumormill_e2e::{Browser, Cluster, Look, settings, until};
 use serde_json::{Value, json};
 
@@ -121,14 +121,7 @@ async fn a_duplicated_tab_is_a_member_of_its_own() {
     let (cluster, _server, browser) = cluster_page(3).await;
     let name = join(&browser).await;
     // Like "Duplicate tab", this takes along what is stored for the tab.
-    let before = browser.client().windows().await.expect("the browser lists its windows");
-    browser.script("window.open(location.href)", vec![]).await;
-    let opened = until("the second tab", LIMIT, async || {
-        let windows = browser.client().windows().await.ok()?;
-        windows.into_iter().find(|window| !before.contains(window))
-    })
-    .await;
-    browser.client().switch_to_window(opened).await.expect("the second tab is there");
+    open_again(&browser).await;
     let other = join(&browser).await;
     assert_ne!(other, name);
     is_held(&cluster, 2, &other, "alive").await;

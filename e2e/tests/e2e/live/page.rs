@@ -246,3 +246,15 @@ pub(super) fn answering(status: &str, headers: &str, body: &str) -> SocketAddr {
     });
     address
 }
+
+/// Opens the same address in a second tab, and goes there.
+pub(super) async fn open_again(browser: &Browser) {
+    let before = browser.client().windows().await.expect("the browser lists its windows");
+    browser.script("window.open(location.href)", vec![]).await;
+    let opened = until("the second tab", LIMIT, async || {
+        let windows = browser.client().windows().await.ok()?;
+        windows.into_iter().find(|window| !before.contains(window))
+    })
+    .await;
+    browser.client().switch_to_window(opened).await.expect("the second tab is there");
+}

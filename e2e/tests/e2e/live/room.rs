@@ -1,6 +1,6 @@
 //! `demo --room`: a phone becomes a member, and its token opens nothing else.
 
-use super::page::{LIMIT, there_is};
+use super::page::{LIMIT, open_again, there_is};
 use crate::looks::{check, with_axe};
 use rumormill_e2e::{Browser, Cluster, until};
 
@@ -20,9 +20,7 @@ async fn a_phone_turns_green_when_it_hears_of_another_and_its_token_opens_nothin
     browser.click("[data-testid=room-rumor]").await;
     browser.text("[data-testid=room]", |text| text.contains("You started")).await;
 
-    let other = browser.client().new_window(true).await.expect("a second tab").handle;
-    browser.client().switch_to_window(other).await.expect("it is there");
-    browser.open(&link).await;
+    open_again(&browser).await;
     there_is(&browser, "[data-testid=room].has-heard").await;
     browser
         .text("[data-testid=room]", |text| text.contains("Heard from n") && text.contains("rumors = 1"))

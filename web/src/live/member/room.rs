@@ -103,7 +103,7 @@ impl Component for Room {
             (None, Some(why)) => ("This page cannot take part".into(), why.into()),
             _ if standing.is_some_and(|standing| standing.trouble.is_some()) => (
                 "No connection".into(),
-                "The demo has ended, or the network is away. This page keeps trying.".into(),
+                "This page keeps trying. If the demo was started again, scan its new code.".into(),
             ),
             _ => ("Joining…".into(), String::new()),
         };

@@ -39,7 +39,11 @@ impl Remembered {
         for other in self.incidents[1].iter().flat_map(|told| told.iter()) {
             match all[..own].iter_mut().find(|ours| is_same(ours, other)) {
                 Some(ours) => {
-                    if ours.began_earlier {
+                    // A node that was frozen notices late.
+                    let is_late = other.since_us + APART_US < ours.since_us
+                        && other.state == ours.state
+                        && other.until_us.is_none_or(|us| us > ours.since_us + APART_US);
+                    if ours.began_earlier || is_late {
                         (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
                     }
                     if ours.reason.is_empty() {
@@ -142,5 +146,7 @@ mod tests {
             "a was down for 20 s, then restarted",
         ];
         assert_eq!(said(&remembered), expected);
+        remembered.incidents[0] = Some(Rc::new(vec![down("c", 100, None, "")]));
+        assert_eq!(said(&remembered)[0], expected[0], "it was frozen meanwhile");
     }
 }

@@ -102,7 +102,8 @@ pub fn value_from(typed: &str) -> Value {
 /// A value as one would type it: the other way round.
 pub fn typed(value: &Value) -> String {
     match value {
-        Value::String(text) if value_from(text) == *value => text.clone(),
+        // A field makes a line feed of every carriage return.
+        Value::String(text) if value_from(text) == *value && !text.contains('\r') => text.clone(),
         other => other.to_string(),
     }
 }
@@ -211,6 +212,7 @@ mod tests {
         check(json!("   "), "\"   \"");
         check(json!("one\ntwo\n"), "one\ntwo\n");
         check(json!({ "a": [1] }), "{\"a\":[1]}");
+        check(json!("a\r\nb"), r#""a\r\nb""#);
         check(json!(null), "null");
         assert_eq!(typed(&json!("a ")), "a ", "in a field one sees where it ends");
         assert_eq!([shown_key("city"), shown_key("city ")], ["city", "\"city \""]);

@@ -43,7 +43,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
     let reach_us = MINUTE_US.max(steps * MINUTE_US / 200);
     if let Some(incident) = incidents.iter().find(|incident| incident.since_us.abs_diff(at_us) <= reach_us) {
         said += &format!(
-            " {}: {}.",
+            " Near it, at {}: {}.",
             words::when(incident.since_us, now_us),
             remembered::sentence(incident, now_us)
         );

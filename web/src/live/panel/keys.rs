@@ -162,6 +162,8 @@ fn entry_row(
     let toggle: Callback<MouseEvent> = choose(opened, (!is_open).then(|| seen.key.clone()));
     let line: String =
         text.chars().take(LINE_MAX).map(|letter| if letter == '\n' { '↵' } else { letter }).collect();
+    let left_ms = seen.expires_us.map(|us| us.saturating_sub(view.node_clock_us(props.now_ms)) / 1_000);
+    let expiry = left_ms.map(|ms| format!(", expires in {}", age(ms)));
     let written = origin(entry, view, props.now_ms);
     html! {
         <key={format!("{} {}", seen.kind, seen.key)}>
@@ -170,7 +172,7 @@ fn entry_row(
                 <td class="sub">{ type_word(seen) }</td>
                 <td class="mono">
                     <button type="button" class="entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
-                        data-testid={format!("live-value-{}", seen.key)}>{ line }</button>
+                        data-testid={format!("live-value-{}", seen.key)}>{ in_order(seen, &line) }</button>
                 </td>
                 <td class="sub num"><div class="one-line">{ &written }</div></td>
                 <td class="cell-act">
@@ -187,13 +189,24 @@ fn entry_row(
                 <tr class="entry-whole" data-testid="live-entry-whole"><td colspan="5">
                     if is_open {
                         <p class="mono"><b><bdi>{ shown_key(&seen.key) }</bdi></b></p>
-                        <p class="sub">{ type_word(seen) }{ " " }{ &written }</p>
+                        <p class="sub">{ type_word(seen) }{ (!written.is_empty()).then(|| format!(", written {written}")) }{ expiry }</p>
                     }
                     { whole(seen, text, props) }
                 </td></tr>
             }
         </>
     }
+}
+
+/// A value's text. In JSON each text keeps its own direction of writing, or it would take quotes and numbers along.
+fn in_order(seen: &EntryView, text: &str) -> Html {
+    if seen.value.is_string() || text.is_ascii() {
+        return text.into();
+    }
+    text.split('"')
+        .enumerate()
+        .map(|(at, part)| html! { <>{ (at > 0).then_some("\"") }<bdi>{ part }</bdi></> })
+        .collect()
 }
 
 /// What kind of value stands under a key.
@@ -231,7 +244,7 @@ fn is_sure(key: &str, props: &KeysProps, doomed: &Chosen) -> Html {
 /// All of a value. The values of a conflict have each the way to keep it alone, the elements of a set each the way out.
 fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     let is_conflict = is_conflict(seen);
-    let whole = html! { <p class="entry-value mono" dir="auto">{ text }</p> };
+    let whole = html! { <p class="entry-value mono" dir="auto">{ in_order(seen, &text) }</p> };
     let Some(values) = seen.value.as_array().filter(|_| is_conflict || seen.kind == Kind::Set) else {
         return whole;
     };

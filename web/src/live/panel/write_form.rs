@@ -10,6 +10,7 @@ use crate::{
     ui::{Button, ButtonKind, Choice, Latest, Segmented},
 };
 use rumormill_api::Command;
+use rumormill_core::Kind;
 use serde_json::Value;
 use yew::prelude::*;
 
@@ -209,6 +210,10 @@ pub(in crate::live) fn WriteForm(props: &WriteFormProps) -> Html {
             </div>
             if let Some(words) = &*error {
                 <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ words }</p>
+            } else if kind == "set" && view.entries.get(&(draft.key().to_owned(), Kind::Register)).is_some_and(|it| it.view.expires_us.is_some()) {
+                <p class="events-note" id="live-write-help">
+                    { "This key expires. A value that is set here does not: " }<code>{ "rumormill set --ttl-ms" }</code>{ " writes one that does." }
+                </p>
             } else {
                 <p class="field-hint" id="live-write-help">{ help(draft, props.can_write) }</p>
             }
