@@ -1,8 +1,8 @@
 //! Codes that open the dashboard once. A link with a token in it would open it for whoever finds the link later; so it
 //! holds a code, which is good for a short time, at one node, and once. The page exchanges it for a token.
 
+use crate::trust::random;
 use data_encoding::BASE64URL_NOPAD;
-use ring::rand::{SecureRandom, SystemRandom};
 use rumormill_api::Role;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -33,8 +33,7 @@ impl fmt::Debug for Codes {
 impl Codes {
     /// Makes one.
     pub(super) fn make(&self, role: Role, lifetime: Duration, now: Duration) -> String {
-        let mut secret = [0; 16];
-        SystemRandom::new().fill(&mut secret).expect("the system gives random numbers");
+        let secret = random::bytes::<16>();
         let code = format!("{CODE_PREFIX}{}", BASE64URL_NOPAD.encode(&secret));
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         codes.retain(|(.., ends)| *ends > now);

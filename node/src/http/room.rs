@@ -6,11 +6,11 @@ use super::door::Door;
 use super::page::{self, Page};
 use super::{gossip, server};
 use crate::handle::{NodeHandle, Stopped};
+use crate::trust::random;
 use axum::extract::Request;
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use data_encoding::BASE64URL_NOPAD;
-use ring::rand::{SystemRandom, generate};
 use rumormill_api::room::Seat;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
@@ -32,9 +32,7 @@ impl Room {
         let first = nodes.first().ok_or(Stopped)?;
         let status = first.status().await?;
         let door = Door::new(None, first.call(|driver| driver.proofs.clone()).await?, status.protection);
-        let luck: [u8; 16] =
-            generate(&SystemRandom::new()).expect("the system gives random numbers").expose();
-        let token = BASE64URL_NOPAD.encode(&luck);
+        let token = BASE64URL_NOPAD.encode(&random::bytes::<16>());
 
         let count = nodes.len() as u32;
         let seat = async move |Extension(door): Extension<Door>| {

@@ -3,9 +3,9 @@
 //! empty one, and protect nobody. Who needs a badge is not known here.
 
 use super::proof::Proofs;
+use super::random;
 use data_encoding::BASE64URL_NOPAD;
 use ring::hmac;
-use ring::rand::{SecureRandom, SystemRandom};
 use rumormill_core::NodeId;
 
 /// What the names of pages begin with.
@@ -20,8 +20,7 @@ const LENGTH: usize = 8;
 
 /// A new badge: a name, and a proof with each key in force, so that any node that shares one of them takes it.
 pub(crate) fn draw(proofs: Option<&Proofs>) -> String {
-    let mut luck = [0; LENGTH];
-    SystemRandom::new().fill(&mut luck).expect("the system gives random numbers");
+    let luck = random::bytes::<LENGTH>();
     let letters = luck.iter().map(|luck| char::from(LETTERS[usize::from(luck % 32)]));
     let name: String = PREFIX.chars().chain(letters).collect();
     let proofs = keys(proofs).into_iter().map(|key| hmac::sign(&key, name.as_bytes()));

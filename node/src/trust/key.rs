@@ -1,9 +1,9 @@
 //! A cluster's secret as text: 32 random bytes behind a prefix, with a checksum at the end. Nothing shorter is taken, and
 //! no passphrase: whoever meets a node may test guesses as fast as his machines can. How keys are used is not known here.
 
+use super::random;
 use data_encoding::BASE64URL_NOPAD;
 use ring::digest::{SHA256, digest};
-use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;
 use std::str::FromStr;
 
@@ -49,9 +49,7 @@ impl Key {
     /// # Panics
     /// When the system has none to give.
     pub fn random() -> Self {
-        let mut bytes = [0; KEY_BYTES];
-        SystemRandom::new().fill(&mut bytes).expect("the system gives random numbers");
-        Self(bytes)
+        Self(random::bytes())
     }
 
     /// The key as it stands in a file. Whoever has this text is a member of the cluster.

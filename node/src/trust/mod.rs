@@ -13,6 +13,7 @@ mod dial;
 pub mod file;
 mod key;
 mod proof;
+pub(crate) mod random;
 mod token;
 mod token_id;
 pub(crate) mod tls;

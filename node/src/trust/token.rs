@@ -4,9 +4,9 @@
 
 use super::key::Keys;
 use super::proof::{Bond, Proofs};
+use super::random;
 use super::token_id::{TOKEN_PREFIX, TokenId};
 use data_encoding::BASE64URL_NOPAD;
-use ring::rand::{SecureRandom, SystemRandom};
 use rumormill_api::Role;
 use rumormill_core::NodeId;
 use std::sync::Arc;
@@ -56,8 +56,7 @@ impl Keys {
 impl Proofs {
     /// Makes a token that is good from now on, with the newest key.
     pub(crate) fn token(&self, role: Role, lifetime: Duration, now: SystemTime) -> String {
-        let mut id = [0; 8];
-        SystemRandom::new().fill(&mut id).expect("the system gives random numbers");
+        let id = random::bytes::<8>();
         let from = seconds(now);
         let until = from + lifetime.min(TOKEN_LIFETIME_MAX).as_secs();
         self.signed(|key| {
