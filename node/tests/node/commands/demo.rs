@@ -113,8 +113,7 @@ fn a_demo_of_processes_survives_one_and_takes_all_with_it() {
         let status = value(&["status", "--json", "--url", &rows[0].1]);
         (status["members"]["down"] == 1).then_some(())
     });
-    demo.0.kill().expect("the demo runs");
-    demo.0.wait().expect("the demo ends");
+    demo.kill();
     for (_, url, _) in &rows[..2] {
         until("the nodes to end with the demo", || {
             (!output(&["status", "--url", url]).status.success()).then_some(())

@@ -136,6 +136,14 @@ pub(super) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> 
 /// A running program that is killed with its guard.
 pub(super) struct Running(pub(super) Child);
 
+impl Running {
+    /// Kills the program, but not what it has started, and waits until it has ended.
+    fn kill(&mut self) {
+        self.0.kill().expect("it ran");
+        self.0.wait().expect("it ends");
+    }
+}
+
 impl Drop for Running {
     fn drop(&mut self) {
         // It may have ended already.

@@ -123,8 +123,7 @@ fn an_outage_is_told_once_and_so_is_its_end() {
     super::until("the watch to begin", || {
         scene.run("rumormill incr n; cat out").matches("(counter)").next().map(drop)
     });
-    scene.node.running.0.kill().expect("it ran");
-    scene.node.running.0.wait().expect("it ends");
+    scene.node.running.kill();
     scene.write("t", "{{ keys('a') }}{{ keys('b') }}");
     let _render = scene.spawn("unset RUST_LOG; exec rumormill render t file");
     scene.says("log", "waiting for the node");

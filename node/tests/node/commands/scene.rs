@@ -33,8 +33,7 @@ impl Scene {
     }
 
     pub(super) fn restart_node(&mut self) {
-        self.node.running.0.kill().expect("it ran");
-        self.node.running.0.wait().expect("it ends");
+        self.node.running.kill();
         self.node = start(&self.name, self.node.listen(), &self.folder);
     }
 
@@ -109,8 +108,7 @@ impl Group {
 
     /// Kills the program, but not what it has started.
     pub(super) fn kill(&mut self) {
-        self.0.0.kill().expect("it ran");
-        self.0.0.wait().expect("it ends");
+        self.0.kill();
     }
 }
 
