@@ -75,17 +75,22 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         let package = package(project, debian, program, &extras)?;
         fs::write(to.join(format!("rumormill_{VERSION}_{debian}.deb")), package)?;
     }
-    pack_page(project)?;
+    page_archives(project, &to)?;
     fs::write(to.join("SHA256SUMS"), checksums(&to)?)?;
     board.say(&format!("  {}", to.display()));
     Ok(())
 }
 
-/// Packs the page for any web server, and as an npm package.
+/// Builds and packs only the page.
 pub(crate) fn pack_page(project: &Project) -> Result<()> {
     demo::bundle(project)?;
     let to = project.target().join("dist");
     fs::create_dir_all(&to)?;
+    page_archives(project, &to)
+}
+
+/// Packs the built page for any web server, and as an npm package.
+fn page_archives(project: &Project, to: &Path) -> Result<()> {
     let page = page_files(project, "rumormill-page", finish::all_files(&project.dist())?)?;
     fs::write(to.join(format!("rumormill-{VERSION}-page.tar.gz")), archive(&page)?)?;
     let about = serde_json::json!({
