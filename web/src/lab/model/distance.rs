@@ -23,23 +23,36 @@ pub fn zones(count: u32, nodes: u32) -> Operation {
     Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
 }
 
+/// The zone of a node, where zones have these sizes. Nodes that are left over make one more.
+fn zone_of(node: u32, sizes: &[u32]) -> usize {
+    let mut end = 0;
+    let is_behind = |size: &&u32| {
+        end = size.saturating_add(end);
+        end <= node
+    };
+    sizes.iter().take_while(is_behind).count()
+}
+
 impl View {
-    /// The zone of each node, and how long messages take between two.
-    pub fn zones(&self) -> (Vec<usize>, u64) {
+    /// The sizes of the zones as they were set last, and how long messages take between two.
+    fn zone_sizes(&self) -> (&[u32], u64) {
         let set = self.done().filter_map(|operation| match operation {
             Operation::Zones { sizes, latency_us } => Some((sizes.as_slice(), *latency_us)),
             _ => None,
         });
-        let (sizes, latency_us) = set.last().unwrap_or_default();
-        let sizes = sizes.iter().copied().chain([self.nodes()]).enumerate();
-        let zones = sizes.flat_map(|(zone, size)| (0..size).map(move |_| zone));
-        (zones.take(self.nodes() as usize).collect(), latency_us)
+        set.last().unwrap_or_default()
     }
 
-    /// The picture of that on a canvas of this size, with a move that is still being made.
+    /// How many zones there are.
+    pub fn zone_count(&self) -> usize {
+        zone_of(self.nodes().saturating_sub(1), self.zone_sizes().0) + 1
+    }
+
+    /// The picture of the zones on a canvas of this size, with a move that is still being made.
     pub fn map(&self, moving: Option<&Operation>, size: (f32, f32)) -> (Discs, Layout) {
-        let (zones, latency_us) = self.zones();
-        let count = zones.last().map_or(1, |last| last + 1);
+        let (sizes, latency_us) = self.zone_sizes();
+        let zones: Vec<usize> = (0..self.nodes()).map(|node| zone_of(node, sizes)).collect();
+        let count = self.zone_count();
         let title = |zone: usize| {
             let nodes = nodes(zones.iter().filter(|other| **other == zone).count() as u32);
             match count {
@@ -74,7 +87,8 @@ impl View {
 
     /// The move that brings a node to a place of that picture. Within its zone it is back.
     pub fn move_to(&self, node: u32, at: Point, discs: &Discs) -> Option<Operation> {
-        let center = *discs.centers.get(*self.zones().0.get(node as usize)?)?;
+        let center =
+            *discs.centers.get(zone_of(node, self.zone_sizes().0)).filter(|_| node < self.nodes())?;
         let away_us = ((at.distance(center) / discs.radius - 1.0) * RADIUS_US) as u64 / 10_000 * 10_000;
         let degrees = (at.y - center.y).atan2(at.x - center.x).to_degrees().round() as i16;
         Some(Operation::Move { node, away_us: away_us.min(AWAY_MAX_US), degrees })
@@ -85,6 +99,12 @@ impl View {
 mod tests {
     use super::*;
     use crate::lab::model::{action::Action, state::tests::Pair};
+
+    #[test]
+    fn nodes_fill_the_zones_in_order_and_the_rest_make_one_more() {
+        assert_eq!([0, 1, 2, 3, 99].map(|node| zone_of(node, &[2, 0, 1])), [0, 0, 2, 3, 3]);
+        assert_eq!(zone_of(7, &[]), 0);
+    }
 
     #[test]
     fn a_node_stands_where_it_was_dropped_from_that_moment_on() {

@@ -468,9 +468,8 @@ impl View {
     /// The tree along which news is forwarded, if the strategy has one.
     pub fn tree(&self) -> Option<BroadcastTree> {
         // Each zone has ranges of its own.
-        let is_one_zone = || self.zones().0.last() == Some(&0);
         BroadcastTree::of(&self.scenario.as_ref()?.tuning)
-            .filter(|tree| *tree != BroadcastTree::FromFirst || is_one_zone())
+            .filter(|tree| *tree != BroadcastTree::FromFirst || self.zone_count() == 1)
     }
 
     /// The moment at the right end of the time bar.

@@ -52,7 +52,7 @@ pub(crate) fn views(
 }
 
 fn zones(view: &View, on: &Callback<Action>) -> Html {
-    let (nodes, count) = (view.nodes(), view.zones().0.last().map_or(1, |last| last + 1));
+    let (nodes, count) = (view.nodes(), view.zone_count());
     let options =
         [1, 2, 3, 4].map(|count| (count.to_string().into(), counted(count, "zone", "zones").into())).to_vec();
     html! {
