@@ -134,14 +134,14 @@ impl ViewQuery {
 
     /// Writes it into a query, in place of what stood there.
     pub fn write(&self, query: &str) -> String {
+        if let Some(step) = self.story {
+            return format!("story={step}");
+        }
         let is_other = |pair: &&str| {
             let name = pair.split_once('=').map_or(*pair, |(name, _)| name);
             !pair.is_empty() && !PARTS.contains(&name)
         };
         let mut parts: Vec<String> = query.split('&').filter(is_other).map(str::to_owned).collect();
-        if let Some(step) = self.story {
-            return format!("story={step}");
-        }
         if let Some(view_kind) = self.view_kind.filter(|view_kind| *view_kind != ViewKind::Ring) {
             parts.push(["view=", view_kind.as_str()].concat());
         }
