@@ -122,6 +122,6 @@ pub fn head(from: Point, to: Point, size: f32) -> [(Point, Point); 2] {
     let angle = (to.y - from.y).atan2(to.x - from.x);
     [0.5, -0.5].map(|turn: f32| {
         let back = angle + std::f32::consts::PI + turn;
-        (to, Point::new(to.x + size * back.cos(), to.y + size * back.sin()))
+        (to, to.beside(back, size))
     })
 }

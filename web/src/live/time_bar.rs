@@ -136,7 +136,7 @@ impl Live {
                 <Button {label} {icon} {kind} shortcut="Space" testid="live-follow"
                     onclick={link.callback(|()| Msg::Turn(Turn::PauseOrFollow))} />
                 <p class="live-clock num" data-testid="live-clock">
-                    <button type="button" class="live-zone" onclick={link.callback(|_: MouseEvent| Msg::Utc)} data-testid="live-zone"
+                    <button type="button" class="text-button live-zone" onclick={link.callback(|_: MouseEvent| Msg::Utc)} data-testid="live-zone"
                         title={if self.is_utc { "Show your own time" } else { "Your time. Show UTC" }}>
                         <b>{ clock }</b>{ " " }{ zone() }
                     </button><span class={if is_following { "muted" } else { "is-behind" }}>{ state }</span>

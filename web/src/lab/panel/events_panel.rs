@@ -71,7 +71,7 @@ fn event(line: &Line, on: &Callback<Action>) -> Html {
         <li key={line.number} class={classes!("event", topic_class(line.topic))}>
             <span class="event-time num mono">{ seconds(line.at_us) }</span>
             if inspect.is_some() {
-                <button type="button" class="event-text event-message" title="Inspect the message" onclick={inspect}>{ &line.text }</button>
+                <button type="button" class="text-button event-text event-message" title="Inspect the message" onclick={inspect}>{ &line.text }</button>
             } else {
                 <span class="event-text">{ &line.text }</span>
             }

@@ -193,9 +193,10 @@ impl Around {
     /// What is to be asked now of what nodes remember.
     pub fn due_remembered(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
         let Some(own) = view.node() else { return Vec::new() };
-        let others = view.members.values().map(|member| &member.view);
-        let others = others.filter(|it| !it.is_self && it.status == Status::Alive && it.address.is_some());
-        let oldest = others.min_by_key(|member| member.generation).map(|member| (Source::Oldest, &member.id));
+        let oldest = view
+            .alive_peers()
+            .min_by_key(|member| member.generation)
+            .map(|member| (Source::Oldest, &member.id));
         let mut due =
             Vec::from_iter(self.remembered.events.is_none().then_some((Question::Earlier, PATIENCE_MS)));
         for (source, id) in oldest.into_iter().chain([(Source::Observed, own)]) {

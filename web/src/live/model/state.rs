@@ -7,7 +7,7 @@ use crate::live::model::rates::RateSeries;
 use crate::live::model::requests::Requests;
 use rumormill_api::{EntryView, Gone, MemberView, Reply, ServerMessage, StatusView};
 use rumormill_core::ordered::Map;
-use rumormill_core::{Kind, NodeId};
+use rumormill_core::{Kind, NodeId, Status};
 use serde_json::Value;
 use std::{collections::BTreeMap, rc::Rc};
 
@@ -191,6 +191,12 @@ impl View {
     /// The observed node's name.
     pub fn node(&self) -> Option<&NodeId> {
         self.status.as_ref().map(|status| &status.node)
+    }
+
+    /// The other members that are alive and have an address, so that an answer can be expected of them.
+    pub fn alive_peers(&self) -> impl Iterator<Item = &MemberView> {
+        let members = self.members.values().map(|member| &member.view);
+        members.filter(|it| !it.is_self && it.status == Status::Alive && it.address.is_some())
     }
 
     /// Is everything as the node last said, and does it still speak?

@@ -3,7 +3,7 @@
 use crate::format::{nodes, span};
 use crate::live::model::state::View;
 use rumormill_api::MemberView;
-use rumormill_core::{NodeId, Status, sort::sort};
+use rumormill_core::{NodeId, sort::sort};
 
 const TAG: &str = "zone";
 
@@ -24,10 +24,7 @@ fn names(view: &View) -> Vec<&str> {
 
 /// To whom the round trip into a zone is measured.
 fn measured_in<'a>(name: &str, view: &'a View) -> Option<&'a NodeId> {
-    let can_be_asked = |it: &&MemberView| {
-        zone(it) == name && !it.is_self && it.status == Status::Alive && it.address.is_some()
-    };
-    members(view).find(can_be_asked).map(|member| &member.id)
+    view.alive_peers().find(|member| zone(member) == name).map(|member| &member.id)
 }
 
 /// One such member for each zone that has one.
@@ -55,6 +52,7 @@ pub fn groups(view: &View) -> (Vec<[String; 2]>, Vec<usize>) {
 mod tests {
     use super::*;
     use crate::live::fixtures::{id, member, own, snapshot, status};
+    use rumormill_core::Status;
 
     #[test]
     fn a_zone_tells_the_round_trip_to_one_of_its_living_members() {

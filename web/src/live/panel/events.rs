@@ -253,7 +253,7 @@ fn line_html(
             <span class="line-words">
                 if let Some(at) = at { <b data-testid="live-line-at">{ format!("{at}: ") }</b> }
                 if inspect.is_some() {
-                    <button type="button" class="event-message" title="Look at the message" onclick={inspect}>{ words::line(line) }</button>
+                    <button type="button" class="text-button event-message" title="Look at the message" onclick={inspect}>{ words::line(line) }</button>
                 } else {
                     { words::line(line) }
                 }

@@ -171,7 +171,7 @@ fn entry_row(
                 <td class="mono" onclick={&toggle}>{ one_line(&shown_key(&seen.key)) }</td>
                 <td class="sub">{ type_word(seen) }</td>
                 <td class="mono">
-                    <button type="button" class="entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
+                    <button type="button" class="text-button entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
                         data-testid={format!("live-value-{}", seen.key)}>{ in_order(seen, &line) }</button>
                 </td>
                 <td class="sub num"><div class="one-line">{ &written }</div></td>
