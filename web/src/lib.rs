@@ -1,7 +1,6 @@
 //! The dashboard: a cluster in the browser tab, and a window on live nodes.
-//!
-//! Two programs share this library: the page (`main.rs`), and a dedicated Web Worker (`bin/worker.rs`) that keeps the
-//! simulated cluster, the recording, or the tab's own member off the page's thread.
+
+#![allow(missing_docs, reason = "only the dashboard's own program uses this library")]
 
 pub mod browser;
 pub mod route;

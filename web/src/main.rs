@@ -1,12 +1,32 @@
-//! The page.
+//! The dashboard's program. In a window it is the page. In a Web Worker it simulates clusters, plays recordings or takes
+//! part in a live cluster, so that the page's own thread stays free. As one program, what both need is downloaded once.
 
 use rumormill_web::app::App;
+use rumormill_web::browser::{Job, device, scope, time::now_ms};
+use rumormill_web::live::member::driver;
 use rumormill_web::live::member::room::{self, Room};
+use rumormill_web::{lab::simulation::worker::Machine, replay::worker::Player};
 
 fn main() {
-    if room::token().is_some() {
+    if web_sys::window().is_none() {
+        scope::begin(work);
+    } else if room::token().is_some() {
         yew::Renderer::<Room>::new().render();
     } else {
         yew::Renderer::<App>::new().render();
+    }
+}
+
+fn work(job: Job) {
+    match job {
+        Job::Simulate => {
+            let mut machine = Machine::new(now_ms).on_device(device::memory_bytes());
+            scope::serve(move |bytes| machine.answer(&bytes));
+        }
+        Job::Replay => {
+            let mut player = Player::new(now_ms);
+            scope::serve(move |bytes| player.answer(&bytes));
+        }
+        Job::Join => driver::run(),
     }
 }

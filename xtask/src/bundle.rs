@@ -35,7 +35,7 @@ const NOT_INPUTS: [&str; 3] = ["tests", "benches", "examples"];
 /// The most that all files of the page may take together, in bytes with brotli. Much of it is code that the compiler writes
 /// anew for each type. That is why core has a sort and small maps of its own (`base::sort`, `base::ordered`), why its
 /// readable wire format is a feature that the page does not ask for, and why the simulator's presets are code and not files.
-const BYTES_MAX: u64 = 900_000;
+const BYTES_MAX: u64 = 800_000;
 
 /// The cargo profile of all binaries.
 const PROFILE: &str = "wasm";

@@ -1,7 +1,6 @@
-//! What Trunk runs after each build of the page (`Trunk.toml`). The worker's files move into a folder whose name changes
-//! with their content, as the names of all other files do: so browsers may keep them for ever, and a page that stays open
-//! over a new build never gets a worker of another. In a release each file also gets compressed copies beside it, for
-//! servers that send those. It changes no file but `index.html`.
+//! What Trunk runs after each build of the page (`Trunk.toml`). It writes the script that starts the page's program as a
+//! Web Worker. In a release each file also gets compressed copies beside it, for servers that send those. It changes no
+//! file but `index.html`.
 
 use anyhow::{Context, Result, ensure};
 use flate2::{Compression, write::GzEncoder};
@@ -9,14 +8,12 @@ use std::{
     env,
     ffi::OsStr,
     fs,
-    hash::{DefaultHasher, Hasher},
     io::Write as _,
     path::{Path, PathBuf},
-    thread,
 };
 
-/// The worker's files as Trunk names them; the first one loads the others.
-const WORKER: [&str; 3] = ["worker_loader.js", "worker.js", "worker_bg.wasm"];
+/// How `index.html` names the worker's script before it has a name of its own.
+const WORKER: &str = "./worker.js";
 
 /// The endings of the compressed copies: brotli's and gzip's.
 pub(crate) const COMPRESSED: [&str; 2] = ["br", "gz"];
@@ -26,43 +23,35 @@ pub(crate) fn run() -> Result<()> {
     let variable =
         |name| env::var_os(name).with_context(|| format!("{name} is not set: Trunk runs this command"));
     let folder = PathBuf::from(variable("TRUNK_STAGING_DIR")?);
-    name_worker(&folder)?;
+    write_worker(&folder)?;
     if variable("TRUNK_PROFILE")? == "release" {
         compress_all(&folder)?;
     }
     Ok(())
 }
 
-/// Moves the worker's files into a folder of their own, and tells the page.
-fn name_worker(folder: &Path) -> Result<()> {
-    let mut hasher = DefaultHasher::new();
-    for name in WORKER {
-        hasher.write(&fs::read(folder.join(name)).with_context(|| format!("Trunk has made no {name}"))?);
-    }
-    let own = format!("worker-{:016x}", hasher.finish());
-    fs::create_dir_all(folder.join(&own))?;
+/// The script's name has the hash of the program. So browsers may keep it for ever, and a page that stays open over a new
+/// build never gets a worker of another.
+fn write_worker(folder: &Path) -> Result<()> {
+    let files = files(folder)?;
+    let hash = files
+        .iter()
+        .find_map(|path| path.file_name()?.to_str()?.strip_prefix("page-")?.strip_suffix("_bg.wasm"));
+    let hash = hash.context("Trunk has made no program")?;
+    let name = format!("./worker-{hash}.js");
+    let script = format!(
+        "import init from './page-{hash}.js';\nawait init({{ module_or_path: './page-{hash}_bg.wasm' }});\n"
+    );
+    fs::write(folder.join(&name), script)?;
     let page = folder.join("index.html");
-    let mut text = fs::read_to_string(&page)?;
-    for name in WORKER {
-        let (here, there) = (format!("\"./{name}\""), format!("\"./{own}/{name}\""));
-        ensure!(text.contains(&here), "index.html names no {here}");
-        text = text.replace(&here, &there);
-        fs::rename(folder.join(name), folder.join(&own).join(name))?;
-    }
-    fs::write(page, text)?;
-    Ok(())
+    let text = fs::read_to_string(&page)?;
+    ensure!(text.contains(WORKER), "index.html names no {WORKER}");
+    Ok(fs::write(page, text.replace(WORKER, &name))?)
 }
 
-/// Lays compressed copies beside every file that gets smaller by it. The programs take some seconds each, so all are
-/// done at once.
+/// Lays compressed copies beside every file that gets smaller by it.
 fn compress_all(folder: &Path) -> Result<()> {
-    let files = files(folder)?;
-    thread::scope(|scope| {
-        let running: Vec<_> = files.iter().map(|path| scope.spawn(|| compress(path))).collect();
-        running
-            .into_iter()
-            .try_for_each(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-    })
+    files(folder)?.iter().try_for_each(|path| compress(path))
 }
 
 fn compress(path: &Path) -> Result<()> {
@@ -116,44 +105,33 @@ pub(crate) fn all_files(folder: &Path) -> Result<Vec<PathBuf>> {
 mod tests {
     use super::*;
 
-    fn built(worker: &str) -> PathBuf {
+    fn built() -> PathBuf {
         static NUMBER: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let folder = env::temp_dir().join(format!("rumormill-finish-{}-{number}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
-        let page = WORKER.map(|name| format!("<link href=\"./{name}\">")).concat();
-        fs::write(folder.join("index.html"), page).unwrap();
-        for name in WORKER {
-            fs::write(folder.join(name), worker.repeat(100)).unwrap();
-        }
+        fs::write(folder.join("index.html"), format!("<link href='{WORKER}'>")).unwrap();
+        fs::write(folder.join("page-1f_bg.wasm"), "again and ".repeat(100)).unwrap();
         folder
     }
 
-    fn named(worker: &str) -> String {
-        let folder = built(worker);
-        name_worker(&folder).unwrap();
-        let page = fs::read_to_string(folder.join("index.html")).unwrap();
-        for address in page.split('"').filter(|part| part.starts_with("./")) {
-            assert!(folder.join(address).is_file(), "{address}");
-        }
-        assert_eq!(files(&folder).unwrap().len(), 4);
-        fs::remove_dir_all(folder).unwrap();
-        page
-    }
-
     #[test]
-    fn the_workers_files_have_a_name_that_follows_their_content() {
-        assert_eq!(named("one"), named("one"));
-        assert_ne!(named("one"), named("two"));
+    fn the_workers_script_is_named_after_the_program_that_it_starts() {
+        let folder = built();
+        write_worker(&folder).unwrap();
+        let read = |name| fs::read_to_string(folder.join(name)).unwrap();
+        assert_eq!(read("index.html"), "<link href='./worker-1f.js'>");
+        assert!(read("worker-1f.js").contains("./page-1f_bg.wasm"));
+        fs::remove_dir_all(folder).unwrap();
     }
 
     #[test]
     fn what_gets_smaller_has_compressed_copies() {
-        let folder = built("again and ");
+        let folder = built();
         fs::write(folder.join("short.txt"), "x").unwrap();
         compress_all(&folder).unwrap();
         for ending in COMPRESSED {
-            let copy = with_ending(&folder.join("worker.js"), ending);
+            let copy = with_ending(&folder.join("page-1f_bg.wasm"), ending);
             assert!(fs::metadata(copy).unwrap().len() < 100);
             assert!(!with_ending(&folder.join("short.txt"), ending).exists());
         }

@@ -52,5 +52,5 @@ pub fn post(bytes: &[u8]) {
 }
 
 fn scope() -> DedicatedWorkerGlobalScope {
-    js_sys::global().dyn_into().expect("this binary is only loaded as a dedicated worker")
+    js_sys::global().dyn_into().expect("only a dedicated worker calls this")
 }

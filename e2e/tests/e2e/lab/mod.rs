@@ -100,18 +100,18 @@ async fn other_seeds_give_a_band_and_the_unluckiest_opens() {
 #[tokio::test]
 async fn a_worker_that_cannot_be_loaded_is_said_and_tried_again() {
     let copy = BundleCopy::new();
-    let folder = copy.file("worker-", "");
+    let script = copy.file("worker-", ".js");
     let away = copy.folder().join("away");
-    fs::rename(&folder, &away).expect("it can be moved");
+    fs::rename(&script, &away).expect("it can be moved");
     let server = FileServer::start(copy.folder(), "/");
     let browser = Browser::start().await;
     browser.open(&format!("{}#/lab?view=ring", server.url())).await;
     browser
         .text(&by_testid("failed"), |text| {
-            text.contains("The simulation stopped") && text.contains("worker_loader.js")
+            text.contains("The simulation stopped") && text.contains("worker-")
         })
         .await;
-    fs::rename(&away, &folder).expect("it can be moved back");
+    fs::rename(&away, &script).expect("it can be moved back");
     click(&browser, "failed-again").await;
     status(&browser, "Quiet").await;
     rounds(&browser, 2).await;
