@@ -388,9 +388,7 @@ impl NodeBuilder {
         let mut engine = Engine::new(config, store, seed, clock.now())?;
         engine.set_tags(self.tags, clock.now())?;
         engine.set_zone_tag(self.zone_tag.as_deref().unwrap_or(DEFAULT_ZONE_TAG));
-        for known in contacts.into_iter().filter(|known| *known != address) {
-            engine.join(known, clock.now());
-        }
+        engine.rejoin(contacts, clock.now());
         let mut events = Events::new(&engine, traces_always, clock.now());
         events.note(TraceEvent::Started { generation }, clock.now());
         if let Some(faults) = &self.faults {

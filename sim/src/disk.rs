@@ -115,20 +115,22 @@ impl Journal {
     /// Something is about to happen to the node: what has changed before was committed, if that was due by now.
     pub(crate) fn catch_up(&mut self, engine: &mut Engine<Store>, now: Instant) {
         if now >= self.next_at {
-            let before = self.commits.len();
-            self.commit(engine);
-            if self.commits.len() > before {
+            let changes = engine.save();
+            // New contacts alone wait for the end of the run: to work them out takes a walk through all members.
+            if !changes.is_empty() {
+                self.commits.push(Arc::new(Commit { changes, contacts: engine.contacts() }));
                 self.committed_at = self.next_at;
             }
             self.next_at = now + COMMIT_EVERY;
         }
     }
 
-    /// Commits what has changed.
+    /// Commits what has changed, in the store or among the contacts.
     pub(crate) fn commit(&mut self, engine: &mut Engine<Store>) {
-        let changes = engine.save();
-        if !changes.is_empty() {
-            self.commits.push(Arc::new(Commit { changes, contacts: engine.contacts() }));
+        let (changes, contacts) = (engine.save(), engine.contacts());
+        let saved = self.commits.last().map_or(&self.contacts, |commit| &commit.contacts);
+        if !changes.is_empty() || contacts != *saved {
+            self.commits.push(Arc::new(Commit { changes, contacts }));
         }
     }
 

@@ -78,8 +78,8 @@ impl IndexMut<u32> for Hosts {
 /// What a node leaves when it stops.
 #[derive(Debug, Clone)]
 pub(crate) enum Disk {
-    /// Its store as it was.
-    Whole(Vec<u8>),
+    /// Its store and its contacts as they were.
+    Whole(Vec<u8>, Vec<Address>),
     /// What it had committed.
     Journal(Box<Journal>),
 }
@@ -190,7 +190,7 @@ impl Host {
     pub(crate) fn copy_disk(&mut self) -> Option<Disk> {
         let engine = self.engine.as_mut()?;
         Some(match &mut self.journal {
-            None => Disk::Whole(engine.state().marshal()),
+            None => Disk::Whole(engine.state().marshal(), engine.contacts()),
             Some(journal) => {
                 if !journal.power_failed {
                     journal.commit(engine);

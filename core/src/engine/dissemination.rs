@@ -12,6 +12,7 @@ use crate::broadcast::tree::Tree;
 use crate::config::{Mode, Strategy};
 use crate::id::NodeId;
 use crate::membership::{Member, Status};
+use crate::ordered::Set;
 use crate::sort::sort;
 use crate::state::{Part, State, WriteId};
 use crate::sync::PendingSummary;
@@ -27,6 +28,10 @@ const FORWARDED_SHARE: usize = 8;
 
 /// How many members a node tells what others are telling as well. A guess: one may be gone.
 const FEW: u32 = 2;
+
+/// To how many members a node announces each write while rumors get lost. Where a tenth of all messages is lost, one in
+/// four announcements brings nothing, and four of them fail once in 200 times.
+const ANNOUNCED_TO: u32 = 4;
 
 /// How many links a node makes while a cluster forms. A guess.
 const FORMING: u32 = 4;
@@ -225,6 +230,9 @@ impl<S: State> Engine<S> {
         let Some(news) = news else { return };
         self.broadcast.zones.follow(self.membership.list());
         self.broadcast.recent.on_rumor(&news.writes);
+        if self.tells_ranges() && self.broadcast.recent.is_lossy(now) {
+            self.broadcast.recent.announce(&news.writes, now);
+        }
         let targets = match self.config.tuning.strategy {
             Strategy::Random => return,
             Strategy::Tree | Strategy::Hybrid => self.audience(until, from, &[], u32::MAX),
@@ -274,11 +282,27 @@ impl<S: State> Engine<S> {
         if !self.broadcast.recent.on_repaired(writes, now) && !self.is_congested() {
             self.offer(Some(from));
         }
+        // Who has just started was sent no rumors.
+        if self.tells_ranges() && self.repairs.is_up_to_date() {
+            self.broadcast.recent.expect_rumor(writes[0], now);
+        }
+    }
+
+    /// Tells the peers if a rumor was lost.
+    pub(super) fn report_loss(&mut self, now: Instant) {
+        if self.broadcast.recent.take_loss(self.config.tuning.interval_us, now) && !self.is_congested() {
+            for peer in self.linked_partners() {
+                self.outbox(&peer).loss = true;
+            }
+        }
     }
 
     /// A member has writes, in case they do not come from elsewhere.
     pub(super) fn on_announce(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let Self { broadcast, config, .. } = self;
+        if writes.is_empty() {
+            return broadcast.recent.on_loss(now);
+        }
         let differs_from = if broadcast.recent.contains(writes) {
             broadcast.plumtree.on_told(from, writes);
             None
@@ -311,16 +335,20 @@ impl<S: State> Engine<S> {
 
     /// Announces what is to be announced by now, and asks for what did not come.
     pub(super) fn spread_due(&mut self, now: Instant) {
-        let repaired = self.broadcast.recent.due(now);
-        if !repaired.is_empty() && !self.is_congested() {
-            // A range that was left out may lie on either side of this node.
-            let targets = if self.tells_ranges() {
-                self.linked_partners()
-            } else {
+        let writes = self.broadcast.recent.due(now);
+        if !writes.is_empty() && !self.is_congested() {
+            let targets = if !self.tells_ranges() {
                 [self.neighbours(), self.attached(None)].concat()
+            } else if self.broadcast.recent.is_lossy(now) {
+                let distances = ranges::distances(self.ring().count(), ANNOUNCED_TO);
+                let few = ranges::used(&self.config.id, self.ring(), &self.linked_partners(), &distances);
+                [few, self.attached(None)].concat()
+            } else {
+                // A range that was left out may lie on either side of this node.
+                self.linked_partners()
             };
-            for target in targets {
-                self.outbox(&target).announce.extend(&repaired);
+            for target in targets.into_iter().collect::<Set<NodeId>>() {
+                self.outbox(&target).announce.extend(&writes);
             }
         }
         for (id, writes) in self.broadcast.plumtree.due_announcements(now) {

@@ -245,19 +245,26 @@ impl<S: State> Engine<S> {
     ) -> Result<bool, Refusal> {
         // Who could not tell what this node lacks says so by its own digest.
         let mut pulls = delta.is_none();
+        let is_outdated = delta.as_ref().is_some_and(|delta| self.state.is_outdated(delta));
         let merged = delta.map_or(Ok(Merged::default()), |delta| self.merge(delta, from, now))?;
-        pulls |= merged.more.is_some();
-        self.repairs.on_page(from, merged.more, now);
-        self.repairs.has_caught_up |= !pulls && !self.links.is_guest(from);
-        let is_new = merged.news.is_some() || !merged.repaired.is_empty();
         self.on_repaired(&merged.repaired, from, now);
+        // If every page asked for the next, two questions under way would stay two, and each round would add one.
+        let asks_more = merged.more.is_some() && !is_outdated;
+        pulls |= asks_more;
+        if is_outdated {
+            self.repairs.put_off(from, None);
+        } else {
+            self.repairs.on_page(from, merged.more, now);
+            self.repairs.has_caught_up |= !pulls && !self.links.is_guest(from);
+        }
+        let is_new = merged.news.is_some() || !merged.repaired.is_empty();
         self.on_news(merged.news, None, Some(from), now);
         self.tell_changes(merged.changes, Some(from));
         match theirs {
             Some(theirs) => {
                 self.on_digest(from, theirs, if pulls { Mode::PushPull } else { Mode::Push }, now)
             }
-            None if merged.more.is_some() => self.outbox(from).digest = Some(Mode::Push),
+            None if asks_more => self.outbox(from).digest = Some(Mode::Push),
             None => {}
         }
         Ok(is_new)

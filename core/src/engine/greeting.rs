@@ -176,7 +176,7 @@ impl<S: State> Engine<S> {
         for link in self.links.with(peer).to_vec() {
             let stage = self.links.get(link).map(|link| &link.stage);
             if matches!(stage, Some(Stage::Established { incarnation: old, .. }) if *old < incarnation) {
-                self.close(link, Refusal::new(CloseCode::Superseded, "the peer has started anew"));
+                self.close(link, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
             }
         }
     }

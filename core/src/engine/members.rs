@@ -68,6 +68,9 @@ impl<S: State> Engine<S> {
         let News { before, after } = news;
         let (before, id) = (before.as_deref(), &after.id);
         self.broadcast.throttle.on_change(self.now);
+        if *id != self.config.id && !after.is_client() {
+            self.saved_contacts.clear();
+        }
         if before.is_some_and(Member::is_in_tree) != after.is_in_tree() {
             let members = self.membership.list();
             self.broadcast.plumtree.on_member(&self.config.id, members, id, after.is_in_tree());

@@ -208,6 +208,8 @@ pub struct Engine<S: State> {
     waking_until: Instant,
     /// Who said something by then that is to be asked for again.
     unheard: Set<NodeId>,
+    /// The contacts of the last run, until this one knows another node.
+    saved_contacts: Vec<Address>,
     last_number: u64,
     life: Life,
     /// Who takes over from this node, and what it said last that it has seen.
@@ -265,6 +267,7 @@ impl<S: State> Engine<S> {
             timed_out_at: now,
             waking_until: now,
             unheard: Set::default(),
+            saved_contacts: Vec::new(),
             last_number: 0,
             life: Life::Running,
             taker: None,

@@ -26,6 +26,7 @@ impl<S: State> Engine<S> {
         self.repairs.on_round(now);
         self.broadcast.on_round(now);
         self.look_for_old_peers(now);
+        self.report_loss(now);
 
         self.ask_at_random(tuning.fanout);
         self.ask_suspects();

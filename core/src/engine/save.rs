@@ -7,6 +7,7 @@ use crate::id::Address;
 use crate::membership::{Member, Status};
 use crate::state::State;
 use crate::store::{Saved, Store};
+use crate::time::Instant;
 use alloc::vec::Vec;
 
 /// Up to so many contacts are all other members. A guess: enough to find someone
@@ -14,7 +15,17 @@ use alloc::vec::Vec;
 const CONTACTS_ALL: usize = 32;
 
 impl<S: State> Engine<S> {
-    /// The addresses to [join](Engine::join) after a restart: those of all others
+    /// Joins through the [contacts](Engine::contacts) that the last run saved. They stay the contacts until this node has met
+    /// another one, so that it finds its cluster also after a second restart.
+    pub fn rejoin(&mut self, mut contacts: Vec<Address>, now: Instant) {
+        contacts.retain(|address| Some(address) != self.config.address.as_ref());
+        for address in &contacts {
+            self.join(address.clone(), now);
+        }
+        self.saved_contacts = contacts;
+    }
+
+    /// The addresses to [rejoin](Engine::rejoin) after a restart: those of all others
     /// in a small cluster. In a large one they lie 1, 2, 4, 8 … places away
     /// in the order of names, both ways, so that nodes which have all lost their
     /// member lists at once are one cluster again. Who left counts only where
@@ -25,6 +36,9 @@ impl<S: State> Engine<S> {
         let others = self.members().iter().filter(|member| member.id != *own);
         let mut others: Vec<(&Member, &Address)> =
             others.filter_map(|member| Some((member, member.address.as_ref()?))).collect();
+        if others.is_empty() {
+            return self.saved_contacts.clone();
+        }
         if others.iter().any(|(member, _)| !is_gone(member)) {
             others.retain(|(member, _)| !is_gone(member));
         }
@@ -56,7 +70,6 @@ mod tests {
     use super::*;
     use crate::config::EngineConfig;
     use crate::id::{Generation, NodeId};
-    use crate::time::Instant;
     use alloc::collections::BTreeSet;
     use alloc::format;
 
@@ -69,12 +82,25 @@ mod tests {
         Address::new(&format!("ws://{number}/gossip")).expect("a valid address")
     }
 
-    fn contacts(own: usize, members: impl Iterator<Item = Member>) -> Vec<Address> {
+    fn engine(own: usize, members: impl Iterator<Item = Member>) -> Engine<Store> {
         let id = member(own, Status::Alive).id;
         let store = Store::new(id.clone(), Generation(1));
         let config = EngineConfig { address: Some(address(own)), ..EngineConfig::new("test", id) };
         let engine = Engine::with_members(config, store, members.collect(), 1, Instant::ZERO);
-        engine.expect("a valid configuration").contacts()
+        engine.expect("a valid configuration")
+    }
+
+    fn contacts(own: usize, members: impl Iterator<Item = Member>) -> Vec<Address> {
+        engine(own, members).contacts()
+    }
+
+    #[test]
+    fn a_node_keeps_the_contacts_of_its_last_run_until_it_meets_another() {
+        let mut engine = engine(0, core::iter::empty());
+        engine.rejoin(Vec::from([address(0), address(1)]), Instant::ZERO);
+        assert_eq!(engine.contacts(), [address(1)]);
+        engine.merge_member(member(2, Status::Alive));
+        assert_eq!(engine.contacts(), [address(2)]);
     }
 
     #[test]

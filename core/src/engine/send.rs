@@ -147,6 +147,9 @@ impl<S: State> Engine<S> {
                 let writes = core::mem::take(&mut outbox.announce);
                 return Some(Outgoing::new(Message::Announce { writes }, Cause::News));
             }
+            if core::mem::take(&mut outbox.loss) {
+                return Some(Outgoing::new(Message::Announce { writes: Default::default() }, Cause::Missed));
+            }
         } else {
             if !outbox.members.is_empty() || outbox.list.is_some() {
                 return self.next_members(id);

@@ -165,6 +165,12 @@ pub trait State: Sized {
         now: Instant,
     ) -> Result<Merged<Self::Delta>, InvalidDelta>;
 
+    /// Does this delta answer a digest that a later one has replaced? Then the repair goes on with the answer to that one.
+    fn is_outdated(&self, delta: &Self::Delta) -> bool {
+        let _ = delta;
+        false
+    }
+
     /// News has waited to be sent for so long, and more may come to it.
     fn join(waiting: &mut Self::Delta, waited: Duration, more: Option<Self::Delta>);
 

@@ -353,6 +353,10 @@ impl State for Store {
         self.merge_delta(delta, only, now)
     }
 
+    fn is_outdated(&self, delta: &Delta) -> bool {
+        delta.page.as_ref().is_some_and(|page| self.is_outdated_page(page))
+    }
+
     fn join(waiting: &mut Delta, waited: Duration, more: Option<Delta>) {
         waiting.age(waited);
         more.into_iter().for_each(|more| waiting.join(more));

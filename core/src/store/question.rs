@@ -36,7 +36,7 @@ pub(super) struct Questions {
 #[derive(Debug)]
 pub(super) struct Asked {
     number: u32,
-    pub(super) start: Arc<str>,
+    start: Arc<str>,
     named: Map<u32, Seen>,
     /// How many writers were known then.
     writers: u32,
@@ -45,6 +45,11 @@ pub(super) struct Asked {
 impl Questions {
     pub(super) fn find(&self, number: u32) -> Option<Arc<Asked>> {
         self.asked.iter().find(|asked| asked.number == number).cloned()
+    }
+
+    /// May a question still be answered that was asked after this one?
+    pub(super) fn has_later(&self, number: u32) -> bool {
+        self.asked.iter().any(|asked| asked.number > number)
     }
 
     /// How many there are.
@@ -77,6 +82,11 @@ impl Questions {
 }
 
 impl Asked {
+    /// From which place on it asks; empty at the first.
+    pub(super) fn start(&self) -> &str {
+        if *self.start == *FIRST { "" } else { &self.start }
+    }
+
     /// What someone has seen of a writer of whom it has seen the same as the asker.
     pub(super) fn seen<'a>(&'a self, id: u32, now: &'a Known) -> &'a Seen {
         self.named.get(&id).unwrap_or(if id < self.writers { &now.seen } else { &NOTHING })

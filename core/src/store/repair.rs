@@ -9,7 +9,6 @@
 use super::context::{NOTHING, Seen};
 use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table};
 use super::place::Place;
-use super::question::FIRST;
 use super::runs::Runs;
 use super::write::{Dot, NEVER, Sent, Siblings, Write, sorted};
 use super::{Merged, Store};
@@ -185,6 +184,15 @@ impl Store {
         Delta { writers, rumors: Vec::new(), page: Some(page) }
     }
 
+    /// Has the repair moved on since this page was asked for?
+    pub(super) fn is_outdated_page(&self, page: &Page) -> bool {
+        page.asker == *self.writer()
+            && match self.questions.find(page.number) {
+                Some(asked) => asked.start() != &*self.repair.cursor,
+                None => self.questions.has_later(page.number),
+            }
+    }
+
     /// Takes in a page, whenever it comes; if one writer is named, only what he wrote.
     pub(super) fn take(&mut self, page: Page, only: Option<u32>, merged: &mut Merged, news: &mut Vec<Rumor>) {
         let is_taken = |writer: u32| only.is_none_or(|only| writer == only);
@@ -194,7 +202,7 @@ impl Store {
             merged.more = only.is_none().then_some(Progress { here: self.len as u64, there: page.len });
             return;
         };
-        let start = Some(&*asked.start).filter(|start| *start != FIRST).unwrap_or_default();
+        let start = asked.start();
         let context: Map<u32, (Seen, u32)> =
             page.context.into_iter().map(|(id, seen, purged)| (id, (seen, purged))).collect();
         if self.doubt.is_open() {

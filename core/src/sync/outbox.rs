@@ -64,6 +64,8 @@ pub(crate) struct Outbox<S: State> {
     pub(crate) members_until: Option<NodeId>,
     /// News that the peer is told of, and not sent.
     pub(crate) announce: Vec<WriteId>,
+    /// Is the peer to be told that a rumor was lost?
+    pub(crate) loss: bool,
     /// What the peer announced and is asked for.
     pub(crate) graft: Vec<WriteId>,
     pub(crate) survey: bool,
@@ -83,6 +85,7 @@ impl<S: State> Default for Outbox<S> {
             news: None,
             members_until: None,
             announce: Vec::new(),
+            loss: false,
             graft: Vec::new(),
             survey: false,
             blocked: None,
@@ -179,7 +182,7 @@ impl<S: State> Outbox<S> {
     /// Owes what may not take from the limiter's reserve? Pages of a repair are
     /// among it: they and news wait in one line, so neither holds up the other.
     pub(crate) fn owes_eager(&self) -> bool {
-        self.owes_payload() || !self.announce.is_empty()
+        self.owes_payload() || !self.announce.is_empty() || self.loss
     }
 
     /// Does more wait than is worth its memory? Then it is dropped.

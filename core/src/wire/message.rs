@@ -143,7 +143,7 @@ pub enum Message<D, X> {
         /// Did it answer? If not, not yet.
         heard: bool,
     },
-    /// "I have this, in case it does not come to you." (Plumtree's `IHAVE`.)
+    /// "I have this, in case it does not come to you." (Plumtree's `IHAVE`.) Without any write: "Rumors get lost."
     Announce {
         /// Which writes.
         #[serde(deserialize_with = "record::bounded::<{ record::LIST_MAX }, _, _>")]

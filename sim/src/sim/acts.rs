@@ -177,10 +177,9 @@ impl Sim {
         let recovered = kept.is_some();
         let mut store = self.open_disk(node, kept);
         // Who comes back with its data is no newcomer, but asks for its cluster as well.
-        let asked: Vec<Address> =
+        let join: Vec<Address> =
             self.joins(node).into_iter().map(|other| self.hosts[other].address.clone()).collect();
         let host = &mut self.hosts[node];
-        let join = if host.contacts.is_empty() { asked } else { Vec::new() };
         let generation = host.generation;
         let config = EngineConfig {
             address: Some(host.address.clone()),
@@ -201,7 +200,7 @@ impl Sim {
         let mut engine = Engine::with_members(config, store, members, seed, now)
             .expect("a checked scenario makes a valid configuration");
         engine.set_zone_tag(ZONE_TAG);
-        host.contacts.iter().for_each(|address| engine.join(address.clone(), now));
+        engine.rejoin(host.contacts.clone(), now);
         for watch in self.watches.iter_mut().filter(|_| recovered) {
             watch.recover(node, &engine, self.now);
         }
@@ -231,8 +230,9 @@ impl Sim {
                 host.promised = keeps.then(|| journal.promised(writer, limits));
                 found
             }
-            (Some(Disk::Whole(bytes)), _) => {
-                Found::new(Store::decode(&bytes, writer, limits).expect("a store reads what it wrote"))
+            (Some(Disk::Whole(bytes, contacts)), _) => {
+                let store = Store::decode(&bytes, writer, limits).expect("a store reads what it wrote");
+                Found { contacts, ..Found::new(store) }
             }
             _ => Found::new(Store::with_limits(writer, limits)),
         };
@@ -366,12 +366,11 @@ impl Sim {
         }
     }
 
-    /// Whom a node asks for its cluster in the life that it is in: those whom it found on its disk, or the first so
-    /// many other nodes.
+    /// Whom a node is told to join in the life that it is in: the first so many other nodes. In a run with power cuts, the
+    /// contacts on its disk have to do alone.
     fn joins(&self, node: u32) -> Vec<u32> {
-        let contacts = &self.hosts[node].contacts;
-        if !contacts.is_empty() {
-            return contacts.iter().filter_map(|address| self.resolve(address)).collect();
+        if self.storage.is_some() && !self.hosts[node].contacts.is_empty() {
+            return Vec::new();
         }
         let is_first = self.hosts[node].generation == Generation(1);
         let count = match (is_first, self.scenario.start) {
@@ -387,7 +386,11 @@ impl Sim {
     /// Does no way lead between some nodes that are up, neither by whom they
     /// know nor by whom they were told to join? They need an operator.
     pub(crate) fn has_strangers(&self) -> bool {
-        !self.leads_to_all(|one, other| lists(one, other) || self.joins(one.index).contains(&other.index))
+        !self.leads_to_all(|one, other| {
+            lists(one, other)
+                || self.joins(one.index).contains(&other.index)
+                || self.hosts[one.index].contacts.contains(&self.hosts[other.index].address)
+        })
     }
 
     /// Does a way lead between all nodes that are up, by pairs that know each other?

@@ -1,7 +1,8 @@
-use crate::support::{apply, engines, readings_agree, run_for, set, start, within};
+use crate::support::{apply, engines, ms, readings_agree, run_for, set, start, within};
 use rumormill_core::event::{Event, TraceEvent};
-use rumormill_core::{Status, Strategy, Tuning};
-use rumormill_sim::{Act, Network, Scenario, Sim, Start};
+use rumormill_core::store::Limits;
+use rumormill_core::{MessageKind, Status, Strategy, Tuning};
+use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
 
 fn lossy(nodes: u32, seed: u64, percent: u32) -> Scenario {
     let network = Network { loss_ppm: percent * 10_000, ..Network::default() };
@@ -57,4 +58,43 @@ fn with_every_frame_lost_nothing_arrives_and_nothing_breaks() {
     within(&mut sim, 20_000, "all alive", |sim| {
         engines(sim).all(|engine| engine.members().active_count() == 6)
     });
+}
+
+#[test]
+fn writes_are_announced_only_while_rumors_get_lost() {
+    let announced = |sim: &Sim| sim.sent_of_kind(MessageKind::Announce).messages;
+    let mut sim = start(lossy(50, 1, 10));
+    let mut took = Vec::new();
+    for write in 0..21 {
+        run_for(&mut sim, 2_000);
+        set(&mut sim, 0, &format!("key-{write}"), true);
+        took.push(within(&mut sim, 10_000, "informed", |sim| sim.informed() == 50));
+    }
+    took.sort();
+    assert!(took[10] <= ms(200), "a lost rumor waits for no round: {took:?}");
+
+    apply(&mut sim, Act::Network(Network::default()));
+    run_for(&mut sim, 15_000);
+    let before = announced(&sim);
+    set(&mut sim, 0, "color", "red");
+    run_for(&mut sim, 2_000);
+    assert_eq!((sim.informed(), announced(&sim)), (50, before));
+}
+
+/// Rounds and duplicated frames ask for a page that is under way. That must not double all pages after it.
+#[test]
+fn a_long_repair_sends_most_pages_once() {
+    const PAGES: u64 = 100;
+    for duplicate_ppm in [0, 50_000] {
+        let network = Network { latency: Latency::Fixed(ms(50)), duplicate_ppm, ..Network::default() };
+        let limits = Limits { looked_at: 10, ..Limits::default() };
+        let mut sim = start(Scenario { nodes: 2, network, limits, ..Scenario::default() });
+        apply(&mut sim, Act::Crash { node: 1 });
+        (0..PAGES * 10).for_each(|key| set(&mut sim, 0, &format!("key-{key}"), true));
+        run_for(&mut sim, 30_000);
+        apply(&mut sim, Act::Restart { node: 1, data: false, moved: false });
+        within(&mut sim, 15_000, "repaired", Sim::is_converged);
+        let pages = sim.sent_of_kind(MessageKind::Delta).messages;
+        assert!((PAGES..PAGES * 2).contains(&pages), "{pages} pages, {duplicate_ppm} ppm duplicated");
+    }
 }

@@ -2,7 +2,7 @@ use crate::support::start;
 use rumormill_sim::{Scenario, Sim, check, check_until_settled, swarm};
 
 /// Scenarios that once violated a property, by what was wrong.
-const REGRESSIONS: [&str; 31] = [
+const REGRESSIONS: [&str; 33] = [
     // Two replicas that had each forgotten deletes told each other to start over, and both dropped what the other had.
     include_str!("regressions/both-outdated.json"),
     include_str!("regressions/both-outdated-with-an-end.json"),
@@ -60,6 +60,10 @@ const REGRESSIONS: [&str; 31] = [
     include_str!("regressions/ready-before-the-answer.json"),
     // A tree repairs nothing: what a value had replaced reads again where nobody has said so, once a later one has ended.
     include_str!("regressions/replaced-by-what-had-ended.json"),
+    // A simulated disk did not keep the addresses of other members, which a real one does.
+    include_str!("regressions/came-back-with-contacts-only.json"),
+    // A node that had met nobody yet saved no contacts in the place of those that it had found.
+    include_str!("regressions/restarted-twice-before-it-met-anyone.json"),
 ];
 
 #[test]
