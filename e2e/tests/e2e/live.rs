@@ -128,9 +128,11 @@ async fn a_conflict_is_resolved_a_set_is_filled_and_all_members_are_configured()
     all_answer(&cluster, "config", "fanout", json!(2)).await;
     fill(&browser, "[data-testid=live-config-fanout]", "9999").await;
     browser.click("[data-testid=live-config-apply]").await;
-    browser
-        .text("[data-testid=live-config-fate][data-fate=refused]", |text| text.contains("fanout must be"))
-        .await;
+    browser.text("[data-testid=live-config-error]", |text| text.contains("0 to 64")).await;
+    fill(&browser, "[data-testid=live-config-fanout]", "2").await;
+    fill(&browser, "[data-testid=live-config-log]", "rumormill=loud").await;
+    browser.click("[data-testid=live-config-apply]").await;
+    browser.text("[data-testid=live-config-fate][data-fate=refused]", |text| text.contains("loud")).await;
     browser.assert_quiet_console().await;
 }
 

@@ -1,4 +1,4 @@
-//! Labelled controls: numbers, words, choices, sliders, ticks. Each says below itself what is wrong with what was
+//! Labelled controls: numbers, words, choices, ticks. Each says below itself what is wrong with what was
 //! typed; what is right is decided by whoever owns the value.
 
 use crate::browser::element;
@@ -11,8 +11,6 @@ struct Label<'a> {
     id: &'a AttrValue,
     hint: Option<&'a AttrValue>,
     error: Option<&'a AttrValue>,
-    /// The value in words, at the right end of the label.
-    output: Option<&'a AttrValue>,
 }
 
 /// A label above a control, hint and error below it.
@@ -22,9 +20,6 @@ fn field(label: Label<'_>, control: Html) -> Html {
         <div class="field">
             <label class="field-label" for={id.clone()}>
                 <span>{ label.words }</span>
-                if let Some(output) = label.output {
-                    <output for={id.clone()}>{ output }</output>
-                }
             </label>
             { control }
             if let Some(error) = label.error {
@@ -85,7 +80,7 @@ pub fn TextField(props: &TextFieldProps) -> Html {
         None => input,
     };
     let (hint, error) = (props.hint.as_ref(), props.error.as_ref());
-    field(Label { words: &props.label, id: &props.id, hint, error, output: None }, control)
+    field(Label { words: &props.label, id: &props.id, hint, error }, control)
 }
 
 /// Props of [`Select`].
@@ -161,45 +156,7 @@ pub fn SelectField(props: &SelectFieldProps) -> Html {
                 described_by={described_by(&props.id, props.hint.is_some(), false)} />
     };
     let hint = props.hint.as_ref();
-    field(Label { words: &props.label, id: &props.id, hint, error: None, output: None }, control)
-}
-
-/// Props of [`SliderField`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct SliderFieldProps {
-    /// The label.
-    pub label: AttrValue,
-    /// Its `id` and `data-testid`.
-    pub id: AttrValue,
-    /// Where it stands.
-    pub value: f64,
-    /// Its left end.
-    pub min: f64,
-    /// Its right end.
-    pub max: f64,
-    /// Its steps.
-    pub step: f64,
-    /// The value in words: shown beside the label, and what a screen reader says.
-    pub output: AttrValue,
-    /// Where it was put.
-    pub oninput: Callback<f64>,
-    /// What it is for.
-    #[prop_or_default]
-    pub hint: Option<AttrValue>,
-}
-
-/// A value on a scale.
-#[component]
-pub fn SliderField(props: &SliderFieldProps) -> Html {
-    let current = props.value;
-    let oninput = props.oninput.reform(move |event: InputEvent| element::number(&event).unwrap_or(current));
-    let control = html! {
-            <input type="range" id={props.id.clone()} min={props.min.to_string()} max={props.max.to_string()}
-                step={props.step.to_string()} value={props.value.to_string()} {oninput}
-                aria-valuetext={props.output.clone()} data-testid={props.id.clone()} />
-    };
-    let (hint, output) = (props.hint.as_ref(), Some(&props.output));
-    field(Label { words: &props.label, id: &props.id, hint, error: None, output }, control)
+    field(Label { words: &props.label, id: &props.id, hint, error: None }, control)
 }
 
 /// Props of [`Check`].

@@ -1,5 +1,6 @@
 //! The base components that both places are built from: typed props in, markup with the classes of
-//! `web/style/components.css` out. They know nothing of gossip.
+//! `web/style/components.css` out. They know nothing of gossip. The public modules are the larger parts that Lab and
+//! Live share.
 
 mod button;
 mod panel;
@@ -15,10 +16,12 @@ mod keys;
 mod list;
 mod icon;
 
+pub mod settings;
+
 pub use badge::{Badge, SourceBar, Tone};
 pub use button::{Button, ButtonKind};
 pub use dialog::Dialog;
-pub use field::{Check, Select, SelectField, SliderField, TextField};
+pub use field::{Check, Select, SelectField, TextField};
 pub use icon::{IconName, icon};
 pub use keys::key_list;
 pub use latest::{Latest, use_latest};

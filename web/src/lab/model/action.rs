@@ -6,9 +6,9 @@ use crate::lab::model::handover::Handover;
 use crate::lab::model::story::Move;
 use crate::lab::wire::protocol::{MessageRef, Operation};
 use crate::lab::wire::sentences::Choice;
-use crate::lab::wire::setup::{Field, LimiterKind, Variation};
+use crate::lab::wire::setup::Edit;
 use crate::share::link::Opened;
-use rumormill_core::{Mode, NodeId, Strategy};
+use rumormill_core::NodeId;
 
 pub use crate::lab::model::view_kind::{ViewKind, ViewQuery};
 
@@ -56,16 +56,8 @@ pub enum Action {
     Story(Move),
     /// Chose a preset by its name.
     Preset(String),
-    /// Changed the text of a field of the setup.
-    Type(Field, String),
-    /// Chose a strategy.
-    Strategy(Strategy),
-    /// Chose a mode.
-    Mode(Mode),
-    /// Chose a limiter.
-    Limiter(LimiterKind),
-    /// Chose how latency varies.
-    Variation(Variation),
+    /// Changed the setup.
+    Edit(Edit),
     /// Wants a new run of the setup as it stands.
     NewRun,
     /// Wants to see the run from its start, without what was done to it by hand.

@@ -233,11 +233,7 @@ impl View {
                     | Action::TakeOver(_)
                     | Action::OpenLink(_)
                     | Action::Open(_)
-                    | Action::Type(..)
-                    | Action::Strategy(_)
-                    | Action::Mode(_)
-                    | Action::Limiter(_)
-                    | Action::Variation(_)
+                    | Action::Edit(_)
             )
     }
 }

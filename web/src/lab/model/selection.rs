@@ -92,6 +92,7 @@ impl View {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lab::wire::setup::Edit;
 
     #[test]
     fn back_closes_what_was_opened_last() {
@@ -124,9 +125,9 @@ mod tests {
     fn a_smaller_run_keeps_whom_it_has() {
         let (mut view, _) = View::new();
         view.act(Action::Select(Some(30)));
-        view.act(Action::Type(crate::lab::wire::setup::Field::Nodes, "35".into()));
+        view.act(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "35".into())));
         assert_eq!(view.selected, Some(30));
-        view.act(Action::Type(crate::lab::wire::setup::Field::Nodes, "20".into()));
+        view.act(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "20".into())));
         assert_eq!(view.selected, None);
     }
 }

@@ -262,11 +262,7 @@ impl View {
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
             Action::TakeOver(handover) => return self.take_over(*handover),
-            Action::Type(field, text) => return self.set_up(self.setup.clone().with(field, text)),
-            Action::Strategy(strategy) => return self.set_up(Setup { strategy, ..self.setup.clone() }),
-            Action::Mode(mode) => return self.set_up(Setup { mode, ..self.setup.clone() }),
-            Action::Limiter(limiter) => return self.set_up(self.setup.clone().with_limiter(limiter)),
-            Action::Variation(variation) => return self.set_up(Setup { variation, ..self.setup.clone() }),
+            Action::Edit(edit) => return self.set_up(self.setup.clone().edited(edit)),
             Action::NewRun | Action::StartOver => return self.start(),
             Action::NewSeed(seed) => {
                 self.setup = self.setup.clone().with(Field::Seed, seed.to_string());

@@ -8,7 +8,7 @@ use crate::lab::model::log::LINES_MAX;
 use crate::lab::simulation::worker::Machine;
 use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Report};
 use crate::lab::wire::sentences::Choice;
-use crate::lab::wire::setup::LimiterKind;
+use crate::lab::wire::setup::{Edit, LimiterKind};
 use crate::replay::worker::Player;
 use crate::share::link::{Shared, read, write};
 use rumormill_core::Strategy;
@@ -143,14 +143,14 @@ fn nothing_plays_by_itself() {
 #[test]
 fn a_setup_changed_at_the_start_is_a_new_run() {
     let mut pair = Pair::new();
-    pair.act(Action::Type(Field::Nodes, "12".into()));
+    pair.act(Action::Edit(Edit::Type(Field::Nodes, "12".into())));
     assert_eq!((pair.view.run, pair.view.spread.up, pair.view.changed), (2, 12, true));
-    pair.act(Action::Type(Field::Nodes, "0".into()));
+    pair.act(Action::Edit(Edit::Type(Field::Nodes, "0".into())));
     assert!(pair.view.errors[&Field::Nodes].contains("1 to 1,000"));
     assert_eq!(pair.view.spread.up, 12, "the last run that made sense stands");
     pair.act(Action::NewRun);
     assert_eq!(pair.view.run, 2, "an impossible setup starts nothing");
-    pair.act(Action::Type(Field::Nodes, "20".into()));
+    pair.act(Action::Edit(Edit::Type(Field::Nodes, "20".into())));
     assert!(pair.view.errors.is_empty());
     assert_eq!(pair.view.spread.up, 20);
 }
@@ -160,8 +160,8 @@ fn a_running_cluster_takes_over_what_it_can() {
     let mut pair = Pair::new();
     pair.play(1);
     let run = pair.view.run;
-    pair.act(Action::Strategy(Strategy::Random));
-    pair.act(Action::Type(Field::Loss, "30".into()));
+    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.act(Action::Edit(Edit::Type(Field::Loss, "30".into())));
     let operations: Vec<_> =
         pair.view.series.operations().iter().map(|(_, operation)| operation.clone()).collect();
     assert!(
@@ -174,7 +174,7 @@ fn a_running_cluster_takes_over_what_it_can() {
     );
     assert_eq!((pair.view.run, pair.view.tree()), (run, None));
     assert!(!pair.view.wants_new_run());
-    pair.act(Action::Type(Field::Nodes, "7".into()));
+    pair.act(Action::Edit(Edit::Type(Field::Nodes, "7".into())));
     assert!(pair.view.wants_new_run() && pair.view.run == run);
     pair.act(Action::NewRun);
     assert_eq!((pair.view.nodes(), pair.view.now_us), (7, 0));
@@ -187,7 +187,7 @@ fn every_preset_can_be_taken_and_changed_in_size() {
         let mut pair = Pair::new();
         pair.act(Action::Preset(preset.name.to_owned()));
         for nodes in ["1", "2", "9"] {
-            pair.act(Action::Type(Field::Nodes, nodes.into()));
+            pair.act(Action::Edit(Edit::Type(Field::Nodes, nodes.into())));
             pair.play(3);
             assert_eq!(pair.view.refused, None, "{} with {nodes}", preset.name);
             pair.act(Action::NewRun);
@@ -443,12 +443,12 @@ fn the_next_message_of_a_node_can_be_dropped() {
 fn the_setup_is_what_it_was_at_the_moment_in_sight() {
     let mut pair = Pair::new();
     pair.play(2);
-    pair.act(Action::Strategy(Strategy::Random));
-    pair.act(Action::Type(Field::Loss, "20".into()));
+    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.act(Action::Edit(Edit::Type(Field::Loss, "20".into())));
     pair.play(2);
     let shown = |pair: &Pair| (pair.view.setup.strategy, pair.view.setup.text(Field::Loss).to_owned());
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()));
-    pair.act(Action::Type(Field::Nodes, "60".into()));
+    pair.act(Action::Edit(Edit::Type(Field::Nodes, "60".into())));
     pair.act(Action::Seek(1_000_000));
     assert_eq!(shown(&pair), (Strategy::Hybrid, "0".to_owned()));
     assert_eq!(pair.view.scenario.as_ref().map(|scenario| scenario.tuning.strategy), Some(Strategy::Hybrid));
@@ -456,7 +456,7 @@ fn the_setup_is_what_it_was_at_the_moment_in_sight() {
     pair.play(2);
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "played on, it is set again");
     pair.act(Action::Seek(1_000_000));
-    pair.act(Action::Strategy(Strategy::Tree));
+    pair.act(Action::Edit(Edit::Strategy(Strategy::Tree)));
     pair.play(1);
     assert_eq!((pair.view.branch, shown(&pair)), (1, (Strategy::Tree, "0".to_owned())));
     pair.act(Action::Branch(0));
@@ -467,8 +467,8 @@ fn the_setup_is_what_it_was_at_the_moment_in_sight() {
 fn the_setup_is_known_after_more_operations_than_are_kept() {
     let mut pair = Pair::new();
     pair.play(2);
-    pair.act(Action::Strategy(Strategy::Random));
-    pair.act(Action::Type(Field::Loss, "20".into()));
+    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.act(Action::Edit(Edit::Type(Field::Loss, "20".into())));
     for _ in 0..501 {
         pair.act(Action::Do(Operation::Increment { node: 3, key: "visits".to_owned(), by: 1 }));
     }
@@ -522,7 +522,7 @@ fn a_link_leads_to_the_same_run_whatever_was_changed_on_the_way() {
     let mut pair = Pair::new();
     pair.act(Action::Preset("partition".into()));
     pair.play(2);
-    pair.act(Action::Strategy(Strategy::Random));
+    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
     pair.act(Action::Do(Operation::Cut(vec![1, 2, 3])));
     pair.play(1);
     let link = link(&mut pair);
@@ -547,10 +547,10 @@ fn a_link_leads_to_the_same_run_whatever_was_changed_on_the_way() {
 fn the_panel_of_a_linked_run_shows_what_is_set_at_its_moment() {
     let mut pair = Pair::new();
     pair.play(2);
-    pair.act(Action::Strategy(Strategy::Random));
-    pair.act(Action::Limiter(LimiterKind::Window));
-    pair.act(Action::Type(Field::Loss, "2.5".into()));
-    pair.act(Action::Type(Field::Latency, "33.3".into()));
+    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.act(Action::Edit(Edit::Limiter(LimiterKind::Window)));
+    pair.act(Action::Edit(Edit::Type(Field::Loss, "2.5".into())));
+    pair.act(Action::Edit(Edit::Type(Field::Latency, "33.3".into())));
     pair.play(1);
     let link = link(&mut pair);
     let mut other = Pair::new();
@@ -566,7 +566,7 @@ fn the_panel_of_a_linked_run_shows_what_is_set_at_its_moment() {
     assert_eq!(shown(&other), shown(&pair));
     assert!(!other.view.on_way && other.view.recipe() == pair.view.recipe());
     // What is set by hand from then on is the panel's again.
-    other.act(Action::Strategy(Strategy::Tree));
+    other.act(Action::Edit(Edit::Strategy(Strategy::Tree)));
     other.play(1);
     assert_eq!(shown(&other).1.strategy, Strategy::Tree);
 }

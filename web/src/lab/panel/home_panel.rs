@@ -4,11 +4,10 @@
 use crate::compare::cases;
 use crate::lab::model::action::{Action, Side, Trial};
 use crate::lab::model::presets;
-use crate::lab::panel::settings_panel::{explained, number, title, typed};
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::route::{Place, Route};
-use crate::ui::{self, Button, ButtonKind, IconName, Notice, Panel, SelectField, Tone};
-use rumormill_core::Strategy;
+use crate::ui::settings::Form;
+use crate::ui::{self, Button, ButtonKind, IconName, Notice, Panel, Tone};
 use yew::prelude::*;
 
 /// Props of [`HomePanel`].
@@ -38,9 +37,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
     let attempt = |label: &'static str, icon, testid: &'static str, title: &'static str, trial| {
         html! { <Button {label} {icon} {testid} {title} onclick={on.reform(move |()| Action::Try(trial))} /> }
     };
-    let field = |field, id: &'static str, label: &'static str, unit: Option<&'static str>| {
-        number(&props.setup, &props.errors, typed(on, field), field, (id, label, unit))
-    };
+    let form = Form { prefix: "", setup: &props.setup, on: on.reform(Action::Edit) };
     html! {
         <Panel title={preset.map_or_else(|| props.own_name.clone(), |preset| preset.title.to_owned())} testid="home" scrolls=true class="lab-home">
             <div class="stack">
@@ -56,10 +53,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                         { attempt("Cut the network", IconName::Cut, "try-cut", "It falls into two halves", Trial::Cut) }
                     }
                 </div>
-                <div class="pair">
-                    { field(Field::Nodes, "nodes", "Nodes", None) }
-                    { field(Field::Loss, "loss", "Messages lost", Some("%")) }
-                </div>
+                { form.row(&[Field::Nodes, Field::Loss]) }
                 if props.wants_new_run && props.errors.is_empty() {
                     <Notice tone={Tone::Busy} title="Needs a new run" testid="setup-pending">
                         <p>{ "Nodes cannot be added to a running cluster." }</p>
@@ -67,10 +61,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                             onclick={on.reform(|()| Action::NewRun)} />
                     </Notice>
                 }
-                <SelectField label="Strategy" id="strategy" value={props.setup.strategy.as_str()}
-                    options={["random", "tree", "hybrid", "plumtree"].map(|word| (word.into(), title(word).into())).to_vec()}
-                    hint={explained(props.setup.strategy)}
-                    onchange={on.reform(|word: String| Action::Strategy(word.parse::<Strategy>().unwrap_or_default()))} />
+                { form.strategy() }
                 <nav class="ways" aria-label="More">
                     <a class="way" href={Route::to(Place::Compare, &cases::write(&props.setup)).to_string()} data-testid="to-compare">
                         { "Compare strategies" }

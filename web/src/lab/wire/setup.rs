@@ -7,31 +7,68 @@ use rumormill_core::{Duration, LimiterConfig, Mode, NodeId, Strategy, Tuning};
 use rumormill_sim::{Latency, Network, Scenario};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 /// Most nodes of the Lab: what it draws and computes fast enough to watch.
 pub const NODES_MAX: u32 = 1_000;
 
-/// A field of the setup.
+/// A number of the setup. Links hold its position, so a new one stands last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Field {
-    /// How many nodes.
     Nodes,
-    /// Members asked each interval.
     Fanout,
-    /// Children in the tree.
     Arity,
-    /// Time between rounds, in milliseconds.
     Interval,
-    /// Tokens of the bucket or the window.
     Tokens,
-    /// Tokens per second, or the window's length in seconds.
+    /// Tokens per second, or the window's length.
     Refill,
-    /// Messages lost, in percent.
     Loss,
-    /// How long messages travel, in milliseconds.
     Latency,
-    /// What all chance derives from.
     Seed,
+}
+
+/// How a field is named, and what may be typed into it.
+#[derive(Debug)]
+pub struct Spec {
+    pub id: &'static str,
+    pub label: &'static str,
+    /// Empty for a count.
+    pub unit: &'static str,
+    /// What an error says after the range.
+    noun: &'static str,
+    /// The value is what was typed times this. Above 1, fractions may be typed.
+    scale: u32,
+    values: RangeInclusive<u64>,
+}
+
+impl Field {
+    pub fn spec(self, limiter: LimiterKind) -> Spec {
+        let (is_window, most) = (limiter == LimiterKind::Window, u32::MAX.into());
+        let (id, label, unit, noun, scale, values) = match self {
+            Self::Nodes => ("nodes", "Nodes", "", "nodes", 1, 1..=NODES_MAX.into()),
+            Self::Fanout => ("fanout", "Fanout", "", "members", 1, 0..=FANOUT_MAX.into()),
+            Self::Arity => ("arity", "Children", "", "children", 1, 0..=ARITY_MAX.into()),
+            Self::Interval => ("interval", "Interval", "ms", "ms", 1, 10..=3_600_000),
+            Self::Tokens if is_window => ("tokens", "Tokens", "", "tokens", 1, 0..=most),
+            Self::Tokens => ("tokens", "Bucket size", "", "tokens", 1, 0..=most),
+            Self::Refill if is_window => ("refill", "Window length", "s", "seconds", 1_000, 1..=86_400_000),
+            Self::Refill => ("refill", "Refill", "/ s", "tokens a second", 1, 0..=most),
+            Self::Loss => ("loss", "Messages lost", "%", "%", 10_000, 0..=1_000_000),
+            Self::Latency => ("latency", "Latency", "ms", "ms", 1_000, 10..=30_000_000),
+            Self::Seed => ("seed", "Seed", "", "", 1, 0..=u64::MAX),
+        };
+        Spec { id, label, unit, noun, scale, values }
+    }
+}
+
+/// One change in a form.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Edit {
+    Type(Field, String),
+    Strategy(Strategy),
+    Mode(Mode),
+    Limiter(LimiterKind),
+    Variation(Variation),
 }
 
 /// Which limiter.
@@ -127,17 +164,43 @@ impl Setup {
         Self { limiter, ..self }.with(Field::Tokens, tokens).with(Field::Refill, refill)
     }
 
-    /// The same with what a running cluster was tuned to; none where the fields cannot say that.
-    pub(in crate::lab) fn tuned(&self, tuning: Tuning, network: Network) -> Option<Self> {
+    #[must_use]
+    pub fn edited(self, edit: Edit) -> Self {
+        match edit {
+            Edit::Type(field, text) => self.with(field, text),
+            Edit::Strategy(strategy) => Self { strategy, ..self },
+            Edit::Mode(mode) => Self { mode, ..self },
+            Edit::Limiter(limiter) => self.with_limiter(limiter),
+            Edit::Variation(variation) => Self { variation, ..self },
+        }
+    }
+
+    /// The same with gossip and limiter as a node has them.
+    #[must_use]
+    pub fn with_tuning(self, tuning: &Tuning) -> Self {
+        let setup = Self { strategy: tuning.strategy, mode: tuning.mode, ..self }
+            .with_value(Field::Fanout, tuning.fanout.into())
+            .with_value(Field::Arity, tuning.arity.into())
+            .with_value(Field::Interval, tuning.interval_us.as_micros() / 1_000);
         let (limiter, tokens, refill) = match tuning.limiter {
-            LimiterConfig::Unlimited => (LimiterKind::Unlimited, None, None),
+            LimiterConfig::Unlimited => return Self { limiter: LimiterKind::Unlimited, ..setup },
             LimiterConfig::Bucket { capacity, refill_per_s, .. } => {
-                (LimiterKind::Bucket, Some(capacity), Some(u64::from(refill_per_s)))
+                (LimiterKind::Bucket, capacity, refill_per_s.into())
             }
             LimiterConfig::Window { tokens, period_us, .. } => {
-                (LimiterKind::Window, Some(tokens), Some(period_us.as_micros() / 1_000_000))
+                (LimiterKind::Window, tokens, period_us.as_micros().div_ceil(1_000))
             }
         };
+        Self { limiter, ..setup }.with_value(Field::Tokens, tokens.into()).with_value(Field::Refill, refill)
+    }
+
+    fn with_value(self, field: Field, value: u64) -> Self {
+        let scale = field.spec(self.limiter).scale;
+        self.with(field, (value as f64 / f64::from(scale)).to_string())
+    }
+
+    /// The same with what a running cluster was tuned to; none where the fields cannot say that.
+    pub(in crate::lab) fn tuned(&self, tuning: Tuning, network: Network) -> Option<Self> {
         let (variation, median_us) = match network.latency {
             Latency::Fixed(us) => (Variation::Fixed, us.as_micros()),
             Latency::Uniform { min_us, max_us } => {
@@ -145,16 +208,10 @@ impl Setup {
             }
             Latency::LongTail { median_us, .. } => (Variation::LongTail, median_us.as_micros()),
         };
-        let (strategy, mode) = (tuning.strategy, tuning.mode);
-        let mut setup = Self { strategy, mode, limiter, variation, ..self.clone() }
-            .with(Field::Fanout, tuning.fanout.to_string())
-            .with(Field::Arity, tuning.arity.to_string())
-            .with(Field::Interval, (tuning.interval_us.as_micros() / 1_000).to_string())
-            .with(Field::Loss, (f64::from(network.loss_ppm) / 10_000.0).to_string())
-            .with(Field::Latency, (median_us as f64 / 1_000.0).to_string());
-        if let (Some(tokens), Some(refill)) = (tokens, refill) {
-            setup = setup.with(Field::Tokens, tokens.to_string()).with(Field::Refill, refill.to_string());
-        }
+        let setup = Self { variation, ..self.clone() }
+            .with_tuning(&tuning)
+            .with_value(Field::Loss, network.loss_ppm.into())
+            .with_value(Field::Latency, median_us);
         let means = setup.scenario().ok().map(|scenario| (scenario.tuning, scenario.network));
         (means == Some((tuning, network))).then_some(setup)
     }
@@ -162,20 +219,12 @@ impl Setup {
     /// The scenario that it means, or what is wrong with it.
     pub fn scenario(&self) -> Result<Scenario, Errors> {
         let mut errors = Errors::new();
-        let mut whole = |field, low, high, what: &str| self.whole(field, low, high, what, &mut errors);
-        let nodes = whole(Field::Nodes, 1, u64::from(NODES_MAX), "nodes") as u32;
-        let fanout = whole(Field::Fanout, 0, u64::from(FANOUT_MAX), "members") as u32;
-        let arity = whole(Field::Arity, 0, u64::from(ARITY_MAX), "children") as u32;
-        let interval = whole(Field::Interval, 10, 3_600_000, "ms");
-        let tokens = whole(Field::Tokens, 0, 100_000, "tokens") as u32;
-        let refill = match self.limiter {
-            LimiterKind::Bucket => whole(Field::Refill, 0, 100_000, "tokens a second"),
-            LimiterKind::Window => whole(Field::Refill, 1, 3_600, "seconds"),
-            LimiterKind::Unlimited => 0,
-        };
-        let seed = whole(Field::Seed, 0, u64::MAX, "");
-        let loss_ppm = self.scaled(Field::Loss, 0.0, 100.0, 10_000.0, "%", &mut errors) as u32;
-        let latency_us = self.scaled(Field::Latency, 0.01, 30_000.0, 1_000.0, "ms", &mut errors) as u64;
+        let mut value = |field| self.value(field).map_err(|why| errors.insert(field, why)).unwrap_or(0);
+        let [nodes, fanout, arity, tokens, loss_ppm] =
+            [Field::Nodes, Field::Fanout, Field::Arity, Field::Tokens, Field::Loss]
+                .map(|field| value(field) as u32);
+        let [interval, latency_us, seed] = [Field::Interval, Field::Latency, Field::Seed].map(&mut value);
+        let refill = if self.limiter == LimiterKind::Unlimited { 0 } else { value(Field::Refill) };
         if !errors.is_empty() {
             return Err(errors);
         }
@@ -232,39 +281,30 @@ impl Setup {
         }
     }
 
-    fn whole(&self, field: Field, low: u64, high: u64, what: &str, errors: &mut Errors) -> u64 {
-        let text = self.text(field).trim();
-        match text.parse::<u64>() {
-            Ok(value) if (low..=high).contains(&value) => value,
-            parsed => {
-                errors.insert(field, refusal(text, parsed.is_ok(), &group(low), &group(high), what));
-                low
-            }
-        }
+    /// What is typed there times the field's scale, or a sentence that says what is allowed.
+    pub fn value(&self, field: Field) -> Result<u64, String> {
+        let Spec { noun, scale, values, .. } = field.spec(self.limiter);
+        let (text, ends) = (self.text(field).trim(), [*values.start(), *values.end()]);
+        let (value, [low, high]) = if scale == 1 {
+            (text.parse().ok().map(|value| values.contains(&value).then_some(value)), ends.map(group))
+        } else {
+            let scale = f64::from(scale);
+            let [low, high] = ends.map(|end| end as f64 / scale);
+            let scaled = |typed: f64| (low..=high).contains(&typed).then(|| (typed * scale).round() as u64);
+            (number(text).map(scaled), [low.to_string(), high.to_string()])
+        };
+        let wrong = match value {
+            Some(Some(value)) => return Ok(value),
+            Some(None) => format!("{text} is out of range"),
+            None if text.is_empty() => "Give a number".to_owned(),
+            None => format!("“{text}” is no number here"),
+        };
+        Err(format!("{wrong}: {low} to {high} {noun}").trim_end().to_owned() + ".")
     }
 
-    fn scaled(&self, field: Field, low: f64, high: f64, scale: f64, what: &str, errors: &mut Errors) -> f64 {
-        let text = self.text(field).trim();
-        match self.number(field) {
-            Some(value) if (low..=high).contains(&value) => (value * scale).round(),
-            parsed => {
-                errors.insert(
-                    field,
-                    refusal(text, parsed.is_some(), &low.to_string(), &high.to_string(), what),
-                );
-                low
-            }
-        }
-    }
-}
-
-fn refusal(text: &str, is_number: bool, low: &str, high: &str, what: &str) -> String {
-    let allowed = format!("{low} to {high} {what}");
-    let allowed = allowed.trim_end();
-    match text {
-        "" => format!("Give a number: {allowed}."),
-        _ if is_number => format!("{text} is out of range: {allowed}."),
-        _ => format!("“{text}” is no number here: {allowed}."),
+    /// The limiter alone, or what is wrong with it.
+    pub fn limiter_config(&self) -> Result<LimiterConfig, String> {
+        Ok(limiter(self.limiter, self.value(Field::Tokens)? as u32, self.value(Field::Refill)?))
     }
 }
 
@@ -277,7 +317,7 @@ fn limiter(kind: LimiterKind, tokens: u32, refill: u64) -> LimiterConfig {
             LimiterConfig::Bucket { capacity: tokens, refill_per_s: refill as u32, reserve }
         }
         LimiterKind::Window => {
-            LimiterConfig::Window { tokens, period_us: Duration::from_secs(refill), reserve }
+            LimiterConfig::Window { tokens, period_us: Duration::from_millis(refill), reserve }
         }
     }
 }

@@ -4,11 +4,11 @@
 use crate::format::counted;
 use crate::lab::model::handover::Handover;
 use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Field, LimiterKind, NODES_MAX, Setup, Variation};
+use crate::lab::wire::setup::{Field, NODES_MAX, Setup, Variation};
 use crate::live::model::state::{SeenMember, View};
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::{sort, sort_by};
-use rumormill_core::{Event, Kind, LimiterConfig, MessageKind, NodeId, Status, TraceEvent, TraceRecord};
+use rumormill_core::{Event, Kind, MessageKind, NodeId, Status, TraceEvent, TraceRecord};
 use serde_json::Value;
 
 /// Most writes that entries are made of; more would only delay the start.
@@ -34,32 +34,11 @@ pub(in crate::live) fn fitted(view: &View) -> Option<Fitted> {
     let status = view.status.as_deref()?;
     let active = view.members.values().filter(|member| member.view.status.is_active()).count();
     let nodes = active.clamp(1, NODES_MAX as usize);
-    let tuning = &status.tuning;
-    let (limiter, tokens, refill) = match tuning.limiter {
-        LimiterConfig::Unlimited => (LimiterKind::Unlimited, 256, 128),
-        LimiterConfig::Bucket { capacity, refill_per_s, .. } => {
-            (LimiterKind::Bucket, u64::from(capacity), u64::from(refill_per_s))
-        }
-        LimiterConfig::Window { tokens, period_us, .. } => {
-            (LimiterKind::Window, u64::from(tokens), (period_us.as_micros() / 1_000_000).max(1))
-        }
-    };
     let records = view.feed.lines().filter_map(|line| line.record());
     let trip = trip(records, &status.node);
-    let base = Setup {
-        strategy: tuning.strategy,
-        mode: tuning.mode,
-        limiter,
-        variation: Variation::LongTail,
-        ..Setup::default()
-    };
-    let mut setup = base
-        .with(Field::Nodes, nodes.to_string())
-        .with(Field::Fanout, tuning.fanout.to_string())
-        .with(Field::Arity, tuning.arity.to_string())
-        .with(Field::Interval, (tuning.interval_us.as_micros() / 1_000).to_string())
-        .with(Field::Tokens, tokens.to_string())
-        .with(Field::Refill, refill.to_string());
+    let mut setup = Setup { variation: Variation::LongTail, ..Setup::default() }
+        .with_tuning(&status.tuning)
+        .with(Field::Nodes, nodes.to_string());
     if let Some((one_way_us, _)) = trip {
         setup = setup.with(Field::Latency, format!("{:.2}", (one_way_us as f64 / 1_000.0).max(0.01)));
     }

@@ -297,8 +297,13 @@ fn fate(asked: &Asked) -> Html {
             ("unknown", "connection lost before the answer: it may or may not be written".to_owned())
         }
     };
+    receipt("live-fate", what, state, words)
+}
+
+/// What was asked of a node, and what came of it.
+pub(super) fn receipt(testid: &'static str, what: Html, state: &'static str, words: String) -> Html {
     html! {
-        <li key={asked.id} class={classes!("fate", format!("fate-{state}"))} data-testid="live-fate" data-fate={state}>
+        <li class={classes!("fate", format!("fate-{state}"))} data-testid={testid} data-fate={state}>
             <span class="mono fate-what">{ what }</span>
             <span class="fate-words">{ words }</span>
         </li>

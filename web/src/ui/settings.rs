@@ -1,0 +1,103 @@
+//! The form for gossip and limiter, of a simulated cluster and of real nodes. [`Field::spec`] lists its numbers.
+
+use super::{Choice, Segmented, SelectField, TextField};
+use crate::lab::wire::setup::{Edit, Field, LimiterKind, Setup, Spec};
+use rumormill_core::Strategy;
+use yew::prelude::*;
+
+/// Makes the parts of the form; each place arranges those that it needs.
+#[derive(Debug)]
+pub struct Form<'a> {
+    /// Stands before each `id`: several places are in the document at once.
+    pub prefix: &'static str,
+    pub setup: &'a Setup,
+    pub on: Callback<Edit>,
+}
+
+impl Form<'_> {
+    pub fn strategy(&self) -> Html {
+        let strategy = self.setup.strategy;
+        html! {
+            <SelectField label="Strategy" id={self.id("strategy")} value={strategy.as_str()} hint={explained(strategy)}
+                options={["random", "tree", "hybrid", "plumtree"].map(|word| (word.into(), title(word).into())).to_vec()}
+                onchange={self.on.reform(|word: String| Edit::Strategy(word.parse().unwrap_or_default()))} />
+        }
+    }
+
+    pub fn gossip_and_limiter(&self) -> Html {
+        let Setup { strategy, mode, limiter, .. } = *self.setup;
+        let limiters = [("bucket", "token bucket"), ("window", "fixed window"), ("unlimited", "unlimited")];
+        let mode = (strategy == Strategy::Random).then(|| html! {
+            <Segmented label="Exchange" name={self.id("mode")} wide=true shows_label=true value={mode.as_str()}
+                choices={["push", "pull", "push-pull"].map(|word| Choice::new(word, title(word))).to_vec()}
+                onchange={self.on.reform(|word: AttrValue| Edit::Mode(word.parse().unwrap_or_default()))} />
+        });
+        let kind = html! {
+            <SelectField label="What a node may send" id={self.id("limiter")} value={limiter.as_str()}
+                options={limiters.map(|(word, label)| (word.into(), label.into())).to_vec()}
+                onchange={self.on.reform(|word: String| Edit::Limiter(LimiterKind::parse(&word)))} />
+        };
+        let tokens = (limiter != LimiterKind::Unlimited).then(|| self.row(&[Field::Tokens, Field::Refill]));
+        Html::from_iter([
+            fieldset(
+                "Gossip",
+                [mode.unwrap_or_default(), self.row(&[Field::Fanout, Field::Arity, Field::Interval])],
+            ),
+            fieldset("Limiter", [kind, tokens.unwrap_or_default()]),
+        ])
+    }
+
+    /// Two or three numbers side by side.
+    pub fn row(&self, fields: &[Field]) -> Html {
+        let class = if fields.len() == 3 { "triple" } else { "pair" };
+        html! { <div {class}>{ for fields.iter().map(|field| self.number(*field)) }</div> }
+    }
+
+    pub fn number(&self, field: Field) -> Html {
+        number(self.prefix, self.setup, field, self.on.reform(move |text| Edit::Type(field, text)))
+    }
+
+    fn id(&self, name: &str) -> String {
+        [self.prefix, name].concat()
+    }
+}
+
+/// A field with its label, its unit, and what is wrong or odd about its value.
+pub fn number(prefix: &str, setup: &Setup, field: Field, oninput: Callback<String>) -> Html {
+    let Spec { id, label, unit, .. } = field.spec(setup.limiter);
+    html! {
+        <TextField is_number={field != Field::Seed} {label} id={[prefix, id].concat()} value={setup.text(field).to_owned()}
+            error={setup.value(field).err()} hint={setup.note(field)} unit={(!unit.is_empty()).then_some(unit)} {oninput} />
+    }
+}
+
+pub fn fieldset(legend: &'static str, [first, second]: [Html; 2]) -> Html {
+    html! { <fieldset class="field-group"><legend>{ legend }</legend>{ first }{ second }</fieldset> }
+}
+
+pub fn title(word: &str) -> &'static str {
+    match word {
+        "random" => "Random",
+        "tree" => "Tree",
+        "hybrid" => "Hybrid",
+        "plumtree" => "Plumtree",
+        "push" => "Push",
+        "pull" => "Pull",
+        _ => "Push-pull",
+    }
+}
+
+pub fn explained(strategy: Strategy) -> &'static str {
+    match strategy {
+        Strategy::Random => "Each interval, every node compares states with a few random others.",
+        Strategy::Tree => {
+            "News goes at once to one's children in the tree. States are compared only where a link broke."
+        }
+        Strategy::Hybrid => {
+            "News goes at once to each node once: each message says up to whom its receiver tells others. And a random push-pull each interval for repair."
+        }
+        Strategy::Plumtree => {
+            "News floods the first time; links that bring it twice fall silent, until only a tree is left."
+        }
+    }
+}
