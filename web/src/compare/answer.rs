@@ -2,9 +2,9 @@
 
 use super::cases::{Case, STRATEGIES};
 use crate::format::{bytes, span};
-use crate::lab::panel::settings_panel::title;
 use crate::runs::outcome::Outcome;
 use crate::runs::{Band, Queue, band};
+use crate::ui::settings::title;
 use rumormill_core::Strategy;
 
 /// The figures of one strategy in one case.

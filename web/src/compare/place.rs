@@ -5,9 +5,9 @@ use super::cases::{Case, STRATEGIES, plans, read, write};
 use crate::browser::page;
 use crate::format::{bytes, nodes, span};
 use crate::lab::model::handover::Handover;
-use crate::lab::panel::settings_panel::{explained, number, title};
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::runs::{Heard, Workers};
+use crate::ui::settings::{explained, number, title};
 use crate::ui::{Announcer, Button, Notice, Tone};
 use rumormill_core::Strategy;
 use std::rc::Rc;
@@ -125,10 +125,8 @@ impl Component for Compare {
         let so_far = if done < all { "So far: " } else { "" };
         let said = answer.clone().filter(|_| done == all).unwrap_or_default();
         let on = ctx.link();
-        let field = |field, id: &'static str, label: &'static str, unit: Option<&'static str>| {
-            let on_type = on.callback(move |text| Msg::Type(field, text));
-            number(&self.setup, &self.errors, on_type, field, (id, label, unit))
-        };
+        let field =
+            |field| number("compare-", &self.setup, field, on.callback(move |text| Msg::Type(field, text)));
         html! {
             <div class="compare" data-testid="compare" data-done={done.to_string()} data-all={all.to_string()}>
                 <header class="compare-head">
@@ -137,8 +135,8 @@ impl Component for Compare {
                         { answer.map_or_else(|| "Trying each of them…".to_owned(), |answer| [so_far, &answer].concat()) }
                     </p>
                     <div class="compare-setup">
-                        { field(Field::Nodes, "compare-nodes", "Nodes", None) }
-                        { field(Field::Latency, "compare-latency", "Latency", Some("ms")) }
+                        { field(Field::Nodes) }
+                        { field(Field::Latency) }
                         <p class="field-hint" data-testid="compare-progress">
                             { format!("All nodes stand in one zone, and one writes; how long until all have it? Medians of {SEEDS} runs each") }
                             if done < all { { format!(", {done} of {all} done") } }

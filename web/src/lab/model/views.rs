@@ -190,6 +190,7 @@ mod tests {
     use super::*;
     use crate::lab::model::action::Action;
     use crate::lab::wire::protocol::Command;
+    use crate::lab::wire::setup::Edit;
 
     fn looked(view: &mut View, view_kind: ViewKind) -> Asked {
         match view.act(Action::ViewKind(view_kind)).pop() {
@@ -212,9 +213,9 @@ mod tests {
         assert_eq!(looked(&mut view, ViewKind::Way), Asked::Way);
         assert_eq!(view.glance().view, Asked::Nothing);
         view.act(Action::ViewKind(ViewKind::Tree));
-        view.act(Action::Strategy(Strategy::Random));
+        view.act(Action::Edit(Edit::Strategy(Strategy::Random)));
         assert_eq!(view.look().view, Asked::Way, "it has no tree of its own");
-        view.act(Action::Strategy(Strategy::Plumtree));
+        view.act(Action::Edit(Edit::Strategy(Strategy::Plumtree)));
         assert_eq!(view.look().view, Asked::Links);
     }
 
