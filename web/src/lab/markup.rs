@@ -8,7 +8,7 @@ use super::model::scrub;
 use super::model::standing::Standing;
 use super::model::state::View;
 use super::model::views::no_write;
-use super::panel::events_panel::{EventsPanel, SHOWN_MAX};
+use super::panel::events_panel::events;
 use super::panel::figures_panel::FiguresPanel;
 use super::panel::help::help;
 use super::panel::home_panel::{HomePanel, ways};
@@ -109,10 +109,7 @@ impl Lab {
                         path={path(view)} beliefs={view.beliefs} since_us={view.written_us()} {recorded} on={on.clone()} />
                 }
             }
-            (Side::Events, _) => html! {
-                <EventsPanel lines={Rc::new(view.shown_lines(SHOWN_MAX))} any={view.log.has_any(view.now_us)}
-                    filter={view.filter.clone()} selected={name} on={on.clone()} />
-            },
+            (Side::Events, _) => events(view, on),
             (Side::Settings, _) if !recorded => html! {
                 <SettingsPanel setup={view.setup.clone()} errors={view.errors.clone()} legible={view.legible}
                     wants_new_run={view.wants_new_run()} on={on.clone()} />

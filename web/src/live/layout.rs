@@ -4,9 +4,7 @@
 use super::member::MemberRow;
 use super::model::remembered;
 use super::model::state::View;
-use super::model::time::Turn;
 use super::panel::configure::Configure;
-use super::panel::events::EventsPanel;
 use super::panel::health::HealthPanel;
 use super::panel::inspector::Inspector;
 use super::panel::keys::KeysPanel;
@@ -76,11 +74,7 @@ impl Live {
                     <Inspector model={model.clone()} revision={[revisions.members, revisions.node, revisions.around]} now_ms={ages_ms}
                         selected={self.selected.clone()} on_select={link.callback(Msg::Select)}
                         on_connect_to={link.callback(Msg::ConnectTo)} />
-                    <EventsPanel model={model.clone()} revision={(revisions.feed, revisions.around)}
-                        behind={self.events_behind(view)} looked={view.around.message.clone()}
-                        on_pause={link.callback(|()| Msg::Turn(Turn::PauseOrFollow))}
-                        from_all={self.from_all} on_from_all={link.callback(Msg::FromAll)}
-                        on_message={link.callback(Msg::Message)} on_select={link.callback(Msg::Select)} back={back(ctx)} />
+                    { self.events(ctx, view, back(ctx)) }
                     <HealthPanel model={model.clone()} revision={revisions.around} back={back(ctx)} />
                     <TrafficPanel model={model.clone()} revision={revisions.node} active={ctx.props().active}
                         is_dark={ctx.props().is_dark} actions={back(ctx)} />

@@ -14,6 +14,7 @@ use super::model::state::Revisions;
 use super::model::time::{Time, Turn};
 use super::model::{what_if, words};
 use super::panel::connect_bar::{ADDRESS_ID, ConnectBar};
+use super::panel::events::first_filter;
 use super::panel::help::help;
 use super::panel::status;
 use super::panel::views::PICTURE_ID;
@@ -24,6 +25,7 @@ use super::time_bar::Past;
 use crate::lab::model::handover::Handover;
 use crate::lab::model::view_kind::ViewKind;
 use crate::share::dialog as share;
+use crate::ui::sentences::{Filter, FilterEdit};
 use crate::{
     browser::{
         Listener, files,
@@ -152,7 +154,7 @@ pub enum Msg {
     Elsewhere,
     /// Stay with this one.
     Here,
-    /// Command the node to write, or the tab's member.
+    /// Ask the node to write, or the tab's member.
     Command(Command),
     /// The worker of the tab's member said something, in this turn.
     Tab(u64, member::Word),
@@ -174,8 +176,9 @@ pub enum Msg {
     Message(Option<Message>),
     /// Look at this one, which was pointed at in the picture.
     MessageOfPicture(Option<Message>),
-    /// Command the other members what happens at them, or no longer.
+    /// Ask the other members what happens at them, or no longer.
     FromAll(bool),
+    Filter(FilterEdit),
     /// Look at another moment.
     Turn(Turn),
     /// A key asks for something.
@@ -210,6 +213,7 @@ pub struct Live {
     pub(super) writes_as_tab: bool,
     /// Are the other members asked what happens at them?
     pub(super) from_all: bool,
+    pub(super) filter: Filter,
     pub(super) is_configuring: bool,
     /// Is the place in sight?
     pub(super) is_active: bool,
@@ -284,6 +288,7 @@ impl Component for Live {
             tab: Tab::new(on_tab),
             writes_as_tab: false,
             from_all: false,
+            filter: first_filter(),
             is_configuring: false,
             is_active: ctx.props().active,
             time: Time::Following,
@@ -440,6 +445,7 @@ impl Component for Live {
                 self.session.look_at(message);
             }
             Msg::FromAll(all) => self.from_all = all,
+            Msg::Filter(edit) => self.filter.edit(edit),
             Msg::Turn(turn) => self.turn(turn),
             Msg::Key(intent) => return self.on_key(intent, ctx),
             Msg::Help(open) => self.is_helping = open,

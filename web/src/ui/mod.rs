@@ -17,6 +17,8 @@ mod list;
 mod icon;
 
 pub mod settings;
+pub mod sentences;
+pub mod events;
 
 pub use badge::{Badge, SourceBar, Tone};
 pub use button::{Button, ButtonKind};

@@ -78,7 +78,7 @@ async fn live_is_used_by_keyboard_alone() {
 
     press(&browser, "/").await;
     until("the field for the search", LIMIT, async || {
-        (focused(&browser).await == "live-events-search").then_some(())
+        (focused(&browser).await == "live-event-words").then_some(())
     })
     .await;
     press(&browser, "2w").await;

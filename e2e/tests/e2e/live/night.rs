@@ -47,7 +47,7 @@ async fn what_happened_before_the_page_was_opened_is_told_and_all_keys_can_be_re
     browser.text("[data-testid=live-inspector-trouble]", is_told).await;
     browser.click("[data-testid=live-deselect]").await;
     beside(&browser, "events").await;
-    browser.text("[data-testid=live-incident]", |text| text.contains("n3 has been down for")).await;
-    browser.text("[data-testid=live-lines]", |text| text.contains("-259 changed")).await;
+    browser.text("[data-testid=live-incidents] li", |text| text.contains("n3 has been down for")).await;
+    browser.text("[data-testid=live-event-list]", |text| text.contains("-259”")).await;
     browser.assert_quiet_console().await;
 }

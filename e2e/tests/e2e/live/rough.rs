@@ -75,7 +75,7 @@ async fn a_flood_of_events_is_sampled_and_the_page_stays_alive() {
     show_table(&browser).await;
     beside(&browser, "keys").await;
     browser.text("[data-testid=live-value-kept]", |text| text != "0").await;
-    let lines = count(&browser, "[data-testid=live-line]").await;
+    let lines = count(&browser, "[data-testid=live-event-list] li").await;
     assert!(lines <= 400, "{lines} lines are in the page");
     browser.screenshot("live-flood").await;
     show_address(&browser).await;
@@ -178,7 +178,7 @@ async fn a_tab_in_the_background_for_ten_minutes_is_up_to_date_again() {
     let manner = Manner { every: SECOND, records: 20, step_us: 1_000_000, ..Manner::default() };
     let fake = Fake::start(manner).await;
     let (_server, browser) = page_of(&fake).await;
-    there_is(&browser, "[data-testid=live-line]").await;
+    there_is(&browser, "[data-testid=live-event-list] li").await;
     let before = fake.spoken();
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" })).await;
     until_spoken(&fake, before + 600, LIMIT).await;
@@ -187,7 +187,7 @@ async fn a_tab_in_the_background_for_ten_minutes_is_up_to_date_again() {
     // Chromium may have taken the connection from the frozen tab, and says so on its console: the page has another one then.
     // Either way the newest line comes to be of after the ten minutes, by the node's clock.
     let newest =
-        "return Math.max(0, ...[...document.querySelectorAll('[data-testid=live-lines] time')].map(time => {
+        "return Math.max(0, ...[...document.querySelectorAll('[data-testid=live-event-list] time')].map(time => {
         const [hours, minutes, seconds] = time.textContent.split(':').map(Number);
         return hours * 3600 + minutes * 60 + seconds || 0;
     }))";

@@ -5,9 +5,9 @@ use crate::lab::model::faults::Fault;
 use crate::lab::model::handover::Handover;
 use crate::lab::model::story::Move;
 use crate::lab::wire::protocol::{MessageRef, Operation};
-use crate::lab::wire::sentences::Choice;
 use crate::lab::wire::setup::Edit;
 use crate::share::link::Opened;
+use crate::ui::sentences::FilterEdit;
 use rumormill_core::NodeId;
 
 pub use crate::lab::model::view_kind::{ViewKind, ViewQuery};
@@ -145,9 +145,7 @@ pub enum Action {
     /// Wants to see what the selected node believes, or what is true.
     Beliefs(bool),
     /// Changed which events are shown.
-    Choice(Choice),
-    /// Changed the words that events must hold.
-    Words(String),
+    Filter(FilterEdit),
     /// Wants only events of the selected node, or all.
     OnlySelected(bool),
     /// Turned to a page of the table.

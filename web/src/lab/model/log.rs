@@ -2,7 +2,7 @@
 //! was told, and what comes later stays known.
 
 use crate::lab::wire::protocol::Branch;
-use crate::lab::wire::sentences::{Choice, Filter, Line, Topic, gathered};
+use crate::ui::sentences::{Filter, Line, Topic, gathered};
 
 /// Most highlights of a branch, and most other lines: more than anyone scrolls through.
 pub const LINES_MAX: usize = 500;
@@ -55,7 +55,7 @@ impl Log {
             *made += 1;
             Line { number: *made, ..line }
         });
-        let (highlights, others) = numbered.partition(|line| Choice::Highlights.takes(line.topic));
+        let (highlights, others) = numbered.partition(|line| line.topic.is_highlight());
         let book = &mut self.books[self.branch];
         for (known, new) in [(&mut book.highlights, highlights), (&mut book.others, others)] {
             replace(known, book.told_us, now_us, new);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     fn words(log: &Log, now_us: u64) -> String {
-        let filter = Filter { choice: Choice::Everything, ..Filter::default() };
+        let filter = Filter::showing(&Topic::ALL);
         log.newest(&filter, now_us, 9).iter().map(|line| line.text.as_str()).collect()
     }
 
@@ -152,7 +152,8 @@ mod tests {
         log.take(vec![line(1, Topic::Fault, "crashed")], 1);
         let beliefs = (0..2 * LINES_MAX).map(|_| line(2, Topic::Member, "b")).collect();
         log.take(beliefs, 2);
-        let filter = Filter { words: "crash".into(), ..Filter::default() };
+        let mut filter = Filter::default();
+        filter.words = "crash".into();
         assert_eq!(log.newest(&filter, 2, 9).len(), 1);
     }
 }

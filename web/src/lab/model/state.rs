@@ -17,11 +17,11 @@ use crate::lab::wire::protocol::{
     Branch, Command, Detail, Mark, MessageLine, MessageRef, Operation, Row, Sent, Shown, Spread, Totals,
     WriteLine,
 };
-use crate::lab::wire::sentences::{Filter, Line};
 use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::replay::recording::Facts;
 use crate::runs::Plan;
+use crate::ui::sentences::{Filter, Line};
 use rumormill_sim::Scenario;
 use std::rc::Rc;
 
@@ -361,8 +361,7 @@ impl View {
             Action::Back => return self.back(),
             Action::Steps => self.steps = !self.steps,
             Action::Beliefs(beliefs) => self.beliefs = beliefs,
-            Action::Choice(choice) => self.filter.choice = choice,
-            Action::Words(words) => self.filter.words = words,
+            Action::Filter(edit) => self.filter.edit(edit),
             Action::OnlySelected(only) => {
                 self.filter.node = self.selected.filter(|_| only).and_then(|node| self.name(node));
             }

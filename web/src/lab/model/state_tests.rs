@@ -7,10 +7,10 @@ use crate::lab::model::guide::guide;
 use crate::lab::model::log::LINES_MAX;
 use crate::lab::simulation::worker::Machine;
 use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Report};
-use crate::lab::wire::sentences::Choice;
 use crate::lab::wire::setup::{Edit, LimiterKind};
 use crate::replay::worker::Player;
 use crate::share::link::{Shared, read, write};
+use crate::ui::sentences::Topic;
 use rumormill_core::Strategy;
 use std::cell::Cell;
 
@@ -322,7 +322,7 @@ fn frames_of_an_earlier_run_are_ignored() {
 fn lines_are_kept_up_to_a_limit() {
     let mut pair = Pair::new();
     (0..30).for_each(|_| pair.play(1));
-    pair.view.filter.choice = Choice::Everything;
+    pair.view.filter = Filter::showing(&Topic::ALL);
     assert!((LINES_MAX..=2 * LINES_MAX).contains(&pair.view.shown_lines(usize::MAX).len()));
     let shown = pair.view.shown_lines(300);
     let numbers: Vec<u64> = shown.iter().map(|line| line.number).collect();

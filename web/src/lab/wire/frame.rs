@@ -5,7 +5,7 @@ use crate::draw::nodes::News;
 use crate::lab::wire::insight::{Opinion, Timers, Why};
 use crate::lab::wire::paths::{Path, Trouble};
 use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::sentences::Line;
+use crate::ui::sentences::Line;
 use rumormill_core::event::Fate;
 use rumormill_core::{Cause, Generation, Incarnation, LimiterConfig, MessageKind, NodeId, Status};
 use serde::{Deserialize, Serialize};

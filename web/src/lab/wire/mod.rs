@@ -6,6 +6,5 @@ pub mod frame;
 pub mod insight;
 pub mod paths;
 pub mod protocol;
-pub mod sentences;
 pub mod series;
 pub mod setup;

@@ -1,7 +1,8 @@
 //! What happened lately at the observed node: the newest records of its trace, and how many were not told. It keeps
 //! and picks; it neither words nor draws them.
 
-use rumormill_core::{Event, NodeId, TraceEvent, TraceRecord};
+use crate::ui::sentences::{self, Filter};
+use rumormill_core::{NodeId, TraceRecord};
 use std::{collections::VecDeque, rc::Rc};
 
 /// How many records are kept. A guess: some minutes of a quiet cluster, a second of a storm.
@@ -9,96 +10,6 @@ pub const LINES_MAX: usize = 2_000;
 
 /// So many events a second are a flood: the list is gone through in ten seconds.
 const FLOOD_PER_S: u64 = LINES_MAX as u64 / 10;
-
-/// The kinds of records that a reader wants to see apart.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Group {
-    /// Messages that went out and came in.
-    Messages,
-    /// Keys that read differently.
-    Writes,
-    /// Members whose record changed.
-    Members,
-    /// Links made, broken, closed.
-    Links,
-    /// Sends that the limiter put off.
-    Limiter,
-    /// Rounds and everything else.
-    Rounds,
-}
-
-impl Group {
-    /// All groups, the ones that matter most first.
-    pub const ALL: [Self; 6] =
-        [Self::Writes, Self::Members, Self::Links, Self::Limiter, Self::Messages, Self::Rounds];
-
-    /// The group's name on its switch.
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::Messages => "Messages",
-            Self::Writes => "Writes",
-            Self::Members => "Members",
-            Self::Links => "Links",
-            Self::Limiter => "Limiter",
-            Self::Rounds => "Rounds",
-        }
-    }
-
-    /// The group of a record.
-    pub fn of(event: &TraceEvent) -> Self {
-        match event {
-            TraceEvent::Wrote { .. } | TraceEvent::Node(Event::Changed { .. }) => Self::Writes,
-            TraceEvent::Lost { .. }
-            | TraceEvent::Duplicated { .. }
-            | TraceEvent::Node(Event::Sent { .. } | Event::Received { .. }) => Self::Messages,
-            TraceEvent::Cut(_)
-            | TraceEvent::CutOneWay(_)
-            | TraceEvent::Mended(_)
-            | TraceEvent::Healed
-            | TraceEvent::Node(Event::LinkUp { .. } | Event::LinkDown { .. }) => Self::Links,
-            TraceEvent::Node(Event::Throttled { .. }) => Self::Limiter,
-            TraceEvent::Started { .. }
-            | TraceEvent::Recovered { .. }
-            | TraceEvent::Crashed
-            | TraceEvent::Paused
-            | TraceEvent::Resumed
-            | TraceEvent::Slowed { .. }
-            | TraceEvent::ClockSet { .. }
-            | TraceEvent::Node(
-                Event::Member { .. }
-                | Event::Service { .. }
-                | Event::NameTaken { .. }
-                | Event::ClockAhead { .. }
-                | Event::Stopped,
-            ) => Self::Members,
-            TraceEvent::Skipped(_) | TraceEvent::Node(Event::Round { .. }) => Self::Rounds,
-        }
-    }
-}
-
-/// Which groups are shown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Groups(u8);
-
-impl Default for Groups {
-    /// Everything but rounds and the messages themselves, which drown the rest.
-    fn default() -> Self {
-        Self(u8::MAX).toggled(Group::Rounds).toggled(Group::Messages)
-    }
-}
-
-impl Groups {
-    /// Is the group shown?
-    pub fn has(self, group: Group) -> bool {
-        self.0 & (1 << group as u8) != 0
-    }
-
-    /// With the group's switch the other way.
-    #[must_use]
-    pub fn toggled(self, group: Group) -> Self {
-        Self(self.0 ^ (1 << group as u8))
-    }
-}
 
 /// A kept record.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -259,24 +170,14 @@ impl Feed {
         self.dropped
     }
 
-    /// The newest lines that are wanted, newest first, at most `most`: those of the shown groups whose words hold
-    /// `needle`, in whatever case. What breaks the feed is always shown. `earlier` goes on where the feed begins.
-    pub fn newest(
-        &self,
-        earlier: &[Rc<Line>],
-        groups: Groups,
-        needle: &str,
-        words: impl Fn(&Line) -> String,
-        most: usize,
-    ) -> Vec<Rc<Line>> {
-        let needle = needle.trim().to_ascii_lowercase();
-        let wanted = |line: &&Rc<Line>| match &line.what {
-            What::Record(record) => {
-                groups.has(Group::of(&record.event))
-                    && (needle.is_empty() || words(line).to_ascii_lowercase().contains(&needle))
-            }
-            _ => true,
-        };
+    /// The newest lines that the filter takes, newest first. What breaks the feed is always among them. `earlier` goes on
+    /// where the feed begins.
+    pub fn newest(&self, earlier: &[Rc<Line>], filter: &Filter, most: usize) -> Vec<Rc<Line>> {
+        // Sentences are made only for a search.
+        let is_found = |record: &_| filter.words.is_empty() || filter.finds(&sentences::line(record).text);
+        let is_wanted =
+            |record: &TraceRecord| filter.shows(sentences::topic(&record.event)) && is_found(record);
+        let wanted = |line: &&Rc<Line>| line.record().is_none_or(is_wanted);
         let first = self.lines.iter().find_map(|line| line.record()).map(|record| record.at);
         let is_before = |line: &&Rc<Line>| {
             !self.has_forgotten() && first.zip(line.record()).is_none_or(|(first, record)| record.at < first)
@@ -308,19 +209,18 @@ impl Feed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rumormill_core::Instant;
+    use crate::ui::sentences::Topic;
+    use rumormill_core::{Event, Instant, TraceEvent};
 
     fn round(number: u64) -> TraceRecord {
         let event = TraceEvent::Node(Event::Round { number });
         TraceRecord { at: Instant::from_micros(number), node: None, event }
     }
 
-    fn words(line: &Line) -> String {
-        format!("{:?}", line.what)
-    }
-
-    fn all() -> Groups {
-        Groups(u8::MAX)
+    fn filter(topics: &[Topic], words: &str) -> Filter {
+        let mut filter = Filter::showing(topics);
+        filter.words = words.into();
+        filter
     }
 
     #[test]
@@ -330,7 +230,7 @@ mod tests {
             feed.add((0..100).map(|at| round(batch * 100 + at)).collect(), 0);
         }
         assert_eq!((feed.lines().count(), feed.count(), feed.has_forgotten()), (LINES_MAX, 10_000, true));
-        let newest = feed.newest(&[], all(), "", words, 2);
+        let newest = feed.newest(&[], &filter(&Topic::ALL, ""), 2);
         assert_eq!(newest.iter().map(|line| line.number).collect::<Vec<_>>(), [10_000, 9_999]);
     }
 
@@ -373,7 +273,7 @@ mod tests {
         feed.interrupt();
         feed.interrupt();
         feed.through(NodeId::new("n2").expect("a valid name"));
-        let shown = feed.newest(&[], Groups(0), "no such words", words, 10);
+        let shown = feed.newest(&[], &filter(&[], "no such words"), 10);
         assert_eq!((shown.len(), feed.has_forgotten()), (3, false), "{shown:?}");
     }
 
@@ -381,10 +281,8 @@ mod tests {
     fn a_filter_picks_by_group_and_by_words() {
         let mut feed = Feed::default();
         feed.add(vec![round(7), round(8)], 0);
-        assert_eq!(feed.newest(&[], Groups::default(), "", words, 10).len(), 0, "rounds are off at first");
-        assert_eq!(feed.newest(&[], all(), " NUMBER: 7 ", words, 10).len(), 1);
-        let off = all().toggled(Group::Rounds);
-        assert!(!off.has(Group::Rounds) && off.has(Group::Writes));
-        assert_eq!(feed.newest(&[], off, "", words, 10).len(), 0);
+        assert_eq!(feed.newest(&[], &Filter::default(), 10).len(), 0, "rounds are off at first");
+        assert_eq!(feed.newest(&[], &filter(&Topic::ALL, " ROUND 7 "), 10).len(), 1);
+        assert_eq!(feed.newest(&[], &filter(&[Topic::Change], ""), 10).len(), 0);
     }
 }

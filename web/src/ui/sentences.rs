@@ -1,5 +1,6 @@
 //! Trace records as sentences that people read, and which of them they want to read. Pure.
 
+use crate::format::span;
 use rumormill_core::event::{Event, Fate, TraceEvent, TraceRecord};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::Kind;
@@ -28,18 +29,35 @@ pub enum Topic {
 }
 
 impl Topic {
-    /// One lower-case word.
+    /// Those that matter most first.
+    pub const ALL: [Self; 8] = [
+        Self::Change,
+        Self::Member,
+        Self::Fault,
+        Self::Limit,
+        Self::Link,
+        Self::Message,
+        Self::Loss,
+        Self::Round,
+    ];
+
+    /// Its name on its switch and in the stylesheet.
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Change => "change",
-            Self::Member => "member",
-            Self::Fault => "fault",
-            Self::Loss => "loss",
-            Self::Limit => "limit",
-            Self::Message => "message",
-            Self::Link => "link",
-            Self::Round => "round",
+            Self::Change => "writes",
+            Self::Member => "members",
+            Self::Fault => "faults",
+            Self::Loss => "losses",
+            Self::Limit => "limiter",
+            Self::Message => "messages",
+            Self::Link => "links",
+            Self::Round => "rounds",
         }
+    }
+
+    /// The others are so many that they would drown these.
+    pub fn is_highlight(self) -> bool {
+        matches!(self, Self::Change | Self::Member | Self::Fault | Self::Limit)
     }
 }
 
@@ -62,47 +80,6 @@ pub struct Line {
     pub text: String,
 }
 
-/// Which lines are shown.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Choice {
-    /// Changes, members, faults and throttled: what made a difference.
-    #[default]
-    Highlights,
-    /// Messages and links.
-    Messages,
-    /// All.
-    Everything,
-}
-
-impl Choice {
-    /// The word for it.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Highlights => "highlights",
-            Self::Messages => "messages",
-            Self::Everything => "everything",
-        }
-    }
-
-    /// The choice for a word.
-    pub fn parse(word: &str) -> Self {
-        match word {
-            "messages" => Self::Messages,
-            "everything" => Self::Everything,
-            _ => Self::Highlights,
-        }
-    }
-
-    /// Does it take lines about this?
-    pub fn takes(self, topic: Topic) -> bool {
-        match self {
-            Self::Everything => true,
-            Self::Messages => matches!(topic, Topic::Message | Topic::Loss | Topic::Link),
-            Self::Highlights => !matches!(topic, Topic::Message | Topic::Loss | Topic::Link | Topic::Round),
-        }
-    }
-}
-
 /// What several nodes come to believe at about the same time is one thing that happened, in microseconds.
 const BELIEVED_US: u64 = 5_000_000;
 
@@ -115,7 +92,7 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     // What was done, when last, by how many others, and the place of the line.
     let mut told: Map<&str, (u64, u32, usize)> = Map::new();
     let mut kept: Vec<(&Line, u32)> = Vec::new();
-    for line in lines.filter(|line| Choice::Highlights.takes(line.topic)) {
+    for line in lines.filter(|line| line.topic.is_highlight()) {
         let together_us = if line.topic == Topic::Member { BELIEVED_US } else { LEARNED_US };
         let is_common = line.topic == Topic::Member || line.text.contains(" from ");
         let node = line.node.as_ref().filter(|_| is_common);
@@ -143,26 +120,49 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     kept.into_iter().rev().take(count).map(words).collect()
 }
 
-/// The user's filter.
+/// Which lines are shown; at first the highlights.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// Which topics.
-    pub choice: Choice,
-    /// Words that must be in the line.
+    /// A bit for each topic that was switched the other way.
+    toggled: u8,
+    /// They must be in the line, in whatever case.
     pub words: String,
     /// Only lines about this node.
     pub node: Option<NodeId>,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FilterEdit {
+    Toggle(Topic),
+    Words(String),
+}
+
 impl Filter {
-    /// Is the line shown?
+    /// One that shows these topics and no others.
+    pub fn showing(topics: &[Topic]) -> Self {
+        let toggled = Topic::ALL.into_iter().filter(|topic| topic.is_highlight() != topics.contains(topic));
+        Self { toggled: toggled.map(|topic| 1 << topic as u8).sum(), ..Self::default() }
+    }
+
+    pub fn edit(&mut self, edit: FilterEdit) {
+        match edit {
+            FilterEdit::Toggle(topic) => self.toggled ^= 1 << topic as u8,
+            FilterEdit::Words(words) => self.words = words,
+        }
+    }
+
+    pub fn shows(&self, topic: Topic) -> bool {
+        topic.is_highlight() != (self.toggled & (1 << topic as u8) != 0)
+    }
+
+    pub fn finds(&self, text: &str) -> bool {
+        let words = self.words.trim();
+        words.is_empty() || text.to_lowercase().contains(&words.to_lowercase())
+    }
+
     pub fn takes(&self, line: &Line) -> bool {
-        let about =
-            self.node.as_ref().is_none_or(|node| [&line.node, &line.other].contains(&&Some(node.clone())));
-        let words = self.words.trim().to_ascii_lowercase();
-        about
-            && self.choice.takes(line.topic)
-            && (words.is_empty() || line.text.to_ascii_lowercase().contains(&words))
+        let is_about = self.node.is_none() || self.node == line.node || self.node == line.other;
+        is_about && self.shows(line.topic) && self.finds(&line.text)
     }
 }
 
@@ -228,7 +228,8 @@ pub fn line(record: &TraceRecord) -> Line {
         TraceEvent::Slowed { delay_us } if delay_us.is_zero() => format!("{who} is not slow any more"),
         TraceEvent::Slowed { delay_us } => format!("{who} handles everything {delay_us} late"),
         TraceEvent::ClockSet { ahead_us, drift_ppm } => {
-            format!("{who}’s clock is {ahead_us} us ahead and {drift_ppm} ppm too fast")
+            let way = if *ahead_us < 0 { "behind" } else { "ahead" };
+            format!("{who}’s clock is {} {way}, and drifts by {drift_ppm} ppm", span(ahead_us.unsigned_abs()))
         }
         TraceEvent::Duplicated { to, kind, .. } => format!("{who} → {to}: {kind} arrived twice"),
         TraceEvent::CutOneWay(to) => format!("{who} → {to} was cut, one way"),
@@ -257,12 +258,12 @@ fn node_event(who: &str, event: &Event) -> String {
             };
             format!("{who} → {to}: {kind}{load}, {bytes} B, because {}", cause.as_str())
         }
-        Event::Received { from, kind, news, .. } => {
+        Event::Received { from, kind, bytes, news, .. } => {
             let news = if *news { ", which was news" } else { "" };
-            format!("{who} ← {from}: {kind}{news}")
+            format!("{who} ← {from}: {kind}, {bytes} B{news}")
         }
         Event::Throttled { to, .. } => {
-            format!("{who} has no token to send to {to}: it will go out when one is there")
+            format!("{who} delayed a message to {to}: its limiter has no token")
         }
         Event::LinkUp { peer, dialed } => {
             let how = if *dialed { "opened a link to" } else { "took a link from" };
@@ -270,7 +271,10 @@ fn node_event(who: &str, event: &Event) -> String {
         }
         Event::LinkDown { peer, reason, .. } => {
             let peer = peer.as_ref().map_or("an unknown peer", NodeId::as_str);
-            format!("{who} lost its link with {peer}: {reason}")
+            format!("{who} has no link with {peer}: {reason}")
+        }
+        Event::Member { id, status, was, incarnation } if *was == Some(*status) => {
+            format!("{}, incarnation {}", member(who, id, *status, *was), incarnation.0)
         }
         Event::Member { id, status, was, .. } => member(who, id, *status, *was),
         Event::Changed { key, kind, from } => {
@@ -402,18 +406,18 @@ mod tests {
     fn the_filter_takes_what_it_says() {
         let crashed = check(TraceEvent::Crashed, Topic::Fault, "n1 crashed");
         let round = check(TraceEvent::Node(Event::Round { number: 2 }), Topic::Round, "n1 began round 2");
-        let filter = |choice, words: &str, node: Option<&str>| Filter {
-            choice,
+        let filter = |words: &str, node| Filter {
             words: words.into(),
-            node: node.map(id),
+            node: Some(id(node)),
+            ..Filter::showing(&Topic::ALL)
         };
-        assert!(filter(Choice::Highlights, "", None).takes(&crashed));
-        assert!(!filter(Choice::Highlights, "", None).takes(&round));
-        assert!(filter(Choice::Everything, " CRASH", Some("n1")).takes(&crashed));
-        assert!(!filter(Choice::Everything, "", Some("n2")).takes(&crashed));
-        assert!(!filter(Choice::Messages, "", None).takes(&round));
-        for choice in [Choice::Highlights, Choice::Messages, Choice::Everything] {
-            assert_eq!(Choice::parse(choice.as_str()), choice);
+        assert!(Filter::default().takes(&crashed) && !Filter::default().takes(&round));
+        assert!(filter(" CRASH", "n1").takes(&crashed) && !filter(" CRASH", "n1").takes(&round));
+        assert!(!filter("", "n2").takes(&crashed));
+        for topic in Topic::ALL {
+            let mut filter = Filter::showing(&[]);
+            filter.edit(FilterEdit::Toggle(topic));
+            assert!(Topic::ALL.into_iter().all(|other| filter.shows(other) == (other == topic)));
         }
     }
 

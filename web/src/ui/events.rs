@@ -1,0 +1,90 @@
+//! The list of events, newest first, with its search and its switches. Each place keeps its events itself.
+
+use super::sentences::{Filter, FilterEdit, Topic};
+use super::{Empty, Panel};
+use crate::browser::element;
+use yew::prelude::*;
+
+/// Most lines shown: more than one reads, few enough to repaint ten times a second.
+pub const SHOWN_MAX: usize = 120;
+
+#[derive(Debug)]
+pub struct EventList<'a> {
+    /// Stands before each `id` and `data-testid`.
+    pub prefix: &'static str,
+    pub filter: &'a Filter,
+    pub on_filter: Callback<FilterEdit>,
+    /// Those that have a switch.
+    pub topics: &'a [Topic],
+    /// A [`switch`] for whose events are listed.
+    pub scope: Html,
+    /// Buttons beside the heading.
+    pub actions: Html,
+    /// What stands between the switches and the lines.
+    pub notes: Html,
+    /// Each a [`row`].
+    pub rows: Vec<Html>,
+    /// While nothing has happened at all: how something will.
+    pub first_hint: Option<&'static str>,
+}
+
+impl EventList<'_> {
+    pub fn html(self) -> Html {
+        let id = |name: &str| [self.prefix, name].concat();
+        let oninput = self.on_filter.reform(|event: InputEvent| FilterEdit::Words(element::value(&event)));
+        let switches = self.topics.iter().map(|&topic| {
+            let (word, onclick) = (topic.as_str(), self.on_filter.reform(move |_| FilterEdit::Toggle(topic)));
+            switch(word.into(), None, id("group-") + word, self.filter.shows(topic), onclick)
+        });
+        let (title, hint) = match self.first_hint {
+            Some(hint) => ("Nothing has happened yet", hint),
+            None => ("No recent event matches", "Search for less, or switch on more kinds."),
+        };
+        html! {
+            <Panel key="events" title="What happened" testid={id("events")} class="events" actions={self.actions}>
+                <input class="input" type="search" id={id("event-words")} data-testid={id("event-words")} placeholder="Search"
+                    aria-label="Search events" value={self.filter.words.clone()} {oninput} autocomplete="off" spellcheck="false" />
+                <div class="switches" role="group" aria-label="Kinds of events">{ for switches }{ self.scope }</div>
+                { self.notes }
+                <div class="event-scroll" tabindex="0" role="log" aria-live="off" aria-label="Events, newest first"
+                    data-testid={id("event-list")}>
+                    if self.rows.is_empty() {
+                        <Empty {title}>{ hint }</Empty>
+                    } else {
+                        <ol>{ for self.rows }</ol>
+                    }
+                </div>
+            </Panel>
+        }
+    }
+}
+
+pub fn switch(
+    label: String,
+    title: Option<&'static str>,
+    testid: String,
+    is_on: bool,
+    onclick: Callback<MouseEvent>,
+) -> Html {
+    html! { <button type="button" class="switch" aria-pressed={is_on.to_string()} {title} data-testid={testid} {onclick}>{ label }</button> }
+}
+
+/// One line. `kind` chooses its colour; `inspect` opens the message that it is about.
+pub fn row(
+    key: u64,
+    kind: &'static str,
+    time: String,
+    text: String,
+    inspect: Option<Callback<MouseEvent>>,
+) -> Html {
+    html! {
+        <li {key} class="event" data-kind={kind}>
+            <time class="num mono">{ time }</time>
+            if inspect.is_some() {
+                <button type="button" class="text-button event-message" title="Inspect the message" onclick={inspect}>{ text }</button>
+            } else {
+                <span>{ text }</span>
+            }
+        </li>
+    }
+}
