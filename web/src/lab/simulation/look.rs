@@ -11,7 +11,7 @@ use crate::lab::wire::protocol::{
     Course, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, Inside, Look, MEMBERS_SHOWN_MAX, Mark, MemberLine,
     NodeState, Row, Spread, Text, Totals,
 };
-use crate::lab::wire::sentences::{self, Choice, Line};
+use crate::ui::sentences::{self, Line};
 use rumormill_core::store::{Entry, Reading};
 use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
 use rumormill_sim::{Latency, NodeView, Sim, Watch};
@@ -114,7 +114,7 @@ pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
         .iter()
         .rev()
         .filter(|record| {
-            let room = &mut room[usize::from(Choice::Highlights.takes(sentences::topic(&record.event)))];
+            let room = &mut room[usize::from(sentences::topic(&record.event).is_highlight())];
             let fits = *room > 0;
             *room -= usize::from(fits);
             fits
