@@ -4,7 +4,6 @@ use super::model::action::{Action, Side, ViewKind};
 use super::model::guide::guide;
 use super::model::opening::LinkNote;
 use super::model::presets;
-use super::model::scrub;
 use super::model::standing::Standing;
 use super::model::state::View;
 use super::model::views::no_write;
@@ -18,7 +17,7 @@ use super::panel::node_table::NodeTable;
 use super::panel::picture_panel::PicturePanel;
 use super::panel::settings_panel::SettingsPanel;
 use super::panel::story_panel::story;
-use super::panel::time_bar::TimeBar;
+use super::panel::time_bar::time_bar;
 use super::place::{Lab, Msg};
 use super::sharing::ShareMsg;
 use super::wire::paths::{PathSigns, paths_cut_words};
@@ -42,8 +41,7 @@ impl Lab {
             return self.render_empty(ctx, &view, on);
         }
         let (tone, words) = status(&view);
-        let span_us = view.scale_us();
-        let forks = scrub::forks(&view.branches, view.branch, span_us);
+        let theory = self.theory.as_ref().map(|theory| theory.summary.as_str());
         html! {
             <div class="lab" data-testid={if recorded { "replay" } else { "lab" }}
                 data-playing={view.playing.to_string()} data-run={view.run.to_string()}>
@@ -66,11 +64,7 @@ impl Lab {
                     { self.picture(ctx, &view, on) }
                     { self.side(ctx, &view, on) }
                 </div>
-                <TimeBar playing={view.playing} speed={view.speed} now_us={view.now_us} end_us={view.end_us} {span_us}
-                    wanted_us={view.seek_us.or(view.goal_us)} branches={view.branches.clone()} branch={view.branch} {recorded}
-                    {forks} steps={view.steps} spread={view.spread} chart={self.stage.chart.clone()}
-                    theory={self.theory.as_ref().map(|theory| AttrValue::from(theory.summary.clone()))}
-                    shortfall={self.pace.shortfall().filter(|_| view.playing)} on={on.clone()} />
+                { time_bar(&view, &self.stage.chart, theory, self.pace.shortfall(), on) }
                 <Announcer text={announced(&view, words)} />
                 if view.meter {
                     { self.meter() }

@@ -3,6 +3,7 @@
 
 use super::model::history::Mark;
 use crate::runs::band::{SIDE, line, place};
+use crate::ui::time_bar::scale;
 use yew::{Html, html};
 
 /// How much of the bar a letter takes, in percent, on a screen for which there are words.
@@ -47,18 +48,17 @@ pub(super) fn curve(parts: impl Iterator<Item = (u64, Option<f32>)>, start_us: u
 
 /// A curve that ends now, with a slider and marks over it.
 pub(super) fn html(curve: Curve, of: &'static str, slider: Html, marks: Html, start: String) -> Html {
-    html! {
-        <div class="course">
+    let curve = html! {
+        <>
             <svg class="course-curve" viewBox="0 0 1000 1000" preserveAspectRatio="none" role="img" aria-label={of}>
                 <path class="course-frame" d="M0 0H1000M0 1000H1000" />
                 <path class="course-area" d={curve.area} />
                 <path class="course-line" d={curve.line} />
             </svg>
-            { slider }
-            <div class="course-marks" aria-hidden="true">{ marks }</div>
             <div class="course-scale num" aria-hidden="true"><span>{ start }</span><span>{ "now" }</span></div>
-        </div>
-    }
+        </>
+    };
+    scale(curve, slider, marks)
 }
 
 /// What a mark says, and whether there is room for it behind the last one that was said. Places are in percent.

@@ -2,23 +2,22 @@
 //! to the present. What was when is known by [`super::model::history`], which moment is shown by [`super::model::time`].
 
 use super::course::{self, curve, words};
-use super::model::history::{Mark, Step};
+use super::model::history::Mark;
 use super::model::state::View;
 use super::model::time::{STEP_MS, Slider, Time, Turn, percent, span_us};
-use super::model::words::{time_of_day, zone};
+use super::model::words::zone;
 use super::panel::day::DayBar;
 use super::place::{Live, Msg};
 use super::session::{Model, clock_ms};
 use crate::format::age;
-use crate::{
-    browser::element,
-    ui::{Button, ButtonKind, IconName, Select},
-};
-use rumormill_core::Instant;
+use crate::ui::time_bar::{StepButton, TimeBar, mark, slider};
+use crate::ui::{Button, ButtonKind, IconName, Select};
 use yew::prelude::*;
 
 /// How far the bar can go back, in hours; without any, as far as this page has watched.
 const SPANS: [(&str, &str); 4] = [("", "Minutes"), ("1", "1 hour"), ("6", "6 hours"), ("24", "24 hours")];
+
+const GO_ON: StepButton = ("Go on from here, behind the present", IconName::Play, "p", "go-on");
 
 /// A moment of the past that is shown.
 #[derive(Debug)]
@@ -109,55 +108,23 @@ impl Live {
         let (clock, state) =
             self.time.words(now_us, self.events_behind(view).unwrap_or_default(), view.is_current());
         let is_gathering = view.around.past.is_some();
-        let button = |label: &'static str,
-                      icon,
-                      key: &'static str,
-                      testid: &'static str,
-                      title: &'static str,
-                      turn,
-                      idle| {
-            html! {
-                <Button {label} {icon} icon_only=true shortcut={key} {testid} {title} {idle}
-                    onclick={link.callback(move |()| Msg::Turn(turn))} />
+        let on_turn = link.callback(Msg::Turn);
+        let scale = match self.hours {
+            Some(hours) => {
+                html! { <DayBar model={self.session.model().clone()} revision={view.revisions.around} {hours} /> }
             }
+            None => self.course(&on_turn, now_us, first_us, &state),
         };
-        let (label, icon, kind) = match is_following {
-            true => ("Pause", IconName::Pause, ButtonKind::Plain),
-            false => ("Back to live", IconName::Last, ButtonKind::Primary),
+        let clock = html! {
+            <>
+                <button type="button" class="text-button live-zone" onclick={link.callback(|_: MouseEvent| Msg::Utc)} data-testid="live-zone"
+                    title={if self.is_utc { "Show your own time" } else { "Your time. Show UTC" }}>
+                    <b>{ clock }</b>{ " " }{ zone() }
+                </button><span class={if is_following { "muted" } else { "is-behind" }}>{ state }</span>
+            </>
         };
-        let at_start = shown_us <= first_us;
-        html! {
-            <section class="timebar live-time" aria-label="Time" data-testid="live-time" data-time={self.time.as_str()}>
-                if let Some(hours) = self.hours {
-                    <DayBar model={self.session.model().clone()} revision={view.revisions.around} {hours} />
-                } else {
-                    { self.course(ctx, now_us, first_us, &state) }
-                }
-                <Button {label} {icon} {kind} shortcut="Space" testid="live-follow"
-                    onclick={link.callback(|()| Msg::Turn(Turn::PauseOrFollow))} />
-                <p class="live-clock num" data-testid="live-clock">
-                    <button type="button" class="text-button live-zone" onclick={link.callback(|_: MouseEvent| Msg::Utc)} data-testid="live-zone"
-                        title={if self.is_utc { "Show your own time" } else { "Your time. Show UTC" }}>
-                        <b>{ clock }</b>{ " " }{ zone() }
-                    </button><span class={if is_following { "muted" } else { "is-behind" }}>{ state }</span>
-                </p>
-                if self.steps {
-                    <div class="transport">
-                        { button("As far back as is known", IconName::First, "g", "live-to-start", "As far back as this page knows",
-                            Turn::Step(Step::Start), at_start) }
-                        { button("Back one round", IconName::RoundBack, "[", "live-back-round", "Back one round of the node",
-                            Turn::Step(Step::BackRound), at_start) }
-                        { button("Back one event", IconName::StepBack, ",", "live-back-event", "Back one event",
-                            Turn::Step(Step::BackEvent), at_start) }
-                        { button("One event further", IconName::Step, ".", "live-event", "One event further",
-                            Turn::Step(Step::Event), is_following) }
-                        { button("One round further", IconName::Round, "]", "live-round", "One round further",
-                            Turn::Step(Step::Round), is_following) }
-                        { button("Go on from here", IconName::Play, "p", "live-go-on", "Let time pass from here, behind the present",
-                            Turn::GoOn, !matches!(self.time, Time::Still(_))) }
-                    </div>
-                }
-                <span class="spacer"></span>
+        let controls = html! {
+            <>
                 <label class="sr-only" for="live-hours">{ "The bar shows" }</label>
                 <Select testid="live-hours" id="live-hours" value={self.hours.map(|hours| hours.to_string()).unwrap_or_default()}
                     options={SPANS.map(|(hours, words)| (hours.into(), words.into())).to_vec()}
@@ -166,46 +133,45 @@ impl Live {
                     testid="live-replay" disabled={!view.is_current()} idle={is_gathering}
                     title="Play what the members themselves remember, messages included"
                     onclick={link.callback(|()| Msg::Replay)} />
-                <Button label="Single steps" icon={IconName::More} icon_only=true kind={ButtonKind::Quiet} testid="live-steps"
-                    pressed={Some(self.steps)} onclick={link.callback(|()| Msg::Steps)} />
-            </section>
+            </>
+        };
+        TimeBar {
+            prefix: "live-",
+            state: self.time.as_str(),
+            scale,
+            play: match is_following {
+                true => ("Pause", IconName::Pause, ButtonKind::Plain),
+                false => ("Back to live", IconName::Last, ButtonKind::Primary),
+            },
+            on_play: on_turn.reform(|()| Turn::PauseOrFollow),
+            clock,
+            shows_steps: self.steps,
+            on_show_steps: link.callback(|()| Msg::Steps),
+            can_go_back: shown_us > first_us,
+            can_go_on: !is_following,
+            on_step: on_turn.reform(Turn::Step),
+            more_steps: vec![(GO_ON, matches!(self.time, Time::Still(_)), on_turn.reform(|()| Turn::GoOn))],
+            controls,
         }
+        .html()
     }
 
     /// The course of the cluster, and the slider over it.
-    fn course(&self, ctx: &Context<Self>, now_us: u64, first_us: u64, state: &str) -> Html {
-        let span_us = span_us(now_us.saturating_sub(first_us));
-        let slider = Slider::new(first_us, now_us, span_us);
-        let value_ms = slider.value_ms(self.time, now_us);
-        let oninput = ctx.link().batch_callback(move |event: InputEvent| {
-            let ms = element::number(&event)?;
-            Some(Msg::Turn(slider.turn(ms as u64)))
-        });
-        let curve = curve(self.session.history().in_sync(), now_us.saturating_sub(span_us), now_us);
-        let slider = html! {
-            <input type="range" id="live-moment" min="0" max={slider.max_ms.to_string()}
-                step={STEP_MS.to_string()} value={value_ms.to_string()} {oninput} aria-label="Moment"
-                aria-valuetext={state.to_owned()} data-testid="live-scrubber" />
-        };
-        let start = format!("−{} min", span_us / 60_000_000);
-        course::html(
-            curve,
-            "Members that are up and in sync over time",
-            slider,
-            self.marks(now_us, span_us),
-            start,
-        )
-    }
-
-    fn marks(&self, now_us: u64, span_us: u64) -> Html {
+    fn course(&self, on_turn: &Callback<Turn>, now_us: u64, first_us: u64, state: &str) -> Html {
+        let (history, span_us) = (self.session.history(), span_us(now_us.saturating_sub(first_us)));
+        let range = Slider::new(first_us, now_us, span_us);
+        let (value_ms, on_seek) =
+            (range.value_ms(self.time, now_us), on_turn.reform(move |ms| range.turn(ms)));
+        let slider = slider("live-scrubber", value_ms, range.max_ms, STEP_MS, state.to_owned(), on_seek);
         let mut free_from = 0.0;
-        let mark = |(at_us, mark): &(u64, Mark)| {
+        let marks = history.marks().map(|(at_us, what)| {
             let at = percent(*at_us, now_us, span_us);
-            let (what, has_room) = words(mark, at, &mut free_from);
-            let title = format!("{what} at {}", time_of_day(Instant::from_micros(*at_us)));
-            let class = if matches!(mark, Mark::Down(_)) { "mark mark-fault" } else { "mark" };
-            html! { <i {class} style={format!("left:{at:.2}%")} {title}>{ has_room.then_some(what) }</i> }
-        };
-        html! { <>{ for self.session.history().marks().map(mark) }</> }
+            let (words, has_room) = words(what, at, &mut free_from);
+            let class = if matches!(what, Mark::Down(_)) { "mark mark-fault" } else { "mark" };
+            mark(class, at, has_room.then_some(words))
+        });
+        let curve = curve(history.in_sync(), now_us.saturating_sub(span_us), now_us);
+        let start = format!("−{} min", span_us / 60_000_000);
+        course::html(curve, "Members that are up and in sync over time", slider, marks.collect(), start)
     }
 }

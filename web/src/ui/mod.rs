@@ -19,6 +19,7 @@ mod icon;
 pub mod settings;
 pub mod sentences;
 pub mod events;
+pub mod time_bar;
 
 pub use badge::{Badge, SourceBar, Tone};
 pub use button::{Button, ButtonKind};

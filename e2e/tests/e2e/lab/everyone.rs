@@ -12,7 +12,7 @@ use serde_json::json;
 const OVER_THE_TIME: &str =
     "const middle = document.querySelectorAll('.lab-picture, .lab-picture :is(.picture-body, .table-frame)');
     const bottoms = [...middle].map((element) => element.getBoundingClientRect().bottom);
-    return Math.max(...bottoms) - document.querySelector('.lab-time').getBoundingClientRect().top";
+    return Math.max(...bottoms) - document.querySelector('.lab .timebar').getBoundingClientRect().top";
 
 async fn is_chosen(browser: &Browser, view: &str) {
     until(&format!("the view {view}"), LIMIT, async || (chosen_view(browser).await == view).then_some(()))

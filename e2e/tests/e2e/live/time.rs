@@ -18,7 +18,7 @@ async fn the_page_pauses_goes_back_and_follows_again() {
     browser.text("[data-testid=live-value-color]", |text| text == "teal").await;
 
     // What happens while the page is paused is not seen, but counted.
-    click(&browser, "live-follow").await;
+    click(&browser, "live-play").await;
     is_at(&browser, "paused").await;
     let (status, _) = cluster.send(2, Method::PUT, "keys/color", &json!({ "value": "red" })).await;
     assert_eq!(status, 200);
@@ -28,7 +28,7 @@ async fn the_page_pauses_goes_back_and_follows_again() {
         .await;
     let shown = "return document.querySelector('[data-testid=live-value-color]').textContent";
     assert_eq!(browser.script(shown, vec![]).await, json!("teal"));
-    click(&browser, "live-follow").await;
+    click(&browser, "live-play").await;
     is_at(&browser, "following").await;
     browser.text("[data-testid=live-value-color]", |text| text == "red").await;
 

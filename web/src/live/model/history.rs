@@ -8,6 +8,8 @@ use crate::live::model::state::View;
 use rumormill_core::{Event, NodeId, Status, TraceEvent, TraceRecord};
 use std::{collections::VecDeque, rc::Rc};
 
+pub use crate::ui::time_bar::Step;
+
 /// How far back one can look, in microseconds of the observed node's clock: ten minutes.
 pub const KEPT_US: u64 = 600_000_000;
 
@@ -60,21 +62,6 @@ pub struct History {
     seen: u64,
     /// The newest moment that the observed node told of. Clocks are compared roughly, so others may seem to be ahead of it.
     now_us: u64,
-}
-
-/// Where a step through time leads.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
-    /// To the event before.
-    BackEvent,
-    /// To the next event.
-    Event,
-    /// To the round of the observed node before.
-    BackRound,
-    /// To its next round.
-    Round,
-    /// As far back as is known.
-    Start,
 }
 
 impl History {

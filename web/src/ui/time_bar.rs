@@ -1,0 +1,103 @@
+//! The bar of time. A curve is the scale of its slider, so any moment is a click away. Below stand the main button, the
+//! clock, and on demand single steps either way. What a moment or a step is, each place decides.
+
+use super::{Button, ButtonKind, IconName};
+use crate::browser::element;
+use yew::prelude::*;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Step {
+    /// As far back as is known.
+    Start,
+    BackRound,
+    BackEvent,
+    Event,
+    Round,
+}
+
+/// A button's label, icon, key and `data-testid`.
+pub type StepButton = (&'static str, IconName, &'static str, &'static str);
+
+const STEPS: [(Step, StepButton); 5] = [
+    (Step::Start, ("To the start", IconName::First, "g", "to-start")),
+    (Step::BackRound, ("Back one round", IconName::RoundBack, "[", "back-round")),
+    (Step::BackEvent, ("Back one event", IconName::StepBack, ",", "back-event")),
+    (Step::Event, ("One event further", IconName::Step, ".", "step-event")),
+    (Step::Round, ("One round further", IconName::Round, "]", "step-round")),
+];
+
+#[derive(Debug)]
+pub struct TimeBar {
+    /// Stands before each `data-testid`.
+    pub prefix: &'static str,
+    /// How time goes, in a word for tests.
+    pub state: &'static str,
+    /// A [`scale`], and what else takes a whole row.
+    pub scale: Html,
+    /// The button that stops time or lets it go on.
+    pub play: (&'static str, IconName, ButtonKind),
+    pub on_play: Callback<()>,
+    pub clock: Html,
+    pub shows_steps: bool,
+    pub on_show_steps: Callback<()>,
+    pub can_go_back: bool,
+    pub can_go_on: bool,
+    pub on_step: Callback<Step>,
+    /// The place's own steps, each with whether it is possible now.
+    pub more_steps: Vec<(StepButton, bool, Callback<()>)>,
+    /// The place's own controls, at the right end.
+    pub controls: Html,
+}
+
+impl TimeBar {
+    pub fn html(self) -> Html {
+        let id = |name: &str| [self.prefix, name].concat();
+        let steps = STEPS.into_iter().map(|(step, button)| {
+            let is_possible =
+                if matches!(step, Step::Event | Step::Round) { self.can_go_on } else { self.can_go_back };
+            (button, is_possible, self.on_step.reform(move |()| step))
+        });
+        let steps = steps.chain(self.more_steps).map(|((label, icon, shortcut, name), is_possible, onclick)| {
+            html! { <Button {label} {icon} icon_only=true {shortcut} testid={id(name)} idle={!is_possible} {onclick} /> }
+        });
+        let (label, icon, kind) = self.play;
+        html! {
+            <section class="timebar" aria-label="Time" data-testid={id("time")} data-time={self.state}>
+                { self.scale }
+                <Button {label} {icon} {kind} shortcut="Space" testid={id("play")} onclick={self.on_play} />
+                <p class="clock num" data-testid={id("clock")}>{ self.clock }</p>
+                if self.shows_steps {
+                    <div class="transport">{ for steps }</div>
+                }
+                { self.controls }
+                <Button label="Single steps" icon={IconName::More} icon_only=true kind={ButtonKind::Quiet} testid={id("steps")}
+                    pressed={self.shows_steps} onclick={self.on_show_steps} />
+            </section>
+        }
+    }
+}
+
+/// A curve with a [`slider`] and [`mark`]s over it.
+pub fn scale(curve: Html, slider: Html, marks: Html) -> Html {
+    html! { <div class="course">{ curve }{ slider }<div class="course-marks" aria-hidden="true">{ marks }</div></div> }
+}
+
+/// From 0 to `max`, in any unit. `spoken` is the moment as a screen reader says it.
+pub fn slider(
+    testid: &'static str,
+    value: u64,
+    max: u64,
+    step: u64,
+    spoken: String,
+    on: Callback<u64>,
+) -> Html {
+    let oninput = on.reform(move |event: InputEvent| element::number(&event).map_or(value, |to| to as u64));
+    html! {
+        <input type="range" min="0" max={max.to_string()} step={step.to_string()} value={value.to_string()} {oninput}
+            aria-label="Moment" aria-valuetext={spoken} data-testid={testid} />
+    }
+}
+
+pub fn mark(class: &'static str, percent: f64, words: Option<String>) -> Html {
+    html! { <i {class} style={format!("left:{percent:.2}%")}>{ words }</i> }
+}
