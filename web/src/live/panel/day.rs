@@ -1,12 +1,12 @@
 //! The bar of time for hours: how many members were up in each minute that nodes remember, and where incidents began. Of those
 //! minutes only counts are known, so the slider tells them and leaves the rest of the page as it is.
 
-use crate::browser::element;
 use crate::format::{bytes, counted};
 use crate::live::course::{self, curve};
 use crate::live::model::time::percent;
 use crate::live::model::{remembered, words};
 use crate::live::session::Model;
+use crate::ui::time_bar::{mark, slider};
 use rumormill_api::MinuteView;
 use yew::prelude::*;
 
@@ -48,17 +48,13 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
             remembered::sentence(incident, now_us)
         );
     }
-    let marks = incidents.iter().filter(|incident| incident.since_us >= start_us).map(|incident| {
-        html! { <i class="mark mark-fault" style={format!("left:{:.2}%", percent(incident.since_us, now_us, now_us - start_us))}></i> }
-    });
-    let oninput = Callback::from(move |event: InputEvent| {
-        let step = element::number(&event).map(|step| step as u64).filter(|step| *step < steps);
-        chosen_us.set(step.map(|step| start_us + step * MINUTE_US));
-    });
-    let slider = html! {
-        <input type="range" min="0" max={steps.to_string()} value={(at_us - start_us).div_ceil(MINUTE_US).to_string()} {oninput}
-            aria-label="Minute" aria-valuetext={said.clone()} data-testid="live-day" />
-    };
+    let marks = incidents
+        .iter()
+        .filter(|incident| incident.since_us >= start_us)
+        .map(|incident| mark("mark mark-fault", percent(incident.since_us, now_us, now_us - start_us), None));
+    let on_seek =
+        Callback::from(move |step| chosen_us.set((step < steps).then(|| start_us + step * MINUTE_US)));
+    let slider = slider("live-day", (at_us - start_us).div_ceil(MINUTE_US), steps, 1, said.clone(), on_seek);
     html! {
         <>
             <p class="live-minute num" data-testid="live-minute">{ said }</p>
