@@ -337,12 +337,21 @@ impl Session {
     }
 
     fn handle(&mut self, happened: Happened) {
+        self.note_choice(&happened, clock_ms());
         let luck = u64::from(random_u32() % 100);
         match self.connection.handle(happened, luck, clock_ms()) {
             None => {}
             Some(Todo::HangUp) => self.hang_up(),
             Some(Todo::Dial(address)) => self.dial(&address),
             Some(Todo::Probe(address)) => self.probe(&address),
+        }
+    }
+
+    /// A node that still speaks when the page turns away from it is not lost.
+    fn note_choice(&self, happened: &Happened, now_ms: u64) {
+        let speaks = self.connection.is_live() && self.connection.late_ms(now_ms).is_none();
+        if speaks && matches!(happened, Happened::Wanted(_) | Happened::Ended) {
+            self.model.view.borrow_mut().feed.close();
         }
     }
 
@@ -387,6 +396,31 @@ pub(super) fn clock_ms() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::live::dial::address::PageOrigin;
+    use crate::live::fixtures::{own, snapshot, status};
+    use crate::live::model::feed::What;
+
+    #[test]
+    fn a_connection_is_listed_as_lost_only_if_it_was() {
+        let wanted = || Happened::Wanted(NodeAddress::parse("h:1", PageOrigin::Plain).expect("an address"));
+        let check = |happened, now_ms, expected| {
+            let mut session = Session::new(Callback::noop());
+            for before in [wanted(), Happened::Opened, Happened::Heard] {
+                session.connection.handle(before, 0, 0);
+            }
+            let view = Rc::clone(&session.model.view);
+            view.borrow_mut().apply(snapshot(0, status("a", 1), vec![own("a")]), 0);
+            view.borrow_mut().feed.add(Vec::new(), 1);
+            session.note_choice(&happened, now_ms);
+            session.hang_up();
+            let listed: Vec<_> = view.borrow().feed.lines().skip(1).map(|line| line.what.clone()).collect();
+            assert_eq!(listed, [expected], "{happened:?} at {now_ms}");
+        };
+        check(wanted(), 100, What::Closed);
+        check(Happened::Ended, 100, What::Closed);
+        check(wanted(), 5_000, What::Gap);
+        check(Happened::Closed { code: 1006, reason: String::new() }, 100, What::Gap);
+    }
 
     #[test]
     fn before_the_nodes_first_word_there_is_no_moment_to_stand_still_at() {

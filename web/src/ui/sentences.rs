@@ -269,10 +269,16 @@ fn node_event(who: &str, event: &Event) -> String {
             let how = if *dialed { "opened a link to" } else { "took a link from" };
             format!("{who} {how} {peer}")
         }
-        Event::LinkDown { peer, reason, .. } => {
-            let peer = peer.as_ref().map_or("an unknown peer", NodeId::as_str);
+        Event::LinkDown { peer: Some(peer), reason, .. } => {
             format!("{who} has no link with {peer}: {reason}")
         }
+        // The engine puts the address of a seed that never said its name at the end of the reason.
+        Event::LinkDown { reason, .. } => match reason.rsplit_once(", at ") {
+            Some((why, seed)) if !seed.contains(' ') => {
+                format!("{who} has no link with the seed {seed}: {why}")
+            }
+            _ => format!("{who} lost a link before the other end said its name: {reason}"),
+        },
         Event::Member { id, status, was, incarnation } if *was == Some(*status) => {
             format!("{}, incarnation {}", member(who, id, *status, *was), incarnation.0)
         }
@@ -400,6 +406,19 @@ mod tests {
         check(TraceEvent::Node(down), Topic::Member, "n1 believes that n9 is down");
         let cut = TraceEvent::Cut((0..6).map(|n| id(&format!("n{n}"))).collect());
         check(cut, Topic::Fault, "The network was cut around n0, n1, n2, n3 and 2 more");
+    }
+
+    #[test]
+    fn a_seed_that_does_not_answer_is_called_by_its_address() {
+        let down = |reason: &'static str, text| {
+            check(
+                TraceEvent::Node(Event::LinkDown { peer: None, code: None, reason: reason.into() }),
+                Topic::Link,
+                text,
+            )
+        };
+        down("no answer, at ws://h:1", "n1 has no link with the seed ws://h:1: no answer");
+        down("full, at most 9", "n1 lost a link before the other end said its name: full, at most 9");
     }
 
     #[test]

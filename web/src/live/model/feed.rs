@@ -45,6 +45,8 @@ pub enum What {
     Untold(NodeId),
     /// The connection was lost; nothing is known of what happened until the next line.
     Gap,
+    /// The user ended the connection, or chose another node.
+    Closed,
     /// The view is another node's from here on.
     Through(NodeId),
 }
@@ -139,10 +141,16 @@ impl Feed {
 
     /// The connection was lost.
     pub fn interrupt(&mut self) {
-        let is_told = matches!(self.lines.back().map(|line| &line.what), None | Some(What::Gap));
+        let is_told =
+            matches!(self.lines.back().map(|line| &line.what), None | Some(What::Gap | What::Closed));
         if !is_told {
             self.push(What::Gap);
         }
+    }
+
+    /// The connection is about to be ended on purpose.
+    pub fn close(&mut self) {
+        self.push(What::Closed);
     }
 
     /// The view is another node's from now on.
