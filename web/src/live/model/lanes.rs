@@ -178,7 +178,7 @@ impl Lanes {
                     lanes.dropped += if last_us >= from_us { *count } else { 0 };
                 }
                 What::Untold(_) => lanes.is_cut |= last_us >= from_us,
-                What::Gap | What::Through(_) => {
+                What::Gap | What::Closed | What::Through(_) => {
                     noted.breaks.0 += 1;
                     lanes.breaks_us.extend((last_us >= from_us).then_some(last_us));
                 }
