@@ -154,8 +154,8 @@ pub enum Msg {
     Elsewhere,
     /// Stay with this one.
     Here,
-    /// Ask the node to write, or the tab's member.
-    Command(Command),
+    /// Ask the node to write, or the tab's member; perhaps with a time to live, in milliseconds.
+    Command((Command, Option<u64>)),
     /// The worker of the tab's member said something, in this turn.
     Tab(u64, member::Word),
     /// Let this tab be a member.
@@ -413,7 +413,7 @@ impl Component for Live {
             Msg::Steps => self.steps = !self.steps,
             Msg::Here => self.is_elsewhere = false,
             Msg::Elsewhere => (self.is_elsewhere, self.focus) = (true, Some(ADDRESS_ID)),
-            Msg::Command(ask) => self.ask(ask),
+            Msg::Command((ask, ttl_ms)) => self.ask(ask, ttl_ms),
             Msg::Tab(turn, word) => {
                 if let Some((id, outcome)) = self.tab.hear(turn, word) {
                     self.session.noted(id, outcome);

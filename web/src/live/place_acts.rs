@@ -111,15 +111,15 @@ impl Live {
         }
     }
 
-    pub(super) fn ask(&mut self, ask: Command) {
+    pub(super) fn ask(&mut self, ask: Command, ttl_ms: Option<u64>) {
         // Whoever writes does it now, and wants to see what comes of it.
         self.turn(Turn::Follow);
         if !self.writes_as_tab {
-            self.session.ask(ask);
+            self.session.ask(ask, ttl_ms);
             return;
         }
         let id = self.session.note(ask.clone());
-        if !self.tab.write(id, &ask) {
+        if !self.tab.write(id, &ask, ttl_ms) {
             let outcome = Reply::Refused("this tab is no member, so a write would reach nobody".to_owned());
             self.session.noted(id, outcome);
         }

@@ -14,7 +14,7 @@ use crate::browser::{
     socket::{Seen, Socket, SocketEvent, look_at},
     time::{date_ms, now_ms, random_u32},
 };
-use rumormill_api::{Command, OBSERVE_SUBPROTOCOL, Reply, Request, ServerMessage};
+use rumormill_api::{Command, OBSERVE_SUBPROTOCOL, Reply, Request, RequestWithTtl, ServerMessage};
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
@@ -172,7 +172,7 @@ impl Session {
     }
 
     /// Asks the node to write. False if there is no connection to ask through.
-    pub(super) fn ask(&mut self, ask: Command) -> bool {
+    pub(super) fn ask(&mut self, ask: Command, ttl_ms: Option<u64>) -> bool {
         let Some(socket) = self.socket.as_ref().filter(|_| self.connection.is_live()) else { return false };
         let mut view = self.model.view.borrow_mut();
         let now_ms = clock_ms();
@@ -182,8 +182,7 @@ impl Session {
         if let Some(own) = view.node().cloned() {
             view.around.prepare(&request, &own, clock_us, now_ms);
         }
-        let text = serde_json::to_string(&request).expect("a request is plain data");
-        if !socket.send(&text) {
+        if !send(socket, request, ttl_ms) {
             view.requests.interrupt();
         }
         true
@@ -260,9 +259,9 @@ impl Session {
         let Some(socket) = self.socket.as_ref().filter(|_| self.connection.is_live()) else { return };
         let mut view = self.model.view.borrow_mut();
         for request in questions(&mut view, clock_ms()) {
-            // If it is not sent, the connection is lost, and that is told by itself.
-            let _ = socket.send(&serde_json::to_string(&request).expect("a request is plain data"));
             view.revisions.around += u64::from(matches!(request.command, Command::Configure { .. }));
+            // If it is not sent, the connection is lost, and that is told by itself.
+            send(socket, request, None);
         }
     }
 
@@ -386,6 +385,11 @@ impl Session {
             on_word.emit((turn, Word::Found(finding)));
         });
     }
+}
+
+fn send(socket: &Socket, Request { id, command }: Request, ttl_ms: Option<u64>) -> bool {
+    let request = RequestWithTtl { id, command, ttl_ms };
+    socket.send(&serde_json::to_string(&request).expect("a request is plain data"))
 }
 
 /// The page's clock in whole milliseconds.

@@ -5,8 +5,8 @@ use super::protocol::{Change, End, Heard, Join, Order, Reads, Report, Standing};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
-    Address, CloseCode, Codec, Engine, EngineConfig, Event, Generation, Input, Instant, Kind, LinkId, NodeId,
-    Output, State, Status, Store, Value,
+    Address, CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, Instant, Kind,
+    LinkId, NodeId, Output, State, Status, Store, Value,
 };
 use std::collections::VecDeque;
 use std::mem;
@@ -145,7 +145,10 @@ impl Machine {
             Value::json(&value).map_err(|error| error.to_string())
         };
         let (kind, changed) = match change {
-            Change::Set(text) => (Kind::Register, engine.set(&key, value(text)?, None, now).map(|()| true)),
+            Change::Set(text, ttl_ms) => {
+                let ttl = ttl_ms.map(Duration::from_millis);
+                (Kind::Register, engine.set(&key, value(text)?, ttl, now).map(|()| true))
+            }
             Change::Put(text) => (Kind::MultiValue, engine.put(&key, value(text)?, None, now).map(|()| true)),
             Change::Increment(by) => (Kind::Counter, engine.increment(&key, by, None, now).map(|_| true)),
             Change::Add(text) => (Kind::Set, engine.add(&key, &value(text)?, None, now)),
@@ -275,8 +278,8 @@ fn text(reading: &Reading<'_>) -> String {
     }
 }
 
-fn micros(span: u64) -> rumormill_core::Duration {
-    rumormill_core::Duration::from_micros(span)
+fn micros(span: u64) -> Duration {
+    Duration::from_micros(span)
 }
 
 #[cfg(test)]

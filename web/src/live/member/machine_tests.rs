@@ -158,7 +158,7 @@ fn a_tab_joins_writes_and_is_read_elsewhere() {
     );
 
     let write = |id, key: &str, change| Order::Write { id, key: key.to_owned(), change };
-    pair.order(write(1, "color", Change::Set("\"teal\"".to_owned())));
+    pair.order(write(1, "color", Change::Set("\"teal\"".to_owned(), None)));
     pair.order(write(2, "visits", Change::Increment(3)));
     pair.order(write(3, "tags", Change::Add("1".to_owned())));
     pair.pass(1);
@@ -172,6 +172,9 @@ fn a_tab_joins_writes_and_is_read_elsewhere() {
         assert!(pair.reports.contains(&Report::Wrote { id, outcome }), "{:#?}", pair.reports);
     }
     assert_eq!(pair.standing().store, pair.node.state().version().hash.0);
+    pair.order(write(4, "color", Change::Set("1".to_owned(), Some(2_000))));
+    pair.pass(4);
+    assert!(pair.node.state().register(&key("color")).is_none(), "it has expired");
 }
 
 #[test]
@@ -187,8 +190,8 @@ fn what_cannot_be_written_is_refused_and_the_member_goes_on() {
     assert!(refused(&pair, 1), "no member yet");
     pair.join("c", "tab-1");
     pair.order(write(2, "", Change::Increment(1)));
-    pair.order(write(3, "k", Change::Set("{".to_owned())));
-    pair.order(write(4, "k", Change::Set("1".to_owned())));
+    pair.order(write(3, "k", Change::Set("{".to_owned(), None)));
+    pair.order(write(4, "k", Change::Set("1".to_owned(), None)));
     pair.order(write(5, "k", Change::Increment(1)));
     assert_eq!([2, 3, 4, 5].map(|id| refused(&pair, id)), [true, true, false, true]);
     pair.tab.handle(Happened::Told(vec![250]), pair.now);

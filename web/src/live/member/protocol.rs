@@ -46,8 +46,8 @@ impl Join {
 /// What may be done to a key. Values are JSON text, because JSON values do not travel in postcard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Set a register.
-    Set(String),
+    /// Set a register, perhaps with a time to live in milliseconds.
+    Set(String, Option<u64>),
     /// Write to a multi-value register, in place of all that the member has seen there.
     Put(String),
     /// Add to a counter.

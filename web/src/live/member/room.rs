@@ -79,7 +79,7 @@ impl Component for Room {
                     self.green = Some(Timeout::new(GREEN_MS, move || link.send_message(Msg::Fade)));
                 }
             }
-            Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 })),
+            Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 }, None)),
             Msg::Fade => self.green = None,
         }
         true

@@ -95,10 +95,10 @@ impl Tab {
     }
 
     /// Writes as the member. False if there is none.
-    pub(in crate::live) fn write(&self, id: u64, ask: &Command) -> bool {
+    pub(in crate::live) fn write(&self, id: u64, ask: &Command, ttl_ms: Option<u64>) -> bool {
         let key = ask.key().to_owned();
         let change = match ask {
-            Command::Set { value, .. } => Change::Set(value.to_string()),
+            Command::Set { value, .. } => Change::Set(value.to_string(), ttl_ms),
             Command::Put { value, .. } => Change::Put(value.to_string()),
             Command::Add { element, .. } => Change::Add(element.to_string()),
             Command::Remove { element, .. } => Change::Remove(element.to_string()),

@@ -3,10 +3,10 @@
 
 use crate::format::{age, counted};
 use crate::lab::model::story;
-use crate::live::model::requests::{shown, shown_key, typed};
+use crate::live::model::requests::{shown, shown_key};
 use crate::live::model::state::{SeenEntry, View};
 use crate::live::model::words;
-use crate::live::panel::write_form::{CONTENT_ID, Draft, WriteForm};
+use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, write_form};
 use crate::live::session::Model;
 use crate::{
     browser::page,
@@ -37,8 +37,7 @@ pub(in crate::live) struct KeysProps {
     pub now_ms: u64,
     /// Is there a connection to write through?
     pub can_write: bool,
-    /// Command the node to write.
-    pub on_ask: Callback<Command>,
+    pub on_ask: Callback<Write>,
     /// The key of which it is shown who has what stands there.
     pub sought: Option<String>,
     /// Show that of another key, or of none.
@@ -55,14 +54,14 @@ pub(in crate::live) struct KeysProps {
 #[component]
 pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let list = use_list("live-entries");
-    let draft = use_latest(Draft::default);
+    let draft = use_latest(|| (Draft::default(), None));
     let doomed = use_state(|| None::<String>);
     let opened = use_state(|| None::<String>);
     let view = props.model.view.borrow();
     let on_draft = {
         let draft = draft.clone();
         Callback::from(move |new: Draft| {
-            draft.change(|draft| *draft = new);
+            draft.change(|draft| *draft = (new, None));
             page::focus(CONTENT_ID);
         })
     };
@@ -78,8 +77,7 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let found = view.entries.values().filter(|entry| list.finds(&[&entry.view.key]));
     html! {
         <Panel title={if count == 0 { "Keys".to_owned() } else { counted(count, "key", "keys") }} testid="live-keys" class="live-keys" {actions}>
-            <WriteForm model={props.model.clone()} revision={props.revision.1} draft={draft.get().clone()} latest={draft.clone()}
-                can_write={props.can_write} on_ask={props.on_ask.clone()} />
+            { write_form(&draft, &props.model, props.can_write, &props.on_ask) }
             <div class="live-keys-list" tabindex="0" role="region" aria-label="Entries">
                 if count == 0 {
                     <Empty title="No keys yet">
@@ -115,38 +113,23 @@ fn entry_row(
     let text = shown(&seen.value);
     let is_fresh =
         entry.changed_ms.is_some_and(|changed| props.now_ms.saturating_sub(changed) < FRESH_FOR_MS);
+    let edit = || {
+        let draft = Draft::editing(seen, view.node_clock_us(props.now_ms));
+        on_draft.reform(move |()| draft.clone())
+    };
+    let button = |verb: &str, icon, name: &str, onclick: Callback<()>| {
+        html! {
+            <Button label={format!("{verb} {}", seen.key)} {icon} icon_only=true kind={ButtonKind::Quiet}
+                disabled={!props.can_write} {onclick} testid={format!("live-{name}-{}", seen.key)} />
+        }
+    };
     let act = match seen.kind {
         Kind::Counter => {
             let ask = Command::Increment { key: seen.key.clone(), by: 1 };
-            let onclick = props.on_ask.reform(move |()| ask.clone());
-            html! {
-                <Button label={format!("Add 1 to {}", seen.key)} icon={IconName::Plus} icon_only=true
-                    kind={ButtonKind::Quiet} disabled={!props.can_write} {onclick}
-                    testid={format!("live-add-{}", seen.key)} />
-            }
+            button("Add 1 to", IconName::Plus, "add", props.on_ask.reform(move |()| (ask.clone(), None)))
         }
-        Kind::Register => {
-            let draft = Draft::Set {
-                key: seen.key.clone(),
-                value: typed(&seen.value),
-                stood: Some(seen.value.clone()),
-            };
-            let onclick = on_draft.reform(move |()| draft.clone());
-            html! {
-                <Button label={format!("Edit {}", seen.key)} icon={IconName::Write} icon_only=true
-                    kind={ButtonKind::Quiet} disabled={!props.can_write} {onclick}
-                    testid={format!("live-edit-{}", seen.key)} />
-            }
-        }
-        Kind::Set => {
-            let draft = Draft::Insert { key: seen.key.clone(), element: String::new() };
-            let onclick = on_draft.reform(move |()| draft.clone());
-            html! {
-                <Button label={format!("Put something into {}", seen.key)} icon={IconName::Plus} icon_only=true
-                    kind={ButtonKind::Quiet} disabled={!props.can_write} {onclick}
-                    testid={format!("live-insert-{}", seen.key)} />
-            }
-        }
+        Kind::Register => button("Edit", IconName::Write, "edit", edit()),
+        Kind::Set => button("Put something into", IconName::Plus, "insert", edit()),
         Kind::MultiValue => Html::default(),
     };
     let who = {
@@ -180,8 +163,7 @@ fn entry_row(
                         { is_sure(&seen.key, props, doomed) }
                     } else {
                         { who }{ act }
-                        <Button label={format!("Delete {}", seen.key)} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
-                            disabled={!props.can_write} onclick={choose::<()>(doomed, Some(seen.key.clone()))} testid={format!("live-delete-{}", seen.key)} />
+                        { button("Delete", IconName::Close, "delete", choose(doomed, Some(seen.key.clone()))) }
                     }
                 </td>
             </tr>
@@ -228,7 +210,7 @@ fn is_sure(key: &str, props: &KeysProps, doomed: &Chosen) -> Html {
     let (ask, on_ask, on_done) =
         (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), choose(doomed, None));
     let onclick = Callback::from(move |()| {
-        on_ask.emit(ask.clone());
+        on_ask.emit((ask.clone(), None));
         on_done.emit(());
     });
     html! {
@@ -254,7 +236,7 @@ fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
             false => ("Take out", Command::Remove { key: seen.key.clone(), element: value.clone() }),
         };
         let text = shown(value);
-        let onclick = props.on_ask.reform(move |_: MouseEvent| ask.clone());
+        let onclick = props.on_ask.reform(move |_: MouseEvent| (ask.clone(), None));
         html! {
             <li>
                 <bdi class="entry-value mono">{ &text }</bdi>

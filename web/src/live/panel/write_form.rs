@@ -1,15 +1,15 @@
 //! The form that asks the node to set a key or to add to a counter, and what came of the latest requests. It checks
 //! what can be checked without the node; everything else the node decides.
 
-use crate::live::model::requests::{Asked, Fate, shown, shown_key, value_from};
+use crate::live::model::requests::{Asked, Fate, shown, shown_key, typed, value_from};
 use crate::live::model::shortcuts::WRITE_ID;
 use crate::live::model::state::View;
 use crate::live::session::Model;
 use crate::{
     browser::element,
-    ui::{Button, ButtonKind, Choice, Latest, Segmented},
+    ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField},
 };
-use rumormill_api::Command;
+use rumormill_api::{Command, EntryView};
 use rumormill_core::Kind;
 use serde_json::Value;
 use yew::prelude::*;
@@ -20,67 +20,65 @@ pub(in crate::live) const CONTENT_ID: &str = "live-write-content";
 /// How many of the latest requests are shown.
 const FATES_MAX: usize = 3;
 
-/// What is about to be written.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::live) enum Draft {
-    /// Set a register.
-    Set {
-        /// The key as typed.
-        key: String,
-        /// The value as typed.
-        value: String,
-        /// What stood there when somebody began to edit it, or wrote it from here.
-        stood: Option<Value>,
-    },
-    /// Add to a counter.
-    Add {
-        /// The counter's key as typed.
-        key: String,
-        /// How much, as typed.
-        by: String,
-    },
-    /// Add an element to a set.
-    Insert {
-        /// The key as typed.
-        key: String,
-        /// The element as typed.
-        element: String,
-    },
+/// A year, as nodes allow.
+const TTL_S_MAX: u64 = 365 * 24 * 3_600;
+
+/// A command, and the time to live of what it sets in milliseconds.
+pub(super) type Write = (Command, Option<u64>);
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Verb {
+    #[default]
+    Set,
+    /// To a counter.
+    Add,
+    /// Into a set.
+    Insert,
 }
 
-impl Default for Draft {
-    fn default() -> Self {
-        Self::Set { key: String::new(), value: String::new(), stood: None }
-    }
+/// What is about to be written, as it is typed.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(in crate::live) struct Draft {
+    verb: Verb,
+    key: String,
+    content: String,
+    /// What stood there when somebody began to edit it, or wrote it from here.
+    stood: Option<Value>,
+    /// Empty for a value that stays; none where the key did not expire either.
+    ttl_s: Option<String>,
 }
 
 impl Draft {
-    fn key(&self) -> &str {
-        match self {
-            Self::Set { key, .. } | Self::Add { key, .. } | Self::Insert { key, .. } => key,
+    /// The draft that changes a register, or puts something into a set. `now_us` is the node's clock.
+    pub(super) fn editing(entry: &EntryView, now_us: u64) -> Self {
+        let key = entry.key.clone();
+        if entry.kind == Kind::Set {
+            return Self { verb: Verb::Insert, key, ..Self::default() };
         }
+        let (content, stood) = (typed(&entry.value), Some(entry.value.clone()));
+        Self { verb: Verb::Set, key, content, stood, ttl_s: left_s(entry, now_us) }
     }
 
-    /// Is a text of several lines typed?
     fn has_lines(&self) -> bool {
-        matches!(self, Self::Set { value: text, .. } | Self::Insert { element: text, .. } if text.contains('\n'))
+        self.verb != Verb::Add && self.content.contains('\n')
     }
 
-    fn with_key(&self, key: String) -> Self {
-        match self {
-            Self::Set { value, .. } => Self::Set { key, value: value.clone(), stood: None },
-            Self::Add { by, .. } => Self::Add { key, by: by.clone() },
-            Self::Insert { element, .. } => Self::Insert { key, element: element.clone() },
-        }
+    /// A blank at an end is a slip, unless there is such a key.
+    fn meant_key(&self, view: &View) -> String {
+        if view.register(&self.key).is_some() { &self.key } else { self.key.trim() }.to_owned()
     }
 
-    fn with_content(&self, content: String) -> Self {
-        match self {
-            Self::Set { key, stood, .. } => {
-                Self::Set { key: key.clone(), value: content, stood: stood.clone() }
-            }
-            Self::Add { key, .. } => Self::Add { key: key.clone(), by: content },
-            Self::Insert { key, .. } => Self::Insert { key: key.clone(), element: content },
+    /// How long the value has left that this would replace, if it expires.
+    fn left_s(&self, view: &View, now_ms: u64) -> Option<String> {
+        let entry = view.entries.get(&(self.meant_key(view), Kind::Register))?;
+        left_s(&entry.view, view.node_clock_us(now_ms)).filter(|_| self.verb == Verb::Set)
+    }
+
+    fn ttl_ms(&self) -> Result<Option<u64>, String> {
+        match self.ttl_s.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(str::parse) {
+            None => Ok(None),
+            Some(Ok(seconds @ 1..=TTL_S_MAX)) => Ok(Some(seconds * 1_000)),
+            Some(_) => Err("A value expires in whole seconds, from 1 up to a year.".to_owned()),
         }
     }
 
@@ -88,15 +86,14 @@ impl Draft {
     ///
     /// # Errors
     /// What is missing, or has changed meanwhile, in words.
-    pub(in crate::live) fn ask(&mut self, view: &View) -> Result<Command, String> {
-        let typed = self.key();
-        // A blank at an end is a slip, unless there is such a key.
-        let key = if view.register(typed).is_some() { typed } else { typed.trim() }.to_owned();
+    fn ask(&mut self, view: &View) -> Result<Command, String> {
+        let key = self.meant_key(view);
         if key.is_empty() {
             return Err("Name a key first, for example config/color.".to_owned());
         }
-        match self {
-            Self::Set { value, stood, .. } => {
+        let Self { verb, content, stood, .. } = self;
+        match verb {
+            Verb::Set => {
                 let now = view.register(&key);
                 let is_mine = stood.is_none() || view.requests.is_pending();
                 if !is_mine && stood.as_ref() != now {
@@ -107,15 +104,13 @@ impl Draft {
                         shown_key(&key)
                     ));
                 }
-                let value = value_from(value);
+                let value = value_from(content);
                 *stood = stood.is_some().then(|| value.clone());
                 Ok(Command::Set { key, value })
             }
-            Self::Insert { element, .. } if element.trim().is_empty() => {
-                Err("Type what to put into the set.".to_owned())
-            }
-            Self::Insert { element, .. } => Ok(Command::Add { key, element: value_from(element) }),
-            Self::Add { by, .. } => match by.trim().parse() {
+            Verb::Insert if content.trim().is_empty() => Err("Type what to put into the set.".to_owned()),
+            Verb::Insert => Ok(Command::Add { key, element: value_from(content) }),
+            Verb::Add => match content.trim().parse() {
                 Ok(by) => Ok(Command::Increment { key, by }),
                 Err(_) => Err("How much to add is a whole number, for example 1 or -3.".to_owned()),
             },
@@ -123,99 +118,83 @@ impl Draft {
     }
 }
 
-/// Props of [`WriteForm`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub(in crate::live) struct WriteFormProps {
-    /// What is known.
-    pub model: Model,
-    /// Counts the changes of the requests.
-    pub revision: u64,
-    /// What the fields hold, as they are painted.
-    pub draft: Draft,
-    /// What they hold now.
-    pub latest: Latest<Draft>,
-    /// Is there a connection to write through?
-    pub can_write: bool,
-    /// Command the node to write.
-    pub on_ask: Callback<Command>,
+fn left_s(entry: &EntryView, now_us: u64) -> Option<String> {
+    Some(entry.expires_us?.saturating_sub(now_us).div_ceil(1_000_000).max(1).to_string())
 }
 
-/// The form.
-#[component]
-pub(in crate::live) fn WriteForm(props: &WriteFormProps) -> Html {
-    let error = use_state(|| None::<String>);
-    let draft = &props.draft;
-    let edited = |make: fn(&Draft, String) -> Draft| {
-        let (latest, error) = (props.latest.clone(), error.clone());
-        Callback::from(move |event: InputEvent| {
-            error.set(None);
-            latest.change(|draft| *draft = make(draft, element::value(&event)));
+/// What the form holds, and why it was not sent.
+pub(super) type FormState = Latest<(Draft, Option<String>)>;
+
+pub(super) fn write_form(
+    state: &FormState,
+    model: &Model,
+    can_write: bool,
+    on_ask: &Callback<Write>,
+) -> Html {
+    let edited = |edit: fn(&mut Draft, String)| {
+        let (state, model) = (state.clone(), model.clone());
+        Callback::from(move |text| {
+            state.change(|(draft, error)| {
+                edit(draft, text);
+                draft.ttl_s =
+                    draft.ttl_s.take().or_else(|| draft.left_s(&model.view.borrow(), model.now_ms()));
+                *error = None;
+            })
         })
     };
-    let on_kind = {
-        let (latest, error) = (props.latest.clone(), error.clone());
-        Callback::from(move |kind: AttrValue| {
-            error.set(None);
-            latest.change(|draft| {
-                let key = draft.key().to_owned();
-                *draft = match kind.as_str() {
-                    "add" => Draft::Add { key, by: "1".to_owned() },
-                    "insert" => Draft::Insert { key, element: String::new() },
-                    _ => Draft::Set { key, value: String::new(), stood: None },
-                };
-            });
-        })
-    };
+    let typed = |edit| edited(edit).reform(|event: InputEvent| element::value(&event));
+    let on_key = typed(|draft, key| (draft.key, draft.stood, draft.ttl_s) = (key, None, None));
+    let on_kind = edited(|draft, word| {
+        let (verb, content) = match word.as_str() {
+            "add" => (Verb::Add, "1"),
+            "insert" => (Verb::Insert, ""),
+            _ => (Verb::Set, ""),
+        };
+        *draft = Draft { verb, key: draft.key.clone(), content: content.to_owned(), ..Draft::default() };
+    })
+    .reform(|word: AttrValue| word.to_string());
     let onsubmit = {
-        let (latest, error, on_ask) = (props.latest.clone(), error.clone(), props.on_ask.clone());
-        let model = props.model.clone();
+        let (state, model, on_ask) = (state.clone(), model.clone(), on_ask.clone());
         Callback::from(move |event: SubmitEvent| {
             event.prevent_default();
-            let mut ask = Err(String::new());
-            latest.change(|draft| ask = draft.ask(&model.view.borrow()));
-            match ask {
-                Ok(ask) => {
-                    error.set(None);
-                    on_ask.emit(ask);
-                }
-                Err(words) => error.set(Some(words)),
-            }
+            let mut draft = state.get().0.clone();
+            let write = draft.ttl_ms().and_then(|ttl_ms| Ok((draft.ask(&model.view.borrow())?, ttl_ms)));
+            let error = write.map(|write| on_ask.emit(write)).err();
+            state.change(|state| *state = (draft, error));
         })
     };
-    let onkeydown = {
-        let has_lines = draft.has_lines();
-        Callback::from(move |event: KeyboardEvent| element::submit_by_enter(&event, has_lines))
+    let ((draft, error), view) = (state.get().clone(), model.view.borrow());
+    let has_lines = draft.has_lines();
+    let onkeydown = Callback::from(move |event: KeyboardEvent| element::submit_by_enter(&event, has_lines));
+    let (kind, content_label, placeholder, verb) = match draft.verb {
+        Verb::Set => ("set", "Value", "value", "Set"),
+        Verb::Add => ("add", "By", "1", "Add"),
+        Verb::Insert => ("insert", "Element", "element", "Put in"),
     };
-    let (kind, content, content_label, placeholder, verb) = match draft {
-        Draft::Set { value, .. } => ("set", value, "Value", "value", "Set"),
-        Draft::Add { by, .. } => ("add", by, "By", "1", "Add"),
-        Draft::Insert { element, .. } => ("insert", element, "Element", "element", "Put in"),
-    };
-    let view = props.model.view.borrow();
     html! {
         <form class="live-write" {onsubmit} novalidate=true aria-label="Write">
             <Segmented label="What to write" name="live-write" value={kind} wide=true onchange={on_kind}
                 choices={vec![Choice::new("set", "Set a key"), Choice::new("add", "Count"),
                     Choice::new("insert", "Put into a set")]} />
             <div class="write-fields">
-                <input class="input mono" type="text" id={WRITE_ID} aria-label="Key" placeholder="key" value={draft.key().to_owned()}
-                    oninput={edited(Draft::with_key)} autocomplete="off" autocapitalize="off" spellcheck="false"
+                <input class="input mono" type="text" id={WRITE_ID} aria-label="Key" placeholder="key" value={draft.key.clone()}
+                    oninput={on_key} autocomplete="off" autocapitalize="off" spellcheck="false"
                     data-testid="live-key" aria-describedby="live-write-help" />
-                <textarea class="input mono" id={CONTENT_ID} rows="1" aria-label={content_label} {placeholder} value={content.clone()}
-                    oninput={edited(Draft::with_content)} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false"
+                <textarea class="input mono" id={CONTENT_ID} rows="1" aria-label={content_label} {placeholder} value={draft.content.clone()}
+                    oninput={typed(|draft, text| draft.content = text)} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false"
                     inputmode={if kind == "add" { "numeric" } else { "text" }}
                     data-testid="live-content" aria-describedby="live-write-help" />
-                <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!props.can_write}
+                <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!can_write}
                     testid="live-write-send" />
             </div>
-            if let Some(words) = &*error {
+            if draft.ttl_s.is_some() || draft.left_s(&view, model.now_ms()).is_some() {
+                <TextField label="Expires in" id="live-ttl" unit="s" is_number=true value={draft.ttl_s.clone().unwrap_or_default()}
+                    hint="Leave it empty for a value that stays." oninput={edited(|draft, text| draft.ttl_s = Some(text))} />
+            }
+            if let Some(words) = error {
                 <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ words }</p>
-            } else if kind == "set" && view.entries.get(&(draft.key().to_owned(), Kind::Register)).is_some_and(|it| it.view.expires_us.is_some()) {
-                <p class="events-note" id="live-write-help">
-                    { "This key expires. A value that is set here does not: " }<code>{ "rumormill set --ttl-ms" }</code>{ " writes one that does." }
-                </p>
             } else {
-                <p class="field-hint" id="live-write-help">{ help(draft, props.can_write) }</p>
+                <p class="field-hint" id="live-write-help">{ help(&draft, can_write) }</p>
             }
             <ul class="fates" data-testid="live-fates">
                 { for view.requests.iter().take(FATES_MAX).map(fate) }
@@ -231,23 +210,16 @@ fn help(draft: &Draft, can_write: bool) -> String {
     if draft.has_lines() {
         return "Ctrl and Enter together send it.".to_owned();
     }
-    match draft {
-        Draft::Set { key: typed, value, .. } | Draft::Insert { key: typed, element: value }
-            if typed.trim().is_empty() && value.trim().is_empty() =>
-        {
+    let (is_blank, what) = (draft.content.trim().is_empty(), type_words(&value_from(&draft.content)));
+    match draft.verb {
+        Verb::Add => "Increments of all members add up; a negative number subtracts.".to_owned(),
+        _ if is_blank && draft.key.trim().is_empty() => {
             "A value is a text or JSON: 12 and true are JSON, \"12\" is a text.".to_owned()
         }
-        Draft::Set { value, .. } if value.is_empty() => "Will be set to an empty text.".to_owned(),
-        Draft::Insert { element, .. } if element.trim().is_empty() => {
-            "Type what to put into the set.".to_owned()
-        }
-        Draft::Set { value, .. } => {
-            format!("Will be set to {}. Of two writes the later one counts.", type_words(&value_from(value)))
-        }
-        Draft::Insert { element, .. } => {
-            format!("Will be put in as {}, once.", type_words(&value_from(element)))
-        }
-        Draft::Add { .. } => "Increments of all members add up; a negative number subtracts.".to_owned(),
+        Verb::Set if draft.content.is_empty() => "Will be set to an empty text.".to_owned(),
+        Verb::Set => format!("Will be set to {what}. Of two writes the later one counts."),
+        Verb::Insert if is_blank => "Type what to put into the set.".to_owned(),
+        Verb::Insert => format!("Will be put in as {what}, once."),
     }
 }
 
@@ -314,20 +286,31 @@ pub(super) fn receipt(testid: &'static str, what: Html, state: &'static str, wor
 mod tests {
     use super::*;
     use crate::live::fixtures::{entry, status};
-    use rumormill_api::{EntryView, ServerMessage};
+    use rumormill_api::ServerMessage;
     use serde_json::json;
+
+    fn draft(verb: Verb, key: &str, content: &str) -> Draft {
+        Draft { verb, key: key.to_owned(), content: content.to_owned(), ..Draft::default() }
+    }
+
+    #[test]
+    fn editing_a_key_begins_with_the_time_that_it_has_left() {
+        let lease = EntryView { expires_us: Some(90_000_000), ..entry("lease", 1) };
+        assert_eq!(Draft::editing(&lease, 30_500_000).ttl_ms(), Ok(Some(60_000)));
+        assert_eq!(Draft::editing(&lease, 99_000_000).ttl_ms(), Ok(Some(1_000)), "never for ever");
+        assert_eq!(Draft::editing(&entry("k", 1), 0).ttl_ms(), Ok(None));
+        let typed = |text: &str| Draft { ttl_s: Some(text.to_owned()), ..Draft::default() }.ttl_ms();
+        assert_eq!(typed(" "), Ok(None));
+        assert!(["0", "-1", "soon", "18446744073709551615"].into_iter().all(|text| typed(text).is_err()));
+    }
 
     #[test]
     fn what_will_be_written_is_said_once_something_is_typed() {
-        let set = |key: &str, value: &str| {
-            help(&Draft::Set { key: key.to_owned(), value: value.to_owned(), stood: None }, true)
-        };
+        let set = |key: &str, value: &str| help(&draft(Verb::Set, key, value), true);
         assert!(set("", " ").starts_with("A value is a text or JSON"));
         assert_eq!(set("k", ""), "Will be set to an empty text.");
         assert!(set("", "7").starts_with("Will be set to a JSON number."));
-        let insert = |key: &str, element: &str| {
-            help(&Draft::Insert { key: key.to_owned(), element: element.to_owned() }, true)
-        };
+        let insert = |key: &str, element: &str| help(&draft(Verb::Insert, key, element), true);
         assert!(insert("", "").starts_with("A value is a text or JSON"));
         assert_eq!(insert("k", ""), "Type what to put into the set.");
         assert_eq!(insert("k", "x"), "Will be put in as a text, once.");
@@ -336,10 +319,8 @@ mod tests {
     #[test]
     fn a_draft_asks_or_says_what_is_missing() {
         let view = View::default();
-        let set = |key: &str, value: &str| {
-            Draft::Set { key: key.to_owned(), value: value.to_owned(), stood: None }.ask(&view)
-        };
-        let add = |key: &str, by: &str| Draft::Add { key: key.to_owned(), by: by.to_owned() }.ask(&view);
+        let set = |key: &str, value: &str| draft(Verb::Set, key, value).ask(&view);
+        let add = |key: &str, by: &str| draft(Verb::Add, key, by).ask(&view);
         assert_eq!(set(" k ", "[1]"), Ok(Command::Set { key: "k".to_owned(), value: json!([1]) }));
         assert_eq!(add("c", " -3 "), Ok(Command::Increment { key: "c".to_owned(), by: -3 }));
         assert!(set("  ", "v").is_err());
@@ -358,7 +339,7 @@ mod tests {
             view
         };
         let view = reads("green");
-        let mut draft = Draft::Set { key: "color ".into(), value: "red".into(), stood: Some(json!("blue")) };
+        let mut draft = Draft { stood: Some(json!("blue")), ..draft(Verb::Set, "color ", "red") };
         let told = draft.ask(&view).expect_err("it reads green now");
         assert!(told.contains("reads green"), "{told}");
         let sent = Command::Set { key: "color ".to_owned(), value: json!("red") };
