@@ -213,6 +213,20 @@ pub struct Request {
     pub command: Command,
 }
 
+/// A [`Request`] that may give what it sets a time to live. Without one both are the same JSON; with one, nodes of version
+/// 0.1.0 refuse it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RequestWithTtl {
+    /// As [`Request::id`].
+    pub id: u64,
+    /// What is asked.
+    pub command: Command,
+    /// How long the value of a [`Command::Set`] is to be read. Any other command is refused with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl_ms: Option<u64>,
+}
+
 /// See [`Request`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

@@ -22,7 +22,7 @@ use axum::{Extension, Router};
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_api::{
-    Command, EntryView, Gone, MemberView, OBSERVE_SUBPROTOCOL, Reply, Request, Role, ServerMessage,
+    Command, EntryView, Gone, MemberView, OBSERVE_SUBPROTOCOL, Reply, RequestWithTtl, Role, ServerMessage,
     StatusView,
 };
 use rumormill_core::store::{Key, VALUE_BYTES_MAX};
@@ -364,11 +364,14 @@ impl Observer {
         message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
     ) -> Result<(), End> {
         match message {
-            Some(Ok(Message::Text(text))) => match serde_json::from_str::<Request>(&text) {
-                Ok(Request { id, command }) => {
+            Some(Ok(Message::Text(text))) => match serde_json::from_str::<RequestWithTtl>(&text) {
+                Ok(RequestWithTtl { id, command, ttl_ms }) => {
                     let (role, needed) = (self.grant.role.unwrap_or(Role::Metrics), needed_by(&command));
                     let reply = match command {
                         _ if role < needed => Reply::Refused(too_little(role, needed)),
+                        _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
+                            Reply::Refused("only `set` takes `ttl_ms`".to_owned())
+                        }
                         Command::Query { .. } | Command::Configure { .. }
                             if self.looks.len() >= LOOKS_MAX =>
                         {
@@ -387,7 +390,7 @@ impl Observer {
                             });
                             return Ok(());
                         }
-                        ask => answer(&self.node.clone(), ask).await,
+                        ask => answer(&self.node.clone(), ask, ttl_ms.map(Duration::from_millis)).await,
                     };
                     self.tell(&ServerMessage::Answer { id, reply }).await
                 }
@@ -428,10 +431,10 @@ impl Observer {
 }
 
 /// Does what an observer asks.
-async fn answer(node: &NodeHandle, ask: Command) -> Reply {
+async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply {
     let kind = ask.kind();
     let (key, change) = match ask {
-        Command::Set { key, value } => (key, Change::Set { value, ttl: None }),
+        Command::Set { key, value } => (key, Change::Set { value, ttl }),
         Command::Put { key, value } => (key, Change::Put(value)),
         Command::Add { key, element } => (key, Change::Add(element)),
         Command::Remove { key, element } => (key, Change::Remove(element)),

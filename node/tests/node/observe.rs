@@ -195,6 +195,16 @@ async fn an_observer_sees_and_configures_other_members_through_its_node() {
 }
 
 #[tokio::test]
+async fn an_observer_sets_a_value_that_expires() {
+    let nodes = cluster(1, |builder| builder).await;
+    let mut observer = Observer::of(&nodes[0]).await;
+    observer.0.text(r#"{"id":1,"command":{"set":{"key":"k","value":1}},"ttl_ms":60000}"#).await;
+    assert!(matches!(observer.answer(1).await, Reply::Done(entry) if entry.expires_us.is_some()));
+    observer.0.text(r#"{"id":2,"command":{"delete":{"key":"k"}},"ttl_ms":60000}"#).await;
+    assert!(matches!(observer.answer(2).await, Reply::Refused(why) if why.contains("only `set`")));
+}
+
+#[tokio::test]
 async fn an_observer_writes_and_is_told_what_came_of_it() {
     let nodes = cluster(2, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;
