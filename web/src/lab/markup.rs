@@ -8,12 +8,12 @@ use super::model::standing::Standing;
 use super::model::state::View;
 use super::model::views::no_write;
 use super::panel::events_panel::events;
-use super::panel::figures_panel::FiguresPanel;
+use super::panel::figures_panel::figures;
 use super::panel::help::help;
 use super::panel::home_panel::{HomePanel, ways};
-use super::panel::inspector::{Inspector, hop_words, state_word};
-use super::panel::message_panel::MessagePanel;
-use super::panel::node_table::NodeTable;
+use super::panel::inspector::{inspector, state_word};
+use super::panel::message_panel::message;
+use super::panel::node_table::node_table;
 use super::panel::picture_panel::PicturePanel;
 use super::panel::settings_panel::SettingsPanel;
 use super::panel::story_panel::story;
@@ -24,12 +24,10 @@ use super::wire::paths::{PathSigns, paths_cut_words};
 use super::wire::protocol::Spread;
 use crate::browser::{files::Given, page};
 use crate::format::{group, nodes};
-use crate::replay::panel::{RecordingPanel, in_words, no_recording};
+use crate::replay::panel::{in_words, no_recording, recording};
 use crate::runs::Sweep;
 use crate::share::dialog::Intent;
 use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, Select, SourceBar, Tone};
-use rumormill_core::Status;
-use std::rc::Rc;
 use yew::prelude::*;
 
 impl Lab {
@@ -93,16 +91,9 @@ impl Lab {
     /// What stands beside the picture.
     fn side(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         let recorded = view.replay.is_some();
-        let name = view.selected.and_then(|node| view.name(node)).map(|id| AttrValue::from(id.to_string()));
-        let panel = match (view.side, &name) {
+        let panel = match (view.side, view.selected) {
             (Side::Chosen, _) if view.message.is_some() => message(view, on),
-            (Side::Chosen, Some(name)) => {
-                let detail = view.detail.as_ref().filter(|detail| Some(detail.node) == view.selected);
-                html! {
-                    <Inspector {name} detail={detail.map(|detail| Rc::new((**detail).clone()))} form={view.form.clone()}
-                        path={path(view)} beliefs={view.beliefs} since_us={view.written_us()} {recorded} on={on.clone()} />
-                }
-            }
+            (Side::Chosen, Some(node)) if node < view.nodes() => inspector(view, node, on),
             (Side::Events, _) => events(view, on),
             (Side::Settings, _) if !recorded => html! {
                 <SettingsPanel setup={view.setup.clone()} errors={view.errors.clone()} legible={view.legible}
@@ -110,9 +101,7 @@ impl Lab {
             },
             (Side::Figures, _) => Html::default(),
             _ => match &view.replay {
-                Some(recorded) => html! {
-                    <RecordingPanel recorded={Rc::clone(recorded)} on_file={on_file(on)} ways={ways(on)} />
-                },
+                Some(recorded) => recording(recorded, &on_file(on), ways(on)),
                 None => html! {
                     <HomePanel setup={view.setup.clone()} errors={view.errors.clone()} preset={view.preset} own_name={view.own_name.clone()}
                         wants_new_run={view.wants_new_run()} is_cut={view.spread.has_cuts()} on={on.clone()} />
@@ -132,22 +121,14 @@ impl Lab {
                 { panel }
                 // It stays on the page: other seeds are tried while something else is looked at.
                 <div class="lab-figures" hidden={view.side != Side::Figures}>
-                    <FiguresPanel totals={view.totals} of_change={view.of_change()} theory={self.theory.clone()} {sweep} on={on.clone()} />
+                    { figures(view, self.theory.as_deref(), sweep, on) }
                 </div>
             </div>
         }
     }
 
     fn picture(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
-        let table = if view.view_kind == ViewKind::Table {
-            html! {
-                <NodeTable rows={view.rows.clone()} page={view.page} pages={view.pages()} selected={view.selected}
-                    believer={believer(view)}
-                    recorded={view.replay.is_some()} on={on.clone()} />
-            }
-        } else {
-            Html::default()
-        };
+        let table = if view.view_kind == ViewKind::Table { node_table(view, on) } else { Html::default() };
         // Around a ring brackets show the parts.
         let signs = PathSigns { parts: view.parts > 1 && view.view_kind != ViewKind::Ring, ..view.signs };
         html! {
@@ -259,13 +240,6 @@ fn link_note(note: &LinkNote, is_on_way: bool, on: &Callback<Action>) -> Html {
     }
 }
 
-fn message(view: &View, on: &Callback<Action>) -> Html {
-    let line = view.message_line.as_ref().map(|line| Rc::new((**line).clone()));
-    let name = |node: u16| Some(AttrValue::from(view.name(node.into())?.to_string()));
-    let names = line.as_ref().and_then(|line| Some((name(line.flight.from)?, name(line.flight.to)?)));
-    html! { <MessagePanel {line} {names} now_us={view.now_us} recorded={view.replay.is_some()} on={on.clone()} /> }
-}
-
 /// How the cluster stands. Whether all hold the same, a recording does not tell.
 fn status(view: &View) -> (Tone, String) {
     let standing = view.standing();
@@ -293,18 +267,6 @@ fn status(view: &View) -> (Tone, String) {
         0 => (tone, words),
         count => (tone, format!("{words}, {}", paths_cut_words(count))),
     }
-}
-
-/// Whose beliefs colour the views, and what they are.
-fn believer(view: &View) -> Option<(AttrValue, Rc<Vec<Option<Status>>>)> {
-    let detail = view.detail.as_ref().filter(|detail| view.beliefs && Some(detail.node) == view.selected)?;
-    Some((detail.id.to_string().into(), Rc::new(detail.inside.as_ref()?.beliefs.clone())))
-}
-
-/// The way on which the write came to the inspected node.
-fn path(view: &View) -> Vec<AttrValue> {
-    let hops = view.detail.iter().flat_map(|detail| &detail.path);
-    hops.map(|hop| hop_words(hop, |node| view.called(node)).into()).collect()
 }
 
 fn on_file(on: &Callback<Action>) -> Callback<Given> {

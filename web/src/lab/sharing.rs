@@ -8,15 +8,20 @@ use super::wire::protocol::{self, Command, Report};
 use super::wire::protocol::{Record, Retraced};
 use crate::browser::{Background, Job, files, page};
 use crate::draw::palette::Palette;
+use crate::format::{group, seconds};
 use crate::route::{Place, Route};
 use crate::share::saved;
 use crate::share::{
     csv,
-    dialog::{Copied, Intent, Kept, LINK_ID, REFUSED, ShareDialog},
-    link::{self, Shared},
+    dialog::{COMMAND_ID, Copied, Intent, Kept, LINK_ID, REFUSED, field, offers, part},
+    link::{self, LINK_CHARS_MAX, Shared},
 };
+use crate::ui::{Dialog, Notice, Tone};
 use std::rc::Rc;
 use yew::prelude::*;
+
+/// What there is in place of a link.
+const SEND_A_FILE: &str = "Send the scenario file instead: dropped on this page it opens like the link, and the command line plays it.";
 
 /// The dialog while it is open.
 #[derive(Debug, Default)]
@@ -34,6 +39,10 @@ pub(super) struct Sharing {
 }
 
 impl Sharing {
+    fn unready(&self) -> Option<&'static str> {
+        self.record.is_none().then_some("It is being collected")
+    }
+
     /// The run could not be played again. A hash that is known already holds all the same.
     fn not_retraced(&mut self, why: impl Into<AttrValue>) {
         let why = why.into();
@@ -228,14 +237,82 @@ impl Lab {
     pub(super) fn share_dialog(&self, ctx: &Context<Self>) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
         let view = self.view.borrow();
-        let is_picture = view.view_kind != ViewKind::Table;
         let on = ctx.link().callback(|intent| Msg::Share(ShareMsg::Intent(intent)));
-        html! {
-            <ShareDialog recorded={view.replay.is_some()} is_ready={sharing.record.is_some()} now_us={view.now_us} acts={sharing.record.as_ref().map_or(0, |record| record.log.len())}
-                link={sharing.link.clone()} linkless={sharing.linkless.clone()} command={self.command()} hash={sharing.hash.clone()} tracing={sharing.tracing}
-                picture_of={is_picture.then(|| AttrValue::from(format!("the {} view", view.view_kind.title().to_ascii_lowercase())))}
-                unsaved={sharing.unsaved.clone()} copied={sharing.copied} {on} />
+        let (is_run, unready) = (view.replay.is_none(), sharing.unready());
+        let no_picture = (view.view_kind == ViewKind::Table).then_some("The table is text: take the nodes");
+        let mut hint = "Picture: what is drawn, as PNG. Curve and nodes: tables as CSV.".to_owned();
+        let mut files = vec![
+            (Kept::Picture, "Picture", "save-picture", no_picture.or(unready)),
+            (Kept::Curve, "Curve", "save-curve", unready),
+            (Kept::Nodes, "Nodes", "save-nodes", unready),
+        ];
+        if is_run {
+            hint += " Recording: everything that happened, a line of JSON each, to be replayed.";
+            files.push(match sharing.tracing {
+                true => (Kept::Trace, "Making it …", "save-trace", Some("The run is played again")),
+                false => (Kept::Trace, "Recording", "save-trace", unready),
+            });
         }
+        html! {
+            <Dialog title={if is_run { "Share and export" } else { "Export" }} testid="share" onclose={on.reform(|()| Intent::Close)}>
+                if is_run {
+                    { link_part(sharing, view.now_us, &on) }
+                    { command_part(sharing, self.command(), &on) }
+                }
+                { part("Files", &hint, offers(&files, sharing.unsaved.as_ref(), &on)) }
+            </Dialog>
+        }
+    }
+}
+
+fn link_part(sharing: &Sharing, now_us: u64, on: &Callback<Intent>) -> Html {
+    if let Some(why) = &sharing.linkless {
+        return html! { <Notice tone={Tone::Warn} title="No link holds this run" testid="linkless">{ format!("{why} {SEND_A_FILE}") }</Notice> };
+    }
+    let acts = sharing.record.as_ref().map_or(0, |record| record.log.len());
+    let link = field(LINK_ID, "Link", &sharing.link, "copy-link", sharing.copied, on);
+    part("A link to this run", &what(acts, now_us), Html::from_iter([link, length(sharing)]))
+}
+
+fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Html {
+    let hint = "The scenario file holds this run up to this moment. The program plays it, checks every property, and prints \
+        the hash of its trace: equal to the one here, event for event. Dropped on this page, the file opens like the link.";
+    let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.copied, on);
+    let file = offers(&[(Kept::Scenario, "Scenario file", "save-scenario", sharing.unready())], None, on);
+    let file = html! { <div class="buttons">{ file }<p class="share-hash" role="status" data-testid="share-hash">{ hash(sharing) }</p></div> };
+    part("Repeat it on the command line", hint, Html::from_iter([command, file]))
+}
+
+fn what(acts: usize, now_us: u64) -> String {
+    let acts = match acts {
+        0 => "nothing done to it".to_owned(),
+        1 => "the one thing done in it".to_owned(),
+        more => format!("all {} things done in it", group(more as u64)),
+    };
+    format!(
+        "Whoever opens it sees the same: the setup and seed, {acts}, this view, at {}. Other branches stay here.",
+        seconds(now_us)
+    )
+}
+
+fn length(sharing: &Sharing) -> Html {
+    let chars = sharing.link.len();
+    let words = format!("{} characters", group(chars as u64));
+    if chars <= LINK_CHARS_MAX {
+        return html! { <p class="field-hint num" data-testid="link-length">{ words }</p> };
+    }
+    html! {
+        <Notice tone={Tone::Warn} title="Too long for most programs" testid="link-too-long">
+            { format!("{words}: mail and chat cut links of more than {}. {SEND_A_FILE}", group(LINK_CHARS_MAX as u64)) }
+        </Notice>
+    }
+}
+
+fn hash(sharing: &Sharing) -> String {
+    match &sharing.hash {
+        None => "Playing it again for its hash …".to_owned(),
+        Some(Ok(hash)) => format!("Trace hash {hash:016x}"),
+        Some(Err(why)) => format!("No trace hash: {why}"),
     }
 }
 

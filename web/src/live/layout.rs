@@ -6,7 +6,7 @@ use super::model::remembered;
 use super::model::state::View;
 use super::panel::configure::Configure;
 use super::panel::health::HealthPanel;
-use super::panel::inspector::Inspector;
+use super::panel::inspector::inspector;
 use super::panel::keys::KeysPanel;
 use super::panel::members::MembersTable;
 use super::panel::spread::SpreadPanel;
@@ -51,6 +51,7 @@ impl Live {
         let model = self.shown_model();
         let revisions = &view.revisions;
         let on_ask = link.callback(Msg::Command);
+        let deselect = ui::back("live-deselect", link.callback(|()| Msg::Select(None)));
         let ages_ms = model.now_ms() / AGE_EVERY_MS * AGE_EVERY_MS;
         let can_write =
             if self.writes_as_tab { self.tab.is_member() } else { self.session.connection().is_live() };
@@ -71,9 +72,7 @@ impl Live {
                     }
                     <SpreadPanel model={model.clone()} revision={revisions.around} actions={back(ctx)}
                         active={ctx.props().active && self.beside == Beside::Spread} />
-                    <Inspector model={model.clone()} revision={[revisions.members, revisions.node, revisions.around]} now_ms={ages_ms}
-                        selected={self.selected.clone()} on_select={link.callback(Msg::Select)}
-                        on_connect_to={link.callback(Msg::ConnectTo)} />
+                    { inspector(model, self.selected.as_ref(), deselect, &link.callback(Msg::ConnectTo), ages_ms) }
                     { self.events(ctx, view, back(ctx)) }
                     <HealthPanel model={model.clone()} revision={revisions.around} back={back(ctx)} />
                     <TrafficPanel model={model.clone()} revision={revisions.node} active={ctx.props().active}

@@ -18,37 +18,31 @@ impl Live {
     /// What is wrong with the connection, and what came of it.
     pub(super) fn notices(&self, ctx: &Context<Self>, view: &View, now_ms: u64) -> Html {
         let (link, connection) = (ctx.link(), self.session.connection());
-        html! {
-            <>
-                { status::trouble(connection, view.node(), now_ms, &link.callback(|()| Msg::Now)) }
-                if let (Some(before), Some(status)) = (self.session.cluster_before(), &view.status) {
-                    <div class="live-trouble">
-                        <Notice tone={Tone::Warn} title="Another cluster" testid="live-other-cluster"
-                            onclose={link.callback(|()| Msg::AcceptCluster)}>
-                            <p>{ format!("The node at this address belongs to cluster {} now; before, a node of cluster {before} \
-                                answered here. Everything below is of {}. Is the address still the right one?",
-                                status.cluster, status.cluster) }</p>
-                        </Notice>
-                    </div>
-                }
-                if let Some((lost, _)) = &self.moved_from {
-                    <div class="live-trouble">
-                        <Notice tone={Tone::Warn} title={format!("{lost} does not answer")} testid="live-moved"
-                            onclose={link.callback(|()| Msg::Moved)}>
-                            <p>{ "You see the cluster through another member now." }</p>
-                        </Notice>
-                    </div>
-                }
-                if let Some((title, why)) = &self.unmade {
-                    <div class="live-trouble">
-                        <Notice tone={Tone::Warn} title={*title} testid="live-unmade"
-                            onclose={link.callback(|()| Msg::Unmade)}>
-                            <p>{ why }</p>
-                        </Notice>
-                    </div>
-                }
-            </>
-        }
+        let notice = |title: String, words: String, testid: &'static str, close: fn(()) -> Msg| {
+            html! {
+                <div class="live-trouble">
+                    <Notice tone={Tone::Warn} {title} {testid} onclose={link.callback(close)}><p>{ words }</p></Notice>
+                </div>
+            }
+        };
+        let cluster = self.session.cluster_before().zip(view.status.as_ref()).map(|(before, status)| {
+            let words = format!(
+                "The node at this address belongs to cluster {0} now; before, a node of cluster {before} answered here. \
+                 Everything below is of {0}. Is the address still the right one?",
+                status.cluster
+            );
+            notice("Another cluster".into(), words, "live-other-cluster", |()| Msg::AcceptCluster)
+        });
+        let moved = self.moved_from.as_ref().map(|(lost, _)| {
+            let words = "You see the cluster through another member now.".into();
+            notice(format!("{lost} does not answer"), words, "live-moved", |()| Msg::Moved)
+        });
+        let unmade = self
+            .unmade
+            .as_ref()
+            .map(|(title, why)| notice((*title).into(), why.to_string(), "live-unmade", |()| Msg::Unmade));
+        let trouble = status::trouble(connection, view.node(), now_ms, &link.callback(|()| Msg::Now));
+        html! { <>{ trouble }{ cluster }{ moved }{ unmade }</> }
     }
 
     /// Goes back to the node that was observed when the chosen one cannot be.

@@ -13,7 +13,7 @@ use super::model::shortcuts::Intent;
 use super::model::state::Revisions;
 use super::model::time::{Time, Turn};
 use super::model::{what_if, words};
-use super::panel::connect_bar::{ADDRESS_ID, ConnectBar};
+use super::panel::connect_bar::{ADDRESS_ID, connect_bar};
 use super::panel::events::first_filter;
 use super::panel::help::help;
 use super::panel::status;
@@ -480,12 +480,7 @@ impl Component for Live {
             <div class="live" data-testid="live" data-state={status::state_word(connection.phase())}>
                 { status::source_bar(connection, &view, past, now_ms, self.controls(ctx)) }
                 if !has_data || !connection.is_live() || self.is_elsewhere {
-                    <ConnectBar typed={self.typed.clone()} error={self.error.clone()} recents={self.recents.clone()}
-                        is_wanted={status::is_wanted(connection.phase())}
-                        is_present={connection.is_live()
-                            && connection.address().is_some_and(|address| address.label() == self.typed)}
-                        on_typed={link.callback(Msg::Typed)} on_connect={link.callback(|()| Msg::Connect)}
-                        on_disconnect={link.callback(|()| Msg::Disconnect)} on_close={link.callback(|()| Msg::Here)} />
+                    { connect_bar(self, &link.callback(|message: Msg| message)) }
                 }
                 { self.notices(ctx, &view, now_ms) }
                 if has_data {

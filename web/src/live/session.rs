@@ -72,7 +72,7 @@ impl PartialEq for Model {
 }
 
 /// A connection and what it brought.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Session {
     connection: Connection,
     model: Model,
@@ -91,17 +91,7 @@ pub(super) struct Session {
 impl Session {
     /// No connection yet. What sockets say goes to `on_word`, which must hand it to [`Session::hear`].
     pub(super) fn new(on_word: Callback<(u64, Word)>) -> Self {
-        Self {
-            connection: Connection::default(),
-            model: Model::default(),
-            history: History::default(),
-            socket: None,
-            turn: 0,
-            on_word,
-            ticked_ms: None,
-            cluster: None,
-            cluster_before: None,
-        }
+        Self { on_word, ..Self::default() }
     }
 
     /// The connection.

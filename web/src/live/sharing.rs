@@ -2,7 +2,6 @@
 
 use super::model::knowledge;
 use super::model::state::View;
-use super::panel::export::ExportDialog;
 use super::panel::members::MEMBER_FIELDS;
 use super::place::{Live, Msg};
 use super::session::Model;
@@ -12,8 +11,9 @@ use crate::{
     route::{Place, Route},
     share::{
         csv,
-        dialog::{Copied, Intent, Kept, REFUSED},
+        dialog::{Copied, Intent, Kept, LINK_ID, REFUSED, field, offers, part},
     },
+    ui::Dialog,
 };
 use yew::prelude::*;
 
@@ -103,11 +103,28 @@ impl Live {
 
     pub(super) fn export_dialog(&self, ctx: &Context<Self>, view: &View) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
-        let has_data = view.status.is_some();
+        let on = ctx.link().callback(Msg::Share);
+        let no_data = view.status.is_none().then_some("No node has spoken yet");
+        let no_picture = (!self.shown.is_drawn()).then_some("This view is text: choose one that is drawn");
+        let (recording, no_recording) = match (view.is_current(), view.around.past.is_some()) {
+            (false, _) => ("Recording", Some("There is no connection to ask through")),
+            (true, true) => ("Asking…", Some("The members are being asked")),
+            (true, false) => ("Recording", None),
+        };
+        let files = [
+            (Kept::Picture, "Picture", "save-picture", no_data.or(no_picture)),
+            (Kept::Nodes, "Members", "save-members", no_data),
+            (Kept::Curve, "Traffic", "save-traffic", no_data),
+            (Kept::Trace, recording, "save-recording", no_recording),
+        ];
+        let link = field(LINK_ID, "Link", &self.share_link().into(), "copy-link", sharing.copied, &on);
         html! {
-            <ExportDialog link={self.share_link()} has_picture={has_data && self.shown.is_drawn()} {has_data}
-                is_current={view.is_current()} is_gathering={view.around.past.is_some()}
-                unsaved={sharing.unsaved.clone()} copied={sharing.copied} on={ctx.link().callback(Msg::Share)} />
+            <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
+                { part("A link to this view", "Whoever opens it looks through the same node, with the same view and selection, \
+                    if the node can be reached from there.", link) }
+                { part("Files", "Picture: what is drawn, as PNG. Members, and the node’s traffic second by second: tables as CSV. \
+                    Recording: what the members remember, a line of JSON each, to be replayed.", offers(&files, sharing.unsaved.as_ref(), &on)) }
+            </Dialog>
         }
     }
 }

@@ -3,9 +3,8 @@
 use super::file::BYTES_MAX;
 use super::recording::Facts as Recorded;
 use crate::browser::files::{self, Given};
-use crate::format::{group, seconds};
-use crate::ui::{Button, ButtonKind, Facts, IconName, Panel};
-use std::rc::Rc;
+use crate::format::{group, nodes, seconds};
+use crate::ui::{Button, ButtonKind, Fact, IconName, Panel, fact_list};
 use yew::prelude::*;
 
 /// The `id` of the file input.
@@ -55,33 +54,20 @@ pub fn no_recording(on_file: &Callback<Given>) -> Html {
     }
 }
 
-/// Props of [`RecordingPanel`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct RecordingPanelProps {
-    /// The recording.
-    pub recorded: Rc<Recorded>,
-    /// Another file.
-    pub on_file: Callback<Given>,
-    /// The ways to what else is told of it.
-    pub ways: Html,
-}
-
 /// What a recording is, and what it does not tell.
-#[component]
-pub fn RecordingPanel(props: &RecordingPanelProps) -> Html {
-    let recorded = &props.recorded;
+pub fn recording(recorded: &Recorded, on_file: &Callback<Given>, ways: Html) -> Html {
     html! {
-        <Panel title="Recording" testid="recording" scrolls=true class="lab-setup">
+        <Panel key="recording" title="Recording" testid="recording" scrolls=true class="lab-setup">
             <div class="stack">
-                <Facts facts={facts(recorded)} testid="recording-facts" />
-                <div class="buttons">{ open_trace(false, &props.on_file) }</div>
+                { fact_list("recording-facts", facts(recorded)) }
+                <div class="buttons">{ open_trace(false, on_file) }</div>
                 if !recorded.gaps.is_empty() {
                     <section aria-label="What is missing" data-testid="recording-gaps">
                         <h3>{ "What is missing" }</h3>
                         <ul class="gaps">{ for recorded.gaps.iter().map(|gap| html! { <li>{ gap }</li> }) }</ul>
                     </section>
                 }
-                <nav class="ways" aria-label="More">{ props.ways.clone() }</nav>
+                <nav class="ways" aria-label="More">{ ways }</nav>
                 <section aria-label="What a recording does not tell">
                     <h3>{ "What a recording does not tell" }</h3>
                     <ul class="gaps">
@@ -95,24 +81,23 @@ pub fn RecordingPanel(props: &RecordingPanelProps) -> Html {
     }
 }
 
-fn facts(recorded: &Recorded) -> Vec<(AttrValue, AttrValue)> {
-    let mut facts: Vec<(AttrValue, AttrValue)> = vec![("File".into(), recorded.name.clone().into())];
+fn facts(recorded: &Recorded) -> Vec<Fact> {
+    let mut facts: Vec<Fact> = vec![("File", recorded.name.clone())];
     if !recorded.of.is_empty() {
-        facts.push(("Of".into(), recorded.of.clone().into()));
+        facts.push(("Of", recorded.of.clone()));
     }
-    facts.push(("Nodes".into(), group(recorded.names.len() as u64).into()));
-    facts.push(("Events".into(), group(recorded.records).into()));
-    facts.push(("Length".into(), seconds(recorded.span_us).into()));
+    facts.push(("Nodes", group(recorded.names.len() as u64)));
+    facts.push(("Events", group(recorded.records)));
+    facts.push(("Length", seconds(recorded.span_us)));
     if recorded.from_first {
-        facts.push(("Times".into(), "count from its first event".into()));
+        facts.push(("Times", "count from its first event".into()));
     }
     facts
 }
 
 /// The recording in a line.
 pub fn in_words(recorded: &Recorded) -> String {
-    let nodes = recorded.names.len();
-    let nodes = if nodes == 1 { "1 node".to_owned() } else { format!("{} nodes", group(nodes as u64)) };
+    let nodes = nodes(recorded.names.len() as u32);
     format!(
         "{} · {nodes} · {} events · {}",
         recorded.name,

@@ -1,9 +1,5 @@
 //! A modal dialog: the browser's own element, which traps the focus, closes on Escape and gives the focus back.
 
-use super::{
-    button::{Button, ButtonKind},
-    icon::IconName,
-};
 use crate::browser::element;
 use yew::prelude::*;
 
@@ -40,8 +36,7 @@ pub fn Dialog(props: &DialogProps) -> Html {
             data-testid={props.testid.clone()}>
             <header class="dialog-head">
                 <h2 id={title_id}>{ &props.title }</h2>
-                <Button label="Close" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
-                    testid={format!("{}-close", props.testid)} onclick={close} />
+                { super::close("Close", format!("{}-close", props.testid).into(), close) }
             </header>
             <div class="dialog-body">{ props.children.clone() }</div>
         </dialog>

@@ -14,6 +14,7 @@ mod menu;
 mod latest;
 mod keys;
 mod list;
+mod message;
 mod icon;
 
 pub mod settings;
@@ -30,7 +31,8 @@ pub use keys::key_list;
 pub use latest::{Latest, use_latest};
 pub use list::{one_line, use_list};
 pub use menu::Menu;
+pub use message::message_ends;
 pub use notice::{Announcer, Empty, Notice};
-pub use panel::{Panel, back, way};
+pub use panel::{Panel, back, close, way};
 pub use segmented::{Choice, Segmented};
-pub use table::{Column, Facts, RowField, Table};
+pub use table::{Column, Fact, RowField, Table, fact_list};

@@ -1,10 +1,6 @@
 //! What the page has to say: notices, empty places, and the voice for screen readers.
 
-use super::{
-    badge::Tone,
-    button::{Button, ButtonKind},
-    icon::IconName,
-};
+use super::{Tone, close};
 use crate::browser::time::{Timeout, now_ms};
 use yew::prelude::*;
 
@@ -37,8 +33,7 @@ pub fn Notice(props: &NoticeProps) -> Html {
                 <div class="notice-body">{ props.children.clone() }</div>
             </div>
             if let Some(onclose) = &props.onclose {
-                <Button label="Put away" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
-                    testid={format!("{}-close", props.testid)} onclick={onclose.clone()} />
+                { close("Put away", format!("{}-close", props.testid).into(), onclose.clone()) }
             }
         </div>
     }

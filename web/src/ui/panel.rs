@@ -54,6 +54,10 @@ pub fn back(testid: &'static str, onclick: Callback<()>) -> Html {
     }
 }
 
+pub fn close(label: &'static str, testid: AttrValue, onclick: Callback<()>) -> Html {
+    html! { <Button {label} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} {testid} {onclick} /> }
+}
+
 /// A line that leads to what is not at hand.
 pub fn way(label: impl Into<Html>, testid: &'static str, onclick: Callback<MouseEvent>) -> Html {
     html! { <button type="button" class="way" {onclick} data-testid={testid}>{ label.into() }</button> }

@@ -139,6 +139,7 @@ pub enum FilterEdit {
 
 impl Filter {
     /// One that shows these topics and no others.
+    #[cfg(test)]
     pub fn showing(topics: &[Topic]) -> Self {
         let toggled = Topic::ALL.into_iter().filter(|topic| topic.is_highlight() != topics.contains(topic));
         Self { toggled: toggled.map(|topic| 1 << topic as u8).sum(), ..Self::default() }

@@ -53,26 +53,12 @@ pub fn Table(props: &TableProps) -> Html {
     }
 }
 
-/// Props of [`Facts`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct FactsProps {
-    /// Names and values.
-    pub facts: Vec<(AttrValue, AttrValue)>,
-    /// The name by which tests find the list.
-    #[prop_or_default]
-    pub testid: Option<AttrValue>,
-}
+/// A name and its value.
+pub type Fact = (&'static str, String);
 
-/// A list of names and values.
-#[component]
-pub fn Facts(props: &FactsProps) -> Html {
-    html! {
-        <dl class="facts" data-testid={props.testid.clone()}>
-            { for props.facts.iter().map(|(name, value)| html! {
-                <><dt>{ name }</dt><dd>{ value }</dd></>
-            }) }
-        </dl>
-    }
+pub fn fact_list(testid: &'static str, facts: Vec<Fact>) -> Html {
+    let facts = facts.into_iter().map(|(name, value)| html! { <><dt>{ name }</dt><dd>{ value }</dd></> });
+    html! { <dl class="facts" data-testid={testid}>{ for facts }</dl> }
 }
 
 /// What is told of each row of some kind: a column in the export, and perhaps one on the page.

@@ -2,43 +2,26 @@
 
 use crate::format::{bytes, group};
 use crate::lab::model::action::Action;
+use crate::lab::model::state::View;
 use crate::lab::panel::home_panel::back;
 use crate::lab::picture::theory_line::TheoryLine;
 use crate::lab::wire::protocol::{Sent, Totals};
-use crate::ui::{Facts, Panel};
-use std::rc::Rc;
+use crate::ui::{Fact, Panel, fact_list};
 use yew::prelude::*;
 
-/// Props of [`FiguresPanel`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct FiguresPanelProps {
-    /// Counts of the run.
-    pub totals: Totals,
-    /// Messages and bytes sent since the latest write, until all had it.
-    pub of_change: Option<Sent>,
-    /// What theory expects.
-    pub theory: Option<Rc<TheoryLine>>,
-    /// What other seeds say.
-    pub sweep: Html,
-    /// What the user does.
-    pub on: Callback<Action>,
-}
-
-/// The figures of a run.
-#[component]
-pub fn FiguresPanel(props: &FiguresPanelProps) -> Html {
+pub fn figures(view: &View, theory: Option<&TheoryLine>, sweep: Html, on: &Callback<Action>) -> Html {
     html! {
-        <Panel title="Figures" testid="figures" scrolls=true actions={back(&props.on)}>
+        <Panel title="Figures" testid="figures" scrolls=true actions={back(on)}>
             <div class="stack">
-                <Facts facts={facts(&props.totals)} testid="totals" />
-                if let Some(sent) = props.of_change {
+                { fact_list("totals", facts(&view.totals)) }
+                if let Some(sent) = view.of_change() {
                     <section aria-label="The latest write">
                         <h3>{ if sent.is_whole { "Until all had the latest write" } else { "Since the latest write" } }</h3>
                         <p class="field-hint" data-testid="of-change">{ sent_words(&sent) }</p>
                         <p class="field-hint">{ "With state: what carries the write, or another one. The others probe, answer and compare." }</p>
                     </section>
                 }
-                if let Some(theory) = &props.theory {
+                if let Some(theory) = theory {
                     <section aria-label="What theory says" data-testid="formula">
                         <h3>{ "What theory says" }</h3>
                         <p class="field-hint"><i class="key key-theory"></i>{ &theory.summary }</p>
@@ -46,7 +29,7 @@ pub fn FiguresPanel(props: &FiguresPanelProps) -> Html {
                         { for theory.caveats.iter().map(|caveat| html! { <p class="field-hint">{ *caveat }</p> }) }
                     </section>
                 }
-                { props.sweep.clone() }
+                { sweep }
             </div>
         </Panel>
     }
@@ -58,14 +41,13 @@ fn sent_words(sent: &Sent) -> String {
     format!("{payload} with state of {messages} {what}, {}", bytes(sent.bytes))
 }
 
-fn facts(totals: &Totals) -> Vec<(AttrValue, AttrValue)> {
-    let fact = |name: &'static str, value: String| (AttrValue::from(name), AttrValue::from(value));
+fn facts(totals: &Totals) -> Vec<Fact> {
     vec![
-        fact("Messages", group(totals.messages)),
-        fact("With state", group(totals.payload)),
-        fact("Bytes", bytes(totals.bytes)),
+        ("Messages", group(totals.messages)),
+        ("With state", group(totals.payload)),
+        ("Bytes", bytes(totals.bytes)),
         // By the network, at a cut, at a node that is down, or with a link that was closed.
-        fact("Lost", group(totals.lost)),
-        fact("Denied by limiters", group(totals.throttled)),
+        ("Lost", group(totals.lost)),
+        ("Denied by limiters", group(totals.throttled)),
     ]
 }

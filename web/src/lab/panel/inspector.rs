@@ -8,6 +8,7 @@ use crate::draw::nodes::Node;
 use crate::draw::sign::node_sign;
 use crate::format::{after, bytes, group, hops as hop_count, seconds};
 use crate::lab::model::action::{Action, Form};
+use crate::lab::model::state::View;
 use crate::lab::model::views::no_write;
 use crate::lab::panel::insight_panel;
 use crate::lab::panel::node_acts::{buttons, node_acts};
@@ -15,69 +16,37 @@ use crate::lab::wire::protocol::{
     Detail, EntryLine, Hop, Inside, MEMBERS_SHOWN_MAX, Mark, MemberLine, MessageLine, NodeState,
 };
 use crate::replay::told::told;
-use crate::ui::{Badge, Button, ButtonKind, Check, Column, Empty, Facts, IconName, Panel, Table, Tone};
+use crate::ui::{Badge, Button, Check, Column, Empty, Fact, IconName, Panel, Table, Tone, close, fact_list};
 use rumormill_core::{LimiterConfig, Status};
-use std::rc::Rc;
 use yew::prelude::*;
 
-/// Props of [`Inspector`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct InspectorProps {
-    /// What the node is called.
-    pub name: AttrValue,
-    /// What is known of it, once the run has told.
-    pub detail: Option<Rc<Detail>>,
-    /// What one writes at it.
-    pub form: Form,
-    /// Do the views show what it believes?
-    pub beliefs: bool,
-    /// When the latest write was.
-    pub since_us: Option<u64>,
-    /// The way on which it came to the node, message by message.
-    pub path: Vec<AttrValue>,
-    /// Is it a recording, which can only be looked at?
-    pub recorded: bool,
-    /// What the user does.
-    pub on: Callback<Action>,
-}
-
-/// The inspector.
-#[component]
-pub fn Inspector(props: &InspectorProps) -> Html {
-    if let Some(detail) = props.detail.as_deref() {
-        return selected(props, detail);
-    }
-    html! {
-        <Panel title={format!("Node {}", props.name)} testid="inspector" class="lab-node" />
-    }
-}
-
-fn selected(props: &InspectorProps, detail: &Detail) -> Html {
-    let close = html! {
-        <>
-            <Badge text={state_word(detail.state)} tone={state_tone(detail.state)} testid="node-state" />
-            <Button label="Close" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} testid="node-close"
-                onclick={props.on.reform(|()| Action::Select(None))} />
-        </>
+pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
+    let (title, recorded) = (format!("Node {}", view.called(node)), view.replay.is_some());
+    let Some(detail) = view.detail.as_deref().filter(|detail| detail.node == node) else {
+        return html! { <Panel key="node" {title} testid="inspector" class="lab-node" /> };
     };
+    let close = Html::from_iter([
+        html! { <Badge text={state_word(detail.state)} tone={state_tone(detail.state)} testid="node-state" /> },
+        close("Close", "node-close".into(), on.reform(|()| Action::Select(None))),
+    ]);
     html! {
-        <Panel title={format!("Node {}", detail.id)} testid="inspector" actions={close} scrolls=true class="lab-node">
+        <Panel key="node" {title} testid="inspector" actions={close} scrolls=true class="lab-node">
             <div class="stack">
-                if !props.recorded {
-                    <div class="buttons">{ buttons(detail.state, &props.form, &props.on, |fault| fault.icon.is_some()) }</div>
+                if !recorded {
+                    <div class="buttons">{ buttons(detail.state, &view.form, on, |fault| fault.icon.is_some()) }</div>
                     if detail.state.is_up() {
-                        { write_form(&props.form, &props.on) }
-                        { node_acts(detail.state, &props.form, &props.on) }
+                        { write_form(&view.form, on) }
+                        { node_acts(detail.state, &view.form, on) }
                     }
                 }
                 { trouble(detail) }
-                { knowledge(props, detail) }
-                if let (true, Some(inside)) = (props.recorded, &detail.inside) {
-                    { told(detail, inside, belief_choice(props)) }
-                } else if props.recorded {
+                { knowledge(view, detail) }
+                if let (true, Some(inside)) = (recorded, &detail.inside) {
+                    { told(inside, members(view, detail, inside, on)) }
+                } else if recorded {
                     <Empty title="Not recorded">{ "The file has no events of this node: what is shown of it is what others heard and believed." }</Empty>
                 } else if let Some(inside) = &detail.inside {
-                    { within(props, detail, inside) }
+                    { within(view, on, detail, inside) }
                 } else {
                     <Empty title="It is not running">{ "Its store and beliefs went with it. Restart it to see it join again." }</Empty>
                 }
@@ -121,28 +90,26 @@ fn trouble(detail: &Detail) -> Html {
     if facts.is_empty() {
         return Html::default();
     }
-    let facts: Vec<(AttrValue, AttrValue)> =
-        facts.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
     html! {
         <section class="trouble" aria-label="What is wrong with it">
-            <Facts testid="node-trouble" {facts} />
+            { fact_list("node-trouble", facts) }
         </section>
     }
 }
 
 /// Whether it has the write: on which way it came, or why it has not and what will bring it.
-fn knowledge(props: &InspectorProps, detail: &Detail) -> Html {
+fn knowledge(view: &View, detail: &Detail) -> Html {
     html! {
         <div class="knowledge">
-            <p class="field-hint" data-testid="node-news">{ news(detail, props.since_us, props.recorded) }</p>
+            <p class="field-hint" data-testid="node-news">{ news(detail, view.written_us(), view.replay.is_some()) }</p>
             if let Some(why) = &detail.why {
                 <p class="why" data-testid="why"><b>{ "Why not yet? " }</b>{ &why.because }</p>
                 <p class="why" data-testid="why-next"><b>{ "What brings it: " }</b>{ &why.next }</p>
             }
-            if !props.path.is_empty() {
+            if !detail.path.is_empty() {
                 <details class="path" data-testid="path">
                     <summary>{ "The way it came" }</summary>
-                    <ol>{ for props.path.iter().map(|hop| html! { <li>{ hop }</li> }) }</ol>
+                    <ol>{ for detail.path.iter().map(|hop| html! { <li>{ hop_words(hop, |node| view.called(node)) }</li> }) }</ol>
                 </details>
             }
         </div>
@@ -150,7 +117,7 @@ fn knowledge(props: &InspectorProps, detail: &Detail) -> Html {
 }
 
 /// A message that brought it, with what its ends are called.
-pub(in crate::lab) fn hop_words(hop: &Hop, called: impl Fn(u32) -> String) -> String {
+fn hop_words(hop: &Hop, called: impl Fn(u32) -> String) -> String {
     let how =
         hop.by.map_or_else(String::new, |(kind, cause)| format!(": {kind}, because {}", cause.as_str()));
     format!("{} → {}, {}{how}", called(hop.from), called(hop.to), seconds(hop.at_us))
@@ -201,44 +168,46 @@ fn news(detail: &Detail, since_us: Option<u64>, recorded: bool) -> String {
     }
 }
 
-fn within(props: &InspectorProps, detail: &Detail, inside: &Inside) -> Html {
-    let total: u32 = inside.believed.iter().sum();
-    let shown = inside.members.len();
+fn within(view: &View, on: &Callback<Action>, detail: &Detail, inside: &Inside) -> Html {
     html! {
         <>
             <section aria-label="Store">
                 <h3>{ "Store" }<span class="muted num">{ writes_seen(inside.version) }</span></h3>
                 { store(inside) }
             </section>
-            <section aria-label="Members">
-                <h3>{ "Members, as it believes" }
-                    <span class="muted num" data-testid="believed">{ believed_words(inside) }</span></h3>
-                { belief_choice(props) }
-                <div class="table-frame members-frame" tabindex="0" role="region" aria-label="Members, as it believes">
-                    <Table caption={format!("Members as {} believes", detail.id)} testid="members"
-                        columns={vec![Column::text("Node"), Column::text("Status"), Column::text("Link")]}>
-                        { for inside.members.iter().map(|member| member_row(member, &detail.id)) }
-                    </Table>
-                </div>
-                if shown == MEMBERS_SHOWN_MAX && total as usize > shown {
-                    <p class="field-hint">{ format!("The first {shown} of {total}, those not alive first.") }</p>
-                }
-            </section>
+            { members(view, detail, inside, on) }
             if let Some(timers) = &inside.timers {
                 { insight_panel::timers(timers) }
             }
             <section aria-label="Limiter and links">
                 <h3>{ "Limiter and links" }</h3>
-                <Facts testid="node-facts" facts={facts(inside)} />
+                { fact_list("node-facts", facts(inside)) }
             </section>
         </>
     }
 }
 
-fn belief_choice(props: &InspectorProps) -> Html {
+fn members(view: &View, detail: &Detail, inside: &Inside, on: &Callback<Action>) -> Html {
+    let total: u32 = inside.believed.iter().sum();
+    let shown = inside.members.len();
+    if shown == 0 {
+        return html! { <p class="field-hint">{ "The recording does not tell what this node believes of others." }</p> };
+    }
     html! {
-        <Check label="Colour all views by what it believes" id="beliefs" checked={props.beliefs}
-            onchange={props.on.reform(Action::Beliefs)} />
+        <section aria-label="Members">
+            <h3>{ "Members, as it believes" }
+                <span class="muted num" data-testid="believed">{ believed_words(inside) }</span></h3>
+            <Check label="Colour all views by what it believes" id="beliefs" checked={view.beliefs} onchange={on.reform(Action::Beliefs)} />
+            <div class="table-frame members-frame" tabindex="0" role="region" aria-label="Members, as it believes">
+                <Table caption={format!("Members as {} believes", detail.id)} testid="members"
+                    columns={vec![Column::text("Node"), Column::text("Status"), Column::text("Link")]}>
+                    { for inside.members.iter().map(|member| member_row(member, &detail.id)) }
+                </Table>
+            </div>
+            if shown == MEMBERS_SHOWN_MAX && total as usize > shown {
+                <p class="field-hint">{ format!("The first {shown} of {total}, those not alive first.") }</p>
+            }
+        </section>
     }
 }
 
@@ -275,7 +244,7 @@ fn store(inside: &Inside) -> Html {
     }
 }
 
-pub(crate) fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> Html {
+fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> Html {
     let (tone, word) = match member.status {
         Status::Alive => (Tone::Good, "alive"),
         Status::Joining => (Tone::Busy, "joining"),
@@ -299,13 +268,13 @@ pub(crate) fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> H
     }
 }
 
-pub(crate) fn believed_words(inside: &Inside) -> String {
+fn believed_words(inside: &Inside) -> String {
     let names = ["alive", "joining", "suspect", "down", "leaving", "left"];
     let parts = inside.believed.iter().zip(names).filter(|(count, _)| **count > 0);
     parts.map(|(count, name)| format!("{} {name}", group(u64::from(*count)))).collect::<Vec<_>>().join(", ")
 }
 
-fn facts(inside: &Inside) -> Vec<(AttrValue, AttrValue)> {
+fn facts(inside: &Inside) -> Vec<Fact> {
     let tokens = match (inside.tokens, inside.limiter) {
         (None, _) | (_, LimiterConfig::Unlimited) => "unlimited".to_owned(),
         (Some(left), LimiterConfig::Bucket { capacity, refill_per_s, .. }) => {
@@ -320,16 +289,15 @@ fn facts(inside: &Inside) -> Vec<(AttrValue, AttrValue)> {
         1 => "1 member".to_owned(),
         more => format!("{more} members"),
     };
-    let fact = |name: &'static str, value: String| (AttrValue::from(name), AttrValue::from(value));
     vec![
-        fact("Tokens", tokens),
-        fact("Denied sends", group(inside.throttled)),
-        fact("Owes something to", owed),
-        fact("Links", format!("{} open, {} in all", inside.linked.len(), inside.links)),
-        fact("Rounds", group(inside.rounds)),
-        fact("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),
-        fact("Received", format!("{} messages, {}", group(inside.messages[1]), bytes(inside.bytes[1]))),
-        fact("State hash", format!("{:016x}", inside.hash)),
+        ("Tokens", tokens),
+        ("Denied sends", group(inside.throttled)),
+        ("Owes something to", owed),
+        ("Links", format!("{} open, {} in all", inside.linked.len(), inside.links)),
+        ("Rounds", group(inside.rounds)),
+        ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),
+        ("Received", format!("{} messages, {}", group(inside.messages[1]), bytes(inside.bytes[1]))),
+        ("State hash", format!("{:016x}", inside.hash)),
     ]
 }
 

@@ -2,40 +2,20 @@
 
 use crate::format::{bytes, seconds};
 use crate::lab::model::action::Action;
+use crate::lab::model::state::View;
 use crate::lab::panel::inspector::carried_words;
 use crate::lab::wire::protocol::MessageLine;
-use crate::ui::{Button, ButtonKind, Empty, Facts, IconName, Panel};
+use crate::ui::{Button, ButtonKind, Empty, IconName, Panel, close, fact_list, message_ends};
 use rumormill_core::event::Fate;
-use std::rc::Rc;
 use yew::prelude::*;
 
-/// Props of [`MessagePanel`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct MessagePanelProps {
-    /// The message, if the worker still knows it.
-    pub line: Option<Rc<MessageLine>>,
-    /// The sender's name and the receiver's.
-    pub names: Option<(AttrValue, AttrValue)>,
-    /// The moment.
-    pub now_us: u64,
-    /// Is it of a recording?
-    pub recorded: bool,
-    /// What the user does.
-    pub on: Callback<Action>,
-}
-
-/// The message.
-#[component]
-pub fn MessagePanel(props: &MessagePanelProps) -> Html {
-    let close = html! {
-        <Button label="Close" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} testid="message-close"
-            onclick={props.on.reform(|()| Action::Message(None))} />
-    };
-    let (Some(line), Some((from, to))) = (props.line.as_deref(), &props.names) else {
+pub fn message(view: &View, on: &Callback<Action>) -> Html {
+    let close = close("Close", "message-close".into(), on.reform(|()| Action::Message(None)));
+    let Some(line) = view.message_line.as_deref() else {
         return html! {
-            <Panel title="Message" testid="message" actions={close} class="lab-node">
+            <Panel key="message" title="Message" testid="message" actions={close} class="lab-node">
                 <Empty title="It is not remembered">
-                    if props.recorded {
+                    if view.replay.is_some() {
                         { "The recording does not tell both of its ends by now." }
                     } else {
                         { "Only the latest two thousand messages are. Step back, or choose a newer one." }
@@ -45,33 +25,28 @@ pub fn MessagePanel(props: &MessagePanelProps) -> Html {
         };
     };
     let flight = &line.flight;
-    let is_under_way = line.fate.is_none() && flight.sent_us + u64::from(flight.travels_us) > props.now_us;
-    let select = |node: u16| props.on.reform(move |()| Action::Select(Some(node.into())));
-    let fact = |name: &'static str, value: String| (AttrValue::from(name), AttrValue::from(value));
+    let is_under_way = line.fate.is_none() && flight.sent_us + u64::from(flight.travels_us) > view.now_us;
+    let end = |node| Some((view.called(node), on.reform(move |()| Action::Select(Some(node)))));
     let facts = vec![
-        fact("Sent", seconds(flight.sent_us)),
-        fact("Because", line.cause.as_str().to_owned()),
-        fact("What became of it", fate(line, props.now_us)),
-        fact("Size", bytes(line.bytes.into())),
+        ("Sent", seconds(flight.sent_us)),
+        ("Because", line.cause.as_str().to_owned()),
+        ("What became of it", fate(line, view.now_us)),
+        ("Size", bytes(line.bytes.into())),
     ];
     html! {
-        <Panel title={format!("Message: {}", line.kind.as_str())} testid="message" actions={close} scrolls=true class="lab-node">
+        <Panel key="message" title={format!("Message: {}", line.kind.as_str())} testid="message" actions={close} scrolls=true class="lab-node">
             <div class="stack">
-                <div class="buttons">
-                    <Button label={from.clone()} testid="message-from" title="Inspect the sender" onclick={select(flight.from)} />
-                    <span aria-label="to">{ "→" }</span>
-                    <Button label={to.clone()} testid="message-to" title="Inspect the receiver" onclick={select(flight.to)} />
-                </div>
+                { message_ends("", [flight.from, flight.to].map(|node| end(node.into()))) }
                 if is_under_way {
                     <div class="buttons">
                         <Button label="Drop it" icon={IconName::Close} kind={ButtonKind::Danger} shortcut="x" testid="message-drop"
-                            title="It is lost on its way" onclick={props.on.reform(|()| Action::DropNext)} />
+                            title="It is lost on its way" onclick={on.reform(|()| Action::DropNext)} />
                     </div>
                 }
-                <Facts {facts} testid="message-facts" />
+                { fact_list("message-facts", facts) }
                 <section aria-label="What it carries">
                     <h3>{ "It carries" }</h3>
-                    { carried_words(line, props.recorded) }
+                    { carried_words(line, view.replay.is_some()) }
                 </section>
             </div>
         </Panel>

@@ -3,11 +3,11 @@
 use crate::draw::nodes::News;
 use crate::lab::model::action::Action;
 use crate::lab::model::faults::FAULTS;
+use crate::lab::model::state::View;
 use crate::lab::panel::inspector::{belief_cell, state_shape};
 use crate::lab::wire::protocol::Row;
 use crate::ui::{Button, Column, RowField, Table};
 use rumormill_core::Status;
-use std::rc::Rc;
 use yew::prelude::*;
 
 /// What the table and its export tell of a node. Scripts read the export: a new field stands last.
@@ -34,55 +34,36 @@ pub const NODE_FIELDS: &[RowField<Row>] = &[
 
 type Field = RowField<Row>;
 
-/// Props of [`NodeTable`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct NodeTableProps {
-    /// The rows of the page.
-    pub rows: Vec<Row>,
-    /// The page, counted from 0.
-    pub page: u32,
-    /// How many pages there are.
-    pub pages: u32,
-    /// The selected node.
-    pub selected: Option<u32>,
-    /// By whose beliefs the rows are coloured, if they are: the name, and what that node believes of each.
-    pub believer: Option<(AttrValue, Rc<Vec<Option<Status>>>)>,
-    /// Is it of a recording, where nothing can be done?
-    pub recorded: bool,
-    /// What the user does.
-    pub on: Callback<Action>,
-}
-
-/// The table.
-#[component]
-pub fn NodeTable(props: &NodeTableProps) -> Html {
-    let turn = |to: u32| props.on.reform(move |()| Action::Page(to));
+pub fn node_table(view: &View, on: &Callback<Action>) -> Html {
+    let detail = view.detail.as_ref().filter(|detail| view.beliefs && Some(detail.node) == view.selected);
+    let believer = detail.and_then(|detail| Some((&detail.id, &detail.inside.as_ref()?.beliefs)));
+    let turn = |to: u32| on.reform(move |()| Action::Page(to));
     let mut columns = vec![Column::text("Node")];
-    columns.extend(props.believer.as_ref().map(|(name, _)| Column::text(format!("As {name} believes"))));
+    columns.extend(believer.map(|(name, _)| Column::text(format!("As {name} believes"))));
     columns.extend(NODE_FIELDS.iter().filter_map(RowField::column));
-    columns.extend((!props.recorded).then(|| Column::text("Actions")));
+    columns.extend((view.replay.is_none()).then(|| Column::text("Actions")));
     html! {
         <div class="node-table">
-            if props.pages > 1 {
+            if view.pages() > 1 {
                 <div class="pager">
-                    <Button label="Before" testid="page-before" disabled={props.page == 0}
-                        onclick={turn(props.page.saturating_sub(1))} />
+                    <Button label="Before" testid="page-before" disabled={view.page == 0}
+                        onclick={turn(view.page.saturating_sub(1))} />
                     <span class="muted num" data-testid="page">
-                        if let (Some(first), Some(last)) = (props.rows.first(), props.rows.last()) {
+                        if let (Some(first), Some(last)) = (view.rows.first(), view.rows.last()) {
                             { format!("Nodes {} to {}", first.id, last.id) }
                         }
                     </span>
-                    <Button label="Next" testid="page-next" disabled={props.page + 1 >= props.pages}
-                        onclick={turn(props.page + 1)} />
+                    <Button label="Next" testid="page-next" disabled={view.page + 1 >= view.pages()}
+                        onclick={turn(view.page + 1)} />
                 </div>
             }
             <div class="table-frame" tabindex="0" role="region" aria-label="All nodes">
                 <Table caption="All nodes, as they are" testid="node-table" {columns}>
-                    { for props.rows.iter().map(|row| {
-                        let selected = props.selected == Some(row.node);
-                        let believed = props.believer.as_ref().map(|(_, beliefs)| beliefs.get(row.node as usize).copied().flatten());
+                    { for view.rows.iter().map(|row| {
+                        let selected = view.selected == Some(row.node);
+                        let believed = believer.map(|(_, beliefs)| beliefs.get(row.node as usize).copied().flatten());
                         html! {
-                            <NodeRow key={row.node} row={row.clone()} {selected} {believed} recorded={props.recorded} on={props.on.clone()} />
+                            <NodeRow key={row.node} row={row.clone()} {selected} {believed} recorded={view.replay.is_some()} on={on.clone()} />
                         }
                     }) }
                 </Table>

@@ -2,9 +2,11 @@
 //! judges nothing.
 
 use crate::live::model::words::short;
+use crate::live::panel::status::is_wanted;
+use crate::live::place::{Live, Msg};
 use crate::{
     browser::element,
-    ui::{Button, ButtonKind, IconName, Select},
+    ui::{Button, ButtonKind, IconName, Select, close},
 };
 use rumormill_core::NodeId;
 use yew::prelude::*;
@@ -12,59 +14,39 @@ use yew::prelude::*;
 /// The `id` of the field for the address.
 pub(in crate::live) const ADDRESS_ID: &str = "live-address";
 
-/// Props of [`ConnectBar`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub(in crate::live) struct ConnectBarProps {
-    /// What the address field holds.
-    pub typed: String,
-    /// What is wrong with it.
-    pub error: Option<AttrValue>,
-    /// Addresses that were connected to lately.
-    pub recents: Vec<String>,
-    /// Is a connection wanted?
-    pub is_wanted: bool,
-    /// Does the field name the node to which there is a connection?
-    pub is_present: bool,
-    /// The field changed.
-    pub on_typed: Callback<String>,
-    /// Connect to what the field holds.
-    pub on_connect: Callback<()>,
-    /// End the connection.
-    pub on_disconnect: Callback<()>,
-    /// No other node is wanted after all.
-    pub on_close: Callback<()>,
-}
-
-/// The row.
-#[component]
-pub(in crate::live) fn ConnectBar(props: &ConnectBarProps) -> Html {
-    let onsubmit = props.on_connect.reform(|event: SubmitEvent| event.prevent_default());
-    let oninput = props.on_typed.reform(|event: InputEvent| element::value(&event));
-    let is_wrong = props.error.is_some();
+pub(in crate::live) fn connect_bar(live: &Live, on: &Callback<Msg>) -> Html {
+    let connection = live.session.connection();
+    let is_present =
+        connection.is_live() && connection.address().is_some_and(|address| address.label() == live.typed);
+    let onsubmit = on.reform(|event: SubmitEvent| {
+        event.prevent_default();
+        Msg::Connect
+    });
+    let oninput = on.reform(|event: InputEvent| Msg::Typed(element::value(&event)));
+    let is_wrong = live.error.is_some();
     html! {
         <form class="connect" {onsubmit} novalidate=true aria-label="Connection">
             <div class="connect-field">
                 <label class="connect-label" for="live-address">{ "Node" }</label>
                 <input class="input mono" id={ADDRESS_ID} data-testid="live-address" type="text" inputmode="url"
                     list="live-recents" autocomplete="off" autocapitalize="off" spellcheck="false"
-                    placeholder="127.0.0.1:7700" value={props.typed.clone()} {oninput}
+                    placeholder="127.0.0.1:7700" value={live.typed.clone()} {oninput}
                     aria-invalid={is_wrong.then_some("true")}
                     aria-describedby={is_wrong.then_some("live-address-error")} />
                 <datalist id="live-recents" data-testid="live-recents">
-                    { for props.recents.iter().map(|label| html! { <option key={label.clone()} value={label.clone()} /> }) }
+                    { for live.recents.iter().map(|label| html! { <option key={label.clone()} value={label.clone()} /> }) }
                 </datalist>
             </div>
             <Button label="Connect" icon={IconName::Link} submits=true testid="live-connect"
-                kind={if props.is_present { ButtonKind::Plain } else { ButtonKind::Primary }} />
-            if props.is_present {
-                <Button label="Stay here" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} testid="live-stay"
-                    onclick={props.on_close.clone()} />
+                kind={if is_present { ButtonKind::Plain } else { ButtonKind::Primary }} />
+            if is_present {
+                { close("Stay here", "live-stay".into(), on.reform(|()| Msg::Here)) }
             }
-            if props.is_wanted {
+            if is_wanted(connection.phase()) {
                 <Button label="Disconnect" kind={ButtonKind::Plain} testid="live-disconnect"
-                    onclick={props.on_disconnect.clone()} />
+                    onclick={on.reform(|()| Msg::Disconnect)} />
             }
-            if let Some(error) = &props.error {
+            if let Some(error) = &live.error {
                 <p class="field-error connect-error" id="live-address-error" role="alert"
                     data-testid="live-address-error">{ error }</p>
             }

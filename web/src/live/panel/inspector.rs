@@ -9,33 +9,21 @@ use crate::live::model::{way, words};
 use crate::live::panel::members::{contact, place, sees};
 use crate::live::picture::legend::health_mark;
 use crate::live::session::Model;
-use crate::ui::{Button, Facts, IconName, Panel, back};
+use crate::ui::{Button, Fact, IconName, Panel, fact_list};
 use rumormill_api::StatusView;
 use rumormill_core::{Duration, Instant, LimiterConfig, NodeId};
 use yew::prelude::*;
 
-/// Props of [`Inspector`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub(in crate::live) struct InspectorProps {
-    /// What is known.
-    pub model: Model,
-    /// Counts the changes of the members, of the observed node and of what others say.
-    pub revision: [u64; 3],
-    /// The page's clock, for ages.
-    pub now_ms: u64,
-    /// The chosen member; none shows the observed node.
-    pub selected: Option<NodeId>,
-    /// The choice was taken back.
-    pub on_select: Callback<Option<NodeId>>,
-    /// See the cluster through this address.
-    pub on_connect_to: Callback<String>,
-}
-
-/// The panel.
-#[component]
-pub(in crate::live) fn Inspector(props: &InspectorProps) -> Html {
-    let view = props.model.view.borrow();
-    let wanted = props.selected.as_ref().or(view.node());
+/// The selected member, or else the observed node. `on_connect_to` takes an address to see the cluster through.
+pub(in crate::live) fn inspector(
+    model: &Model,
+    selected: Option<&NodeId>,
+    actions: Html,
+    on_connect_to: &Callback<String>,
+    now_ms: u64,
+) -> Html {
+    let view = model.view.borrow();
+    let wanted = selected.or(view.node());
     let Some(member) = wanted.and_then(|id| view.members.get(id)) else {
         return html! {
             <Panel title="Member" testid="live-inspector" class="live-inspector">
@@ -43,9 +31,8 @@ pub(in crate::live) fn Inspector(props: &InspectorProps) -> Html {
             </Panel>
         };
     };
-    let row = knowledge::row(member, &view, props.now_ms);
+    let row = knowledge::row(member, &view, now_ms);
     let facts = facts(&row, &view);
-    let actions = back("live-deselect", props.on_select.reform(|()| None));
     html! {
         <Panel title={format!("Member {}", words::short(&row.id))} testid="live-inspector" class="live-inspector" {actions}
             scrolls=true>
@@ -57,12 +44,12 @@ pub(in crate::live) fn Inspector(props: &InspectorProps) -> Html {
             if let Some(measure) = &view.around.measured {
                 <p class="inspector-write" data-testid="live-inspector-write">
                     { "Written from here, " }<b class="mono">{ shown_key(&measure.key) }</b>{ wrote_at(measure) }{ ": " }
-                    { way::of_member(measure, &view, &row.id, props.now_ms) }
+                    { way::of_member(measure, &view, &row.id, now_ms) }
                 </p>
             }
-            <Facts {facts} testid="live-inspector-facts" />
+            { fact_list("live-inspector-facts", facts) }
             if !row.is_self {
-                { see_through(&row, props) }
+                { see_through(&row, on_connect_to) }
             }
         </Panel>
     }
@@ -108,14 +95,14 @@ pub(in crate::live) fn wrote_at(measure: &Measure) -> String {
     measure.wrote_us.map(at).unwrap_or_default()
 }
 
-fn see_through(row: &MemberRow, props: &InspectorProps) -> Html {
+fn see_through(row: &MemberRow, on_connect_to: &Callback<String>) -> Html {
     let Some(address) = row.address.clone() else {
         return html! { <p class="muted">{ "It has no address, so it cannot be looked through." }</p> };
     };
     if !row.health.is_active() {
         return Html::default();
     }
-    let onclick = props.on_connect_to.reform(move |()| address.clone());
+    let onclick = on_connect_to.reform(move |()| address.clone());
     html! {
         <p class="inspector-act">
             <Button label={format!("See through {}", words::short(&row.id))} icon={IconName::Link} testid="live-see-through" {onclick} />
@@ -123,9 +110,9 @@ fn see_through(row: &MemberRow, props: &InspectorProps) -> Html {
     }
 }
 
-fn facts(row: &MemberRow, view: &View) -> Vec<(AttrValue, AttrValue)> {
-    let mut facts: Vec<(AttrValue, AttrValue)> = Vec::new();
-    let mut add = |name: &'static str, value: String| facts.push((name.into(), value.into()));
+fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
+    let mut facts: Vec<Fact> = Vec::new();
+    let mut add = |name: &'static str, value: String| facts.push((name, value));
     if row.health.is_active() {
         add("Knows", row.knowledge.words());
         add("Sees alive", sees(row));

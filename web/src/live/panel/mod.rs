@@ -6,7 +6,6 @@ pub(super) mod configure;
 pub(super) mod connect_bar;
 pub(super) mod day;
 pub(super) mod events;
-pub(super) mod export;
 pub(super) mod health;
 pub(super) mod help;
 pub(super) mod inspector;
