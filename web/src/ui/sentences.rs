@@ -1,6 +1,6 @@
 //! Trace records as sentences that people read, and which of them they want to read. Pure.
 
-use crate::format::span;
+use crate::format::seconds;
 use rumormill_core::event::{Event, Fate, TraceEvent, TraceRecord};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::Kind;
@@ -230,7 +230,10 @@ pub fn line(record: &TraceRecord) -> Line {
         TraceEvent::Slowed { delay_us } => format!("{who} handles everything {delay_us} late"),
         TraceEvent::ClockSet { ahead_us, drift_ppm } => {
             let way = if *ahead_us < 0 { "behind" } else { "ahead" };
-            format!("{who}’s clock is {} {way}, and drifts by {drift_ppm} ppm", span(ahead_us.unsigned_abs()))
+            format!(
+                "{who}’s clock is {} {way}, and drifts by {drift_ppm} ppm",
+                seconds(ahead_us.unsigned_abs())
+            )
         }
         TraceEvent::Duplicated { to, kind, .. } => format!("{who} → {to}: {kind} arrived twice"),
         TraceEvent::CutOneWay(to) => format!("{who} → {to} was cut, one way"),
