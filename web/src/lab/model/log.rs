@@ -24,6 +24,8 @@ struct Book {
     others: Vec<Line>,
     /// Up to when it was told last.
     told_us: u64,
+    /// Has time just jumped to `told_us`? What happened at that very moment may then be told again.
+    is_turned: bool,
 }
 
 impl Log {
@@ -41,7 +43,7 @@ impl Log {
     /// Time has gone to another moment: from there on it is told again.
     pub fn turn(&mut self, at_us: u64) {
         if let Some(book) = self.books.get_mut(self.branch) {
-            book.told_us = at_us;
+            (book.told_us, book.is_turned) = (at_us, true);
         }
     }
 
@@ -55,12 +57,16 @@ impl Log {
             *made += 1;
             Line { number: *made, ..line }
         });
-        let (highlights, others) = numbered.partition(|line| line.topic.is_highlight());
+        let (highlights, others): (Vec<_>, _) = numbered.partition(|line| line.topic.is_highlight());
         let book = &mut self.books[self.branch];
         for (known, new) in [(&mut book.highlights, highlights), (&mut book.others, others)] {
+            if book.is_turned {
+                let again = upto(&new, book.told_us);
+                known.retain(|old| !again.iter().any(|new| (new.at_us, &new.text) == (old.at_us, &old.text)));
+            }
             replace(known, book.told_us, now_us, new);
         }
-        book.told_us = now_us;
+        (book.told_us, book.is_turned) = (now_us, false);
     }
 
     /// The newest lines that the filter takes, as of a moment, newest first.
@@ -91,7 +97,12 @@ impl Log {
 impl Book {
     fn until(&self, at_us: u64) -> Self {
         let lines = |lines| upto(lines, at_us).to_vec();
-        Self { highlights: lines(&self.highlights), others: lines(&self.others), told_us: at_us }
+        Self {
+            highlights: lines(&self.highlights),
+            others: lines(&self.others),
+            told_us: at_us,
+            is_turned: false,
+        }
     }
 }
 
@@ -144,6 +155,17 @@ mod tests {
         log.turn(0);
         log.take(fault(1, "A"), 2);
         assert_eq!(words(&log, 4), "bA", "what is told again takes the place of what was told");
+    }
+
+    #[test]
+    fn going_back_to_the_moment_of_an_event_does_not_list_it_again() {
+        let (mut log, added) = (Log::default(), line(0, Topic::Change, "a"));
+        log.take(vec![added.clone()], 0);
+        log.take(vec![added.clone()], 0);
+        assert_eq!(words(&log, 0), "aa", "it was done twice");
+        log.turn(0);
+        log.take(vec![added.clone(), added], 1);
+        assert_eq!(words(&log, 1), "aa");
     }
 
     #[test]
