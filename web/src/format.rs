@@ -46,12 +46,10 @@ pub fn counted(count: usize, one: &str, many: &str) -> String {
     format!("{} {}", group(count as u64), if count == 1 { one } else { many })
 }
 
-/// So many nodes.
 pub fn nodes(count: u32) -> String {
     counted(count as usize, "node", "nodes")
 }
 
-/// Over so many messages.
 pub fn hops(count: u32) -> String {
     counted(count as usize, "hop", "hops")
 }

@@ -3,7 +3,6 @@
 
 use std::fmt;
 
-/// A place of the page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// Real nodes.
@@ -12,7 +11,6 @@ pub enum Place {
     Lab,
     /// Strategies, tried on one cluster.
     Compare,
-    /// Recordings.
     Replay,
 }
 
@@ -35,7 +33,6 @@ impl Place {
         }
     }
 
-    /// The place's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Lab => "Lab",
@@ -49,7 +46,6 @@ impl Place {
 /// A place of the page, and what is to be seen there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
-    /// The place.
     pub place: Place,
     /// What the address says of it, in the place's own words; empty for the place as it stands.
     pub query: String,

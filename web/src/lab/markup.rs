@@ -31,7 +31,6 @@ use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, Select, SourceB
 use yew::prelude::*;
 
 impl Lab {
-    /// Everything.
     pub(super) fn render(&self, ctx: &Context<Self>, on: &Callback<Action>) -> Html {
         let view = self.view.borrow();
         let recorded = ctx.props().is_replay;

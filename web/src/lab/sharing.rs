@@ -56,10 +56,8 @@ impl Sharing {
     }
 }
 
-/// What can happen to the dialog.
 #[derive(Debug)]
 pub enum ShareMsg {
-    /// The user did something.
     Intent(Intent),
     /// The run was played again.
     Retraced(Vec<u8>),

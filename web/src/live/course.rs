@@ -12,7 +12,6 @@ const LETTER: f64 = 0.65;
 /// Paths in a box of [`SIDE`] by [`SIDE`]. They break where nobody spoke.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Curve {
-    /// The line.
     pub line: String,
     /// The area below it.
     pub area: String,

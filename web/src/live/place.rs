@@ -56,7 +56,6 @@ const UTC_KEY: &str = "rumormill.utc";
 /// What is said where nothing can be played.
 const UNPLAYED: &str = "Nothing to replay";
 
-/// Props of [`Live`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LiveProps {
     /// What the address of the page says, as [`Link`] reads it; empty if it says nothing.
@@ -71,7 +70,6 @@ pub struct LiveProps {
     pub on_file: Callback<File>,
     /// Is it the place in sight? Otherwise it keeps its state and paints nothing.
     pub active: bool,
-    /// Is the page dark?
     pub is_dark: bool,
 }
 
@@ -87,7 +85,6 @@ pub enum Beside {
     Members,
     /// How the latest write spread.
     Spread,
-    /// What happened.
     Events,
     /// What programs say of themselves.
     Services,
@@ -113,7 +110,6 @@ impl Beside {
     }
 }
 
-/// What can happen to the place.
 #[derive(Debug)]
 pub enum Msg {
     /// The socket or a probe said something, in this turn of the session.
@@ -126,7 +122,6 @@ pub enum Msg {
     Connect,
     /// Connect to this address, as a person or a node wrote it.
     ConnectTo(String),
-    /// End the connection.
     Disconnect,
     /// Try again at once.
     Now,
@@ -142,7 +137,6 @@ pub enum Msg {
     Window(u64),
     /// Colour members by who has what stands under this key, or by nothing of the kind.
     Seek(Option<String>),
-    /// Show this beside the picture.
     Beside(Beside),
     /// Give the keys the whole width, or no longer.
     Wide,
@@ -181,13 +175,11 @@ pub enum Msg {
     Filter(FilterEdit),
     /// Look at another moment.
     Turn(Turn),
-    /// A key asks for something.
     Key(Intent),
     /// The user hands on what is in sight.
     Share(share::Intent),
     /// A copy was made, or denied.
     Copied(share::Copied),
-    /// Show the help, or no longer.
     Help(bool),
     /// Show times in UTC, or no longer.
     Utc,
@@ -199,7 +191,6 @@ pub enum Msg {
     Tune(Vec<NodeId>, Map<String, Value>),
 }
 
-/// The Live place.
 #[derive(Debug)]
 pub struct Live {
     pub(super) session: Session,
@@ -231,7 +222,6 @@ pub struct Live {
     pub(super) typed: String,
     pub(super) error: Option<AttrValue>,
     pub(super) recents: Vec<String>,
-    /// Has the present address been remembered?
     pub(super) is_remembered: bool,
     pub(super) selected: Option<NodeId>,
     pub(super) shown: ViewKind,

@@ -15,7 +15,6 @@ use yew::prelude::*;
 /// Most addresses that the tab's member tries to join through: the observed node, and two in case that it goes.
 const JOIN_AT_MAX: usize = 3;
 
-/// Where the recent addresses are stored.
 pub(super) const RECENTS_KEY: &str = "rumormill.live.recent";
 
 impl Live {
@@ -48,7 +47,6 @@ impl Live {
         }
     }
 
-    /// What a key asks for.
     pub(super) fn on_key(&mut self, intent: Intent, ctx: &Context<Self>) -> bool {
         match intent {
             Intent::Help => self.is_helping = true,

@@ -30,7 +30,6 @@ const FLASHES_MAX: usize = 600;
 /// What the outside world said, to be handed back to [`Session::hear`].
 #[derive(Debug)]
 pub enum Word {
-    /// Something happened to the socket.
     Socket(SocketEvent),
     /// This answers at the address.
     Found(Finding),
@@ -94,12 +93,10 @@ impl Session {
         Self { on_word, ..Self::default() }
     }
 
-    /// The connection.
     pub(super) fn connection(&self) -> &Connection {
         &self.connection
     }
 
-    /// What it brought.
     pub(super) fn model(&self) -> &Model {
         &self.model
     }

@@ -98,7 +98,6 @@ impl Live {
         Some(view.feed.count().saturating_sub(past.model.view.borrow().feed.count()))
     }
 
-    /// The bar below everything.
     pub(super) fn time_bar(&self, ctx: &Context<Self>, view: &View) -> Html {
         let link = ctx.link();
         let (now_us, history) = (self.now_us(), self.session.history());

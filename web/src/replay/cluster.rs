@@ -43,7 +43,6 @@ impl Cast {
         self.names.binary_search(id).ok().map(|index| index as u32)
     }
 
-    /// Has it records of a node?
     pub(super) fn has_records(&self, node: u32) -> bool {
         self.first_us[node as usize].is_some()
     }
@@ -88,7 +87,6 @@ pub(super) struct Written {
     pub(super) learned: Map<u32, Learned>,
 }
 
-/// A node.
 #[derive(Clone, Debug)]
 pub(super) struct NodeNow {
     pub(super) state: NodeState,
@@ -113,7 +111,6 @@ pub(super) struct NodeNow {
     told_active: u32,
 }
 
-/// The cluster.
 #[derive(Clone, Debug)]
 pub(super) struct Cluster {
     cast: Rc<Cast>,
@@ -224,7 +221,6 @@ impl Cluster {
         self.paths_cut -= u32::from(cut != [false, false]);
     }
 
-    /// Is it in parts?
     pub(super) fn is_parted(&self) -> bool {
         !self.groups.is_empty()
     }
@@ -234,7 +230,6 @@ impl Cluster {
         self.paths_cut
     }
 
-    /// Each of these paths.
     pub(super) fn paths(&self) -> impl Iterator<Item = Path> {
         cut_paths(self.cuts.iter().copied(), |from, to| self.cuts.contains(&(from, to)))
     }

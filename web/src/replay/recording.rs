@@ -46,17 +46,14 @@ const TRACED_WHILE: &str = "a node traces them while somebody observes, or at lo
 /// What a recording is, for the page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Facts {
-    /// The file's name.
     pub name: String,
     /// Who recorded what; empty if the file does not say.
     pub of: String,
     /// The moment at which it opens: of what live nodes remember, which is long, just before the last write.
     pub opens_us: u64,
-    /// All nodes.
     pub names: Vec<NodeId>,
     /// How many of them it has records of.
     pub own: u32,
-    /// How many records it has.
     pub records: u64,
     /// How many messages it tells both ends of.
     pub messages: u64,
@@ -182,7 +179,6 @@ impl Recording {
         Ok(recording)
     }
 
-    /// What it is.
     pub fn facts(&self) -> &Facts {
         &self.facts
     }

@@ -27,7 +27,6 @@ impl Player {
         protocol::answer(bytes, |command| self.obey(command))
     }
 
-    /// Obeys a command.
     pub fn obey(&mut self, command: Command) -> Report {
         match command {
             Command::Open { run, name, bytes } => self.open(run, name, &bytes),

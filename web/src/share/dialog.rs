@@ -23,20 +23,16 @@ pub enum Kept {
     Nodes,
     /// Everything that happened, as lines of JSON.
     Trace,
-    /// The scenario file.
     Scenario,
 }
 
 /// What the user does in the dialog.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Intent {
-    /// Opens it.
     Open,
-    /// Closes it.
     Close,
     /// Wants the text of a field on the clipboard.
     Copy(&'static str),
-    /// Wants a file.
     Save(Kept),
 }
 

@@ -55,7 +55,6 @@ pub struct Shared {
 /// A link that could be opened.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Opened {
-    /// The run.
     pub shared: Shared,
     /// What of it could not be read, in words; empty if nothing.
     pub lost: String,

@@ -5,21 +5,15 @@ use yew::prelude::*;
 /// How good or bad something is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tone {
-    /// As it should be.
     Good,
-    /// On its way.
     Busy,
-    /// Wants attention.
     Warn,
-    /// Wrong.
     Bad,
-    /// Nothing happens.
     #[default]
     Still,
 }
 
 impl Tone {
-    /// Its class in the stylesheet.
     pub fn class(self) -> &'static str {
         match self {
             Self::Good => "tone-good",
@@ -31,15 +25,11 @@ impl Tone {
     }
 }
 
-/// Props of [`Badge`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct BadgeProps {
-    /// The words.
     pub text: AttrValue,
-    /// Its tone.
     #[prop_or_default]
     pub tone: Tone,
-    /// The name by which tests find it.
     #[prop_or_default]
     pub testid: Option<AttrValue>,
     /// More words, shown when the pointer rests on it.
@@ -56,7 +46,6 @@ pub fn Badge(props: &BadgeProps) -> Html {
     }
 }
 
-/// Props of [`SourceBar`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SourceBarProps {
     /// `SIM`, `LIVE` or `REPLAY`.
@@ -65,7 +54,6 @@ pub struct SourceBarProps {
     pub facts: AttrValue,
     /// How it stands, in words.
     pub status: AttrValue,
-    /// The status's tone.
     pub tone: Tone,
     /// Controls at its right end.
     #[prop_or_default]

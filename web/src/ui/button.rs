@@ -17,7 +17,6 @@ pub enum ButtonKind {
     Danger,
 }
 
-/// Props of [`Button`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct ButtonProps {
     /// What it says; with `icon_only`, what a screen reader says.
@@ -25,16 +24,13 @@ pub struct ButtonProps {
     /// An icon before the words.
     #[prop_or_default]
     pub icon: Option<IconName>,
-    /// Show the icon without the words.
     #[prop_or_default]
     pub icon_only: bool,
-    /// How loud it is.
     #[prop_or_default]
     pub kind: ButtonKind,
     /// For one that stays pressed: is it?
     #[prop_or_default]
     pub pressed: Option<bool>,
-    /// Does it do nothing now?
     #[prop_or_default]
     pub disabled: bool,
     /// Does it do nothing now, but may again at any moment? Unlike one that is disabled it keeps the focus, which its own
@@ -47,17 +43,14 @@ pub struct ButtonProps {
     /// The key that does the same, as in `aria-keyshortcuts`.
     #[prop_or_default]
     pub shortcut: Option<AttrValue>,
-    /// The name by which tests find it.
     pub testid: AttrValue,
     /// Does it send the form that it stands in, rather than call `onclick`?
     #[prop_or_default]
     pub submits: bool,
-    /// What it does.
     #[prop_or_default]
     pub onclick: Callback<()>,
 }
 
-/// A button.
 #[component]
 pub fn Button(props: &ButtonProps) -> Html {
     let kind = match props.kind {

@@ -3,16 +3,12 @@
 use crate::browser::element;
 use yew::prelude::*;
 
-/// Props of [`Dialog`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct DialogProps {
-    /// Its heading.
     pub title: AttrValue,
-    /// The name by which tests find it.
     pub testid: AttrValue,
     /// Called when it has been closed, by whatever means.
     pub onclose: Callback<()>,
-    /// What is in it.
     #[prop_or_default]
     pub children: Html,
 }

@@ -4,7 +4,6 @@
 use crate::browser::element;
 use yew::prelude::*;
 
-/// What a control is labelled with.
 struct Label<'a> {
     words: &'a AttrValue,
     /// The `id` of the control; hint and error get `{id}-hint` and `{id}-error`.
@@ -35,10 +34,8 @@ fn described_by(id: &str, hint: bool, error: bool) -> Option<String> {
     if error { Some(format!("{id}-error")) } else { hint.then(|| format!("{id}-hint")) }
 }
 
-/// Props of [`TextField`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct TextFieldProps {
-    /// The label.
     pub label: AttrValue,
     /// Its `id` and `data-testid`.
     pub id: AttrValue,
@@ -46,10 +43,8 @@ pub struct TextFieldProps {
     pub value: AttrValue,
     /// What was typed, on every change.
     pub oninput: Callback<String>,
-    /// What it is for.
     #[prop_or_default]
     pub hint: Option<AttrValue>,
-    /// What is wrong with it.
     #[prop_or_default]
     pub error: Option<AttrValue>,
     /// Is it a number, for which some devices have a keyboard of their own?
@@ -83,7 +78,6 @@ pub fn TextField(props: &TextFieldProps) -> Html {
     field(Label { words: &props.label, id: &props.id, hint, error }, control)
 }
 
-/// Props of [`Select`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectProps {
     /// Its `data-testid`.
@@ -91,14 +85,12 @@ pub struct SelectProps {
     /// Its `id`, if a label names it.
     #[prop_or_default]
     pub id: Option<AttrValue>,
-    /// The value that it shows.
     pub value: AttrValue,
     /// Values and what they are called.
     pub options: Vec<(AttrValue, AttrValue)>,
     /// What stands there while the value is none of them.
     #[prop_or_default]
     pub otherwise: Option<AttrValue>,
-    /// What was chosen.
     pub onchange: Callback<String>,
     /// The `id` of what describes it.
     #[prop_or_default]
@@ -129,20 +121,15 @@ pub fn Select(props: &SelectProps) -> Html {
     }
 }
 
-/// Props of [`SelectField`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectFieldProps {
-    /// The label.
     pub label: AttrValue,
     /// Its `id` and `data-testid`.
     pub id: AttrValue,
-    /// The chosen value.
     pub value: AttrValue,
     /// Values and what they are called.
     pub options: Vec<(AttrValue, AttrValue)>,
-    /// What was chosen.
     pub onchange: Callback<String>,
-    /// What it is for.
     #[prop_or_default]
     pub hint: Option<AttrValue>,
 }
@@ -159,20 +146,15 @@ pub fn SelectField(props: &SelectFieldProps) -> Html {
     field(Label { words: &props.label, id: &props.id, hint, error: None }, control)
 }
 
-/// Props of [`Check`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct CheckProps {
-    /// The label.
     pub label: AttrValue,
     /// Its `id` and `data-testid`.
     pub id: AttrValue,
-    /// Is it ticked?
     pub checked: bool,
-    /// Whether it is now.
     pub onchange: Callback<bool>,
 }
 
-/// A tick.
 #[component]
 pub fn Check(props: &CheckProps) -> Html {
     let onchange = props.onchange.reform(|event: Event| element::checked(&event));

@@ -3,60 +3,33 @@
 
 use yew::prelude::*;
 
-/// Which icon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IconName {
-    /// Start time.
     Play,
-    /// Stop time.
     Pause,
-    /// One event further.
     Step,
-    /// One round further.
     Round,
-    /// One event back.
     StepBack,
-    /// One round back.
     RoundBack,
-    /// To the end.
     Last,
-    /// Go another way from here.
     Fork,
-    /// Start anew.
     Restart,
-    /// To the beginning.
     First,
-    /// Take a node down.
     Crash,
-    /// Divide the network.
     Cut,
-    /// Write a value.
     Write,
-    /// Add one.
     Plus,
-    /// Light theme.
     Sun,
-    /// Dark theme.
     Moon,
-    /// The system's theme.
     System,
-    /// Help.
     Help,
-    /// Close.
     Close,
-    /// Roll a new seed.
     Dice,
-    /// A connection.
     Link,
-    /// See who has it.
     Eye,
-    /// Hand on.
     Share,
-    /// Save as a file.
     Save,
-    /// Open a file.
     Open,
-    /// What else there is.
     More,
 }
 
@@ -103,7 +76,6 @@ impl IconName {
     }
 }
 
-/// An icon.
 pub fn icon(name: IconName) -> Html {
     html! {
         <svg width="16" height="16" viewBox="0 0 16 16" fill={if name.is_filled() { "currentColor" } else { "none" }}

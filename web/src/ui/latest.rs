@@ -21,12 +21,10 @@ pub fn use_latest<T: 'static>(first: impl FnOnce() -> T) -> Latest<T> {
 }
 
 impl<T> Latest<T> {
-    /// The value as it is now.
     pub fn get(&self) -> Ref<'_, T> {
         self.value.borrow()
     }
 
-    /// Changes it.
     pub fn change(&self, change: impl FnOnce(&mut T)) {
         change(&mut self.value.borrow_mut());
         self.repaint.force_update();

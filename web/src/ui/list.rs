@@ -23,7 +23,6 @@ pub struct List {
     letters: String,
 }
 
-/// The state of a list.
 #[hook]
 pub fn use_list(testid: &'static str) -> List {
     let state = use_state(|| (String::new(), ROWS));

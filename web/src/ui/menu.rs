@@ -4,7 +4,6 @@
 use super::icon::{IconName, icon};
 use yew::prelude::*;
 
-/// Props of [`Menu`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct MenuProps {
     /// What a screen reader says.
@@ -15,7 +14,6 @@ pub struct MenuProps {
     pub children: Html,
 }
 
-/// The button and what it opens.
 #[component]
 pub fn Menu(props: &MenuProps) -> Html {
     let MenuProps { label, id, children } = props.clone();

@@ -4,15 +4,12 @@ use super::{Tone, close};
 use crate::browser::time::{Timeout, now_ms};
 use yew::prelude::*;
 
-/// Props of [`Notice`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct NoticeProps {
-    /// How good or bad it is.
     #[prop_or_default]
     pub tone: Tone,
     /// What happened, in a few words.
     pub title: AttrValue,
-    /// The name by which tests find it.
     pub testid: AttrValue,
     /// For one that can be put away: what then.
     #[prop_or_default]
@@ -39,7 +36,6 @@ pub fn Notice(props: &NoticeProps) -> Html {
     }
 }
 
-/// Props of [`Empty`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct EmptyProps {
     /// What is not there.
@@ -63,12 +59,9 @@ pub fn Empty(props: &EmptyProps) -> Html {
 /// The least time between two messages of an [`Announcer`].
 const ANNOUNCE_EVERY_MS: f64 = 3_000.0;
 
-/// Props of [`Announcer`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct AnnouncerProps {
-    /// What there is to say now.
     pub text: AttrValue,
-    /// The name by which tests find it.
     #[prop_or(AttrValue::Static("announcer"))]
     pub testid: AttrValue,
 }

@@ -6,10 +6,8 @@ use super::{
 };
 use yew::prelude::*;
 
-/// Props of [`Panel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PanelProps {
-    /// Its heading.
     pub title: AttrValue,
     /// The name by which tests find it; its heading gets `{testid}-title` as `id`, what is in it `{testid}-body`.
     pub testid: AttrValue,
@@ -19,10 +17,8 @@ pub struct PanelProps {
     /// Does its content scroll when it is too long?
     #[prop_or_default]
     pub scrolls: bool,
-    /// More classes.
     #[prop_or_default]
     pub class: Classes,
-    /// What is in it.
     #[prop_or_default]
     pub children: Html,
 }

@@ -2,39 +2,31 @@
 
 use yew::prelude::*;
 
-/// One of the choices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     /// What is passed on when it is chosen.
     pub value: AttrValue,
-    /// What it is called.
     pub label: AttrValue,
 }
 
 impl Choice {
-    /// A choice.
     pub fn new(value: impl Into<AttrValue>, label: impl Into<AttrValue>) -> Self {
         Self { value: value.into(), label: label.into() }
     }
 }
 
-/// Props of [`Segmented`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SegmentedProps {
     /// What is chosen, for screen readers; visible with `shows_label`.
     pub label: AttrValue,
     /// The group's name; each choice gets `{name}-{value}` as `data-testid`.
     pub name: AttrValue,
-    /// The choices.
     pub choices: Vec<Choice>,
-    /// The chosen value.
     pub value: AttrValue,
-    /// What was chosen.
     pub onchange: Callback<AttrValue>,
     /// Take the whole width?
     #[prop_or_default]
     pub wide: bool,
-    /// Show the label above?
     #[prop_or_default]
     pub shows_label: bool,
 }

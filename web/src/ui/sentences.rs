@@ -16,7 +16,6 @@ pub enum Topic {
     Member,
     /// A crash, a cut, a heal.
     Fault,
-    /// A message did not arrive.
     Loss,
     /// The limiter said no.
     Limit,
@@ -24,7 +23,6 @@ pub enum Topic {
     Message,
     /// A link was made or ended.
     Link,
-    /// A round began.
     Round,
 }
 
@@ -61,22 +59,18 @@ impl Topic {
     }
 }
 
-/// An event as a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
     /// Numbers the lines of a run, once the page has them; 0 before.
     pub number: u64,
     /// When, in microseconds.
     pub at_us: u64,
-    /// What it is about.
     pub topic: Topic,
     /// The node at which it happened.
     pub node: Option<NodeId>,
-    /// The other node in it.
     pub other: Option<NodeId>,
     /// The message that it is about: who sent it, and the sender's number.
     pub message: Option<(NodeId, u64)>,
-    /// The sentence.
     pub text: String,
 }
 
@@ -167,7 +161,6 @@ impl Filter {
     }
 }
 
-/// What a record is about.
 pub fn topic(event: &TraceEvent) -> Topic {
     match event {
         TraceEvent::Node(event) => match event {
@@ -200,7 +193,6 @@ pub fn topic(event: &TraceEvent) -> Topic {
 /// Simulated nodes count their lives from one; a real node's first life is the time of its start, which is far more.
 const LIVES_MAX: u64 = 1_000_000;
 
-/// The line of a record.
 pub fn line(record: &TraceRecord) -> Line {
     let who = record.node.as_ref().map_or("the network", NodeId::as_str);
     let text = match &record.event {

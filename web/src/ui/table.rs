@@ -2,35 +2,28 @@
 
 use yew::prelude::*;
 
-/// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// Its heading.
     pub title: AttrValue,
     /// Does it hold numbers, which stand to the right?
     pub is_number: bool,
 }
 
 impl Column {
-    /// A column of words.
     pub fn text(title: impl Into<AttrValue>) -> Self {
         Self { title: title.into(), is_number: false }
     }
 
-    /// A column of numbers.
     pub fn number(title: impl Into<AttrValue>) -> Self {
         Self { title: title.into(), is_number: true }
     }
 }
 
-/// Props of [`Table`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct TableProps {
     /// What the table holds, for screen readers.
     pub caption: AttrValue,
-    /// The columns.
     pub columns: Vec<Column>,
-    /// The name by which tests find it.
     pub testid: AttrValue,
     /// The rows: `<tr>` elements.
     #[prop_or_default]
@@ -103,7 +96,6 @@ impl<R> RowField<R> {
         Some(Column { title: (*title).into(), is_number: matches!(cell, Cell::Count) })
     }
 
-    /// Its cell there.
     pub fn cell(&self, row: &R) -> Option<Html> {
         Some(match self.shown.as_ref()?.1 {
             Cell::Markup(cell) => html! { <td>{ cell(row) }</td> },

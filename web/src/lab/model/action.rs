@@ -22,7 +22,6 @@ pub enum Side {
     Chosen,
     /// All other settings.
     Settings,
-    /// What happened.
     Events,
     /// Counts, and what theory and other seeds say.
     Figures,
@@ -33,15 +32,12 @@ pub enum Side {
 pub enum Trial {
     /// Somebody learns something new.
     Write,
-    /// Somebody crashes.
     Crash,
     /// The network falls into two halves.
     Cut,
-    /// All cuts end.
     Heal,
 }
 
-/// What the user did.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     /// Wants a cluster to be simulated that is like one elsewhere.
@@ -56,7 +52,6 @@ pub enum Action {
     Story(Move),
     /// Chose a preset by its name.
     Preset(String),
-    /// Changed the setup.
     Edit(Edit),
     /// Wants a new run of the setup as it stands.
     NewRun,
@@ -66,19 +61,14 @@ pub enum Action {
     NewSeed(u32),
     /// Wants to see a run of a sweep: the setup with its seed, and a new run of it.
     Open(u64),
-    /// Starts or stops time.
     PlayPause,
-    /// Stops time.
     Pause,
-    /// Lets the next event happen.
     StepEvent,
     /// Lets one interval pass.
     StepRound,
-    /// Goes back before the last event.
     BackEvent,
     /// Goes back by one interval.
     BackRound,
-    /// Goes to a moment.
     Seek(u64),
     /// Goes to the end of what was played.
     ToEnd,
@@ -102,7 +92,6 @@ pub enum Action {
     Fault(&'static Fault, Option<u32>),
     /// Does something to the cluster without choosing a node.
     Try(Trial),
-    /// Cuts the network in two halves.
     CutHalves,
     /// Writes what stands in the form at the selected node.
     Write,
@@ -118,11 +107,8 @@ pub enum Action {
     OtherNamed,
     /// Adds one to the counter in the form at the selected node.
     Increment,
-    /// Changed the form's key.
     Key(String),
-    /// Changed the form's value.
     Value(String),
-    /// Changed the form's counter.
     Counter(String),
     /// Looks at the cluster in another way.
     ViewKind(ViewKind),
@@ -144,7 +130,6 @@ pub enum Action {
     Steps,
     /// Wants to see what the selected node believes, or what is true.
     Beliefs(bool),
-    /// Changed which events are shown.
     Filter(FilterEdit),
     /// Wants only events of the selected node, or all.
     OnlySelected(bool),
@@ -154,9 +139,7 @@ pub enum Action {
     Dismiss,
     /// Put what is said of the link away.
     DismissLink,
-    /// Opened or closed the help.
     Help(bool),
-    /// Showed or hid the meter.
     Meter,
     /// Switched the single keys on or off.
     Keys(bool),
@@ -165,11 +148,8 @@ pub enum Action {
 /// The form with which one writes at a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Form {
-    /// The register's key.
     pub key: String,
-    /// The value to write.
     pub value: String,
-    /// The counter's key.
     pub counter: String,
     /// The other node of a link, as typed.
     pub other: String,

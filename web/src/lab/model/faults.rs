@@ -8,7 +8,6 @@ use crate::ui::IconName;
 pub struct Fault {
     /// The name by which tests find its button.
     pub name: &'static str,
-    /// What its button says.
     pub label: &'static str,
     /// What it does, in a sentence.
     pub about: &'static str,
@@ -25,7 +24,6 @@ pub struct Fault {
 /// The operations of a fault.
 #[derive(Clone, Copy, Debug)]
 pub enum Effect {
-    /// For a node.
     Node(fn(u32) -> Vec<Operation>),
     /// For a node and another one, which the user names.
     Link(fn(u32, u32) -> Vec<Operation>),

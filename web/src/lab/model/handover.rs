@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 pub struct Handover {
     /// What it is called in the list of presets.
     pub name: String,
-    /// The setup.
     pub setup: Setup,
     /// What is done when, in microseconds from the start.
     pub script: Vec<(u64, Operation)>,

@@ -16,9 +16,7 @@ pub const OTHER_ID: &str = "other-node";
 /// What a key press asks for.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Intent {
-    /// An action.
     Act(Action),
-    /// The focus in the search field.
     Search,
     /// The focus in what is said of the selected node or message.
     Inspect,

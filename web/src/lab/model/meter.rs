@@ -7,7 +7,6 @@ use std::collections::VecDeque;
 /// Frames that the figures are made of: about four seconds.
 const FRAMES: usize = 240;
 
-/// What was measured.
 #[derive(Clone, Debug, Default)]
 pub struct Meter {
     /// Work of the frame that is not over yet, in milliseconds.
@@ -18,7 +17,6 @@ pub struct Meter {
     last_ms: Option<f64>,
 }
 
-/// The figures.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Figures {
     /// Frames per second.
@@ -27,7 +25,6 @@ pub struct Figures {
     pub work_p50_ms: f64,
     /// 95 of 100 frames took less.
     pub work_p95_ms: f64,
-    /// The longest.
     pub work_max_ms: f64,
     /// The worker's work for a tick, 95 of 100 took less.
     pub tick_p95_ms: f64,

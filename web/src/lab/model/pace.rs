@@ -14,7 +14,6 @@ const FRAME_MS_MAX: f64 = 50.0;
 /// Texts are asked for at most so often.
 const TEXT_EVERY_MS: f64 = 100.0;
 
-/// The pace of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
     last_ms: Option<f64>,
@@ -89,7 +88,6 @@ pub fn legible_speed(speed: f64, travels_us: u32) -> f64 {
     speed.min(f64::from(travels_us.max(1)) / LEGIBLE_US)
 }
 
-/// A speed in words: `1/4×`, `1×`, `2.5×`.
 pub fn speed_words(exponent: f64) -> String {
     let speed = 10f64.powf(exponent);
     if speed >= 0.95 {

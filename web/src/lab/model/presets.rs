@@ -9,12 +9,9 @@ use crate::lab::wire::setup::{Field, LimiterKind, Setup, Variation};
 use rumormill_core::{Mode, Strategy};
 use std::sync::LazyLock;
 
-/// A ready run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Preset {
-    /// The word for it.
     pub name: &'static str,
-    /// What it is called.
     pub title: &'static str,
     /// Cause, and what to look for.
     pub text: &'static str,
@@ -22,7 +19,6 @@ pub struct Preset {
     pub view_kind: Option<ViewKind>,
     /// At which speed: the exponent of ten.
     pub speed: f64,
-    /// The setup.
     pub setup: Setup,
     /// What is done when, in microseconds from the start.
     pub script: Vec<(u64, Operation)>,
@@ -51,7 +47,6 @@ fn made() -> Vec<Preset> {
     ]
 }
 
-/// The preset of that name.
 pub fn find(name: &str) -> Option<&'static Preset> {
     all().iter().find(|preset| preset.name == name)
 }

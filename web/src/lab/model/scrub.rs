@@ -35,7 +35,6 @@ pub fn forks(branches: &[Branch], current: u32, span_us: u64) -> Vec<f64> {
     branches.iter().enumerate().filter(begins_here).map(|(_, branch)| percent(branch.from_us)).collect()
 }
 
-/// What a branch's button says.
 pub fn branch_label(branch: &Branch) -> String {
     match branch.parent {
         None => branch.name.clone(),

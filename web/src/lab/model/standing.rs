@@ -5,14 +5,12 @@ use crate::lab::wire::paths::paths_cut_words;
 use crate::lab::wire::protocol::Spread;
 use crate::ui::Tone;
 
-/// How the cluster stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// There is no run.
     Nothing,
     /// The run is being set up.
     Starting,
-    /// No node is up.
     AllDown,
     /// Nothing was written yet.
     Quiet,
@@ -22,14 +20,12 @@ pub enum Standing {
     Settling,
     /// All nodes that are up hold the same.
     Converged,
-    /// The network is in parts.
     Partitioned,
     /// Some lack the latest write, and nothing will bring it.
     Diverged,
 }
 
 impl Standing {
-    /// From the figures.
     pub fn of(spread: &Spread) -> Self {
         let all = spread.informed == spread.up;
         match spread.since_us {
@@ -86,7 +82,6 @@ impl Standing {
         }
     }
 
-    /// The chip's tone.
     pub fn tone(self) -> Tone {
         match self {
             Self::Nothing | Self::Starting | Self::Quiet => Tone::Still,

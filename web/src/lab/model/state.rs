@@ -36,11 +36,9 @@ pub const ROWS_PER_PAGE: u32 = 100;
 pub struct View {
     /// The setup as it stands in the panel.
     pub setup: Setup,
-    /// What is wrong with it.
     pub errors: Errors,
     /// The preset that the setup began as.
     pub preset: &'static str,
-    /// Has the setup been changed since?
     pub changed: bool,
     pub(in crate::lab) script: Vec<(u64, Operation)>,
     /// Is the script done as it stands, whatever the size? It is one of a run by hand then.
@@ -73,7 +71,6 @@ pub struct View {
     pub run: u32,
     /// The number of the run of which the worker told last.
     pub(in crate::lab) told_run: u32,
-    /// Does time pass?
     pub playing: bool,
     /// Does the first preset play by itself, for whoever knows the story?
     pub is_show: bool,
@@ -87,7 +84,6 @@ pub struct View {
     pub seek_us: Option<u64>,
     /// How far the branch in sight has been played.
     pub end_us: u64,
-    /// All branches of the run.
     pub branches: Vec<Branch>,
     /// The branch in sight.
     pub branch: u32,
@@ -95,11 +91,9 @@ pub struct View {
     pub speed: f64,
     /// Does time slow down while messages with state are under way?
     pub legible: bool,
-    /// The selected node.
     pub selected: Option<u32>,
     /// The nodes as they were in the last frame.
     pub(in crate::lab) marks: Vec<Mark>,
-    /// How the cluster is looked at.
     pub view_kind: ViewKind,
     /// Did the user choose that?
     pub view_kind_is_own: bool,
@@ -123,9 +117,7 @@ pub struct View {
     pub steps: bool,
     /// Does the ring show what the selected node believes?
     pub beliefs: bool,
-    /// The form.
     pub form: Form,
-    /// The filter of events.
     pub filter: Filter,
     /// The page of the table.
     pub page: u32,
@@ -149,13 +141,11 @@ pub struct View {
     pub rows: Vec<Row>,
     /// Whom most suspect, and how many do.
     pub suspect: Option<(rumormill_core::NodeId, u32)>,
-    /// What happened.
     pub log: Log,
     /// The charts' data.
     pub series: Series,
     /// Why something was not possible.
     pub refused: Option<String>,
-    /// Is the help open?
     pub help: bool,
     /// Is the meter in sight?
     pub meter: bool,
@@ -192,7 +182,6 @@ impl View {
         view
     }
 
-    /// Does what the user wants.
     pub fn act(&mut self, action: Action) -> Vec<Command> {
         if self.is_out_of_place(&action) {
             return Vec::new();
@@ -331,7 +320,6 @@ impl View {
         self.log.newest(&self.filter, self.now_us, count)
     }
 
-    /// How many nodes the run has.
     pub fn nodes(&self) -> u32 {
         if let Some(replay) = &self.replay {
             return replay.names.len() as u32;
@@ -348,12 +336,10 @@ impl View {
             .map(|(_, operation)| operation)
     }
 
-    /// How many pages the table has.
     pub fn pages(&self) -> u32 {
         self.nodes().div_ceil(ROWS_PER_PAGE)
     }
 
-    /// The name of a node.
     pub fn name(&self, node: u32) -> Option<rumormill_core::NodeId> {
         if let Some(replay) = &self.replay {
             return replay.names.get(node as usize).cloned();
@@ -378,7 +364,6 @@ impl View {
         self.start()
     }
 
-    /// How the cluster stands.
     pub fn standing(&self) -> Standing {
         match () {
             () if !self.has_run() => Standing::Nothing,

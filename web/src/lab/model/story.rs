@@ -242,7 +242,6 @@ enum Phase {
 pub enum Move {
     /// Goes to a step, counted from 1.
     To(u8),
-    /// Goes on to the next scene.
     Next,
     /// Puts it away. The run stays.
     Close,
@@ -253,13 +252,10 @@ pub enum Move {
 pub struct Caption {
     /// The step, counted from 1.
     pub step: u8,
-    /// Its heading.
     pub title: &'static str,
-    /// What there is to see.
     pub text: String,
     /// The button, and where it leads; none at the end.
     pub button: Option<(&'static str, Move)>,
-    /// Is the scene under way?
     pub is_playing: bool,
 }
 

@@ -10,12 +10,9 @@ use crate::ui::settings::Form;
 use crate::ui::{self, Button, ButtonKind, IconName, Notice, Panel, Tone};
 use yew::prelude::*;
 
-/// Props of [`HomePanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct HomePanelProps {
-    /// The setup as it stands.
     pub setup: Setup,
-    /// What is wrong with it.
     pub errors: Errors,
     /// The preset that it began as.
     pub preset: &'static str,
@@ -25,11 +22,9 @@ pub struct HomePanelProps {
     pub wants_new_run: bool,
     /// Is anything cut, so that there is something to heal?
     pub is_cut: bool,
-    /// What the user does.
     pub on: Callback<Action>,
 }
 
-/// What one finds beside the picture.
 #[component]
 pub fn HomePanel(props: &HomePanelProps) -> Html {
     let on = &props.on;

@@ -313,7 +313,6 @@ pub fn state_word(state: NodeState) -> &'static str {
     }
 }
 
-/// The state's tone.
 pub fn state_tone(state: NodeState) -> Tone {
     match state {
         NodeState::Alive => Tone::Good,

@@ -8,22 +8,17 @@ use crate::ui::settings::{Form, fieldset};
 use crate::ui::{Button, ButtonKind, Check, IconName, Notice, Panel, SelectField, Tone};
 use yew::prelude::*;
 
-/// Props of [`SettingsPanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SettingsPanelProps {
-    /// The setup as it stands.
     pub setup: Setup,
-    /// What is wrong with it.
     pub errors: Errors,
     /// Does time slow down while news is under way?
     pub legible: bool,
     /// Does it ask for another cluster than the one that runs?
     pub wants_new_run: bool,
-    /// What the user does.
     pub on: Callback<Action>,
 }
 
-/// The settings.
 #[component]
 pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
     let on = &props.on;

@@ -6,7 +6,6 @@ use crate::route::{Place, Route};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
-/// The caption.
 pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>) -> Html {
     let Caption { step, title, text, button, is_playing } = caption;
     let go = |wish| on.reform(move |()| Action::Story(wish));

@@ -22,7 +22,6 @@ pub struct Mark {
 /// What is true of a node, whatever others believe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NodeState {
-    /// Up.
     Alive,
     /// Up, and has not yet heard from another member.
     Joining,
@@ -37,7 +36,6 @@ pub enum NodeState {
 }
 
 impl NodeState {
-    /// One lower-case word.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Alive => "alive",
@@ -49,7 +47,6 @@ impl NodeState {
         }
     }
 
-    /// Is it running?
     pub fn is_up(self) -> bool {
         matches!(self, Self::Alive | Self::Joining | Self::Paused)
     }
@@ -58,17 +55,12 @@ impl NodeState {
 /// A message under way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flight {
-    /// The sender.
     pub from: u16,
-    /// The receiver.
     pub to: u16,
-    /// When it was sent.
     pub sent_us: u64,
-    /// How long it travels.
     pub travels_us: u32,
     /// Can it carry state?
     pub payload: bool,
-    /// Will it never arrive?
     pub lost: bool,
     /// Names it within the run.
     pub id: u64,
@@ -77,9 +69,7 @@ pub struct Flight {
 /// The cluster at a moment.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Frame {
-    /// Which run.
     pub run: u32,
-    /// The moment.
     pub now_us: u64,
     /// When something happens next.
     pub next_us: Option<u64>,
@@ -130,7 +120,6 @@ pub struct Course {
     pub done: Vec<(u64, Operation)>,
 }
 
-/// A branch of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Branch {
     /// What it is called: by what was done where it began.
@@ -152,7 +141,6 @@ pub struct Spread {
     pub origin: u32,
     /// Nodes that are up and have it.
     pub informed: u32,
-    /// Nodes that are up.
     pub up: u32,
     /// When the last of them learned it, if all have it.
     pub complete_us: Option<u64>,
@@ -171,7 +159,6 @@ pub struct Spread {
 }
 
 impl Spread {
-    /// Is anything cut?
     pub fn has_cuts(&self) -> bool {
         self.cut || self.paths_cut > 0
     }
@@ -180,11 +167,9 @@ impl Spread {
 /// A point of the charts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
-    /// When.
     pub at_us: u64,
     /// Nodes that are up and have the latest write.
     pub informed: u32,
-    /// Nodes that are up.
     pub up: u32,
     /// Messages sent since the start.
     pub messages: u64,
@@ -220,7 +205,6 @@ pub struct Text {
 /// What a view asked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Shown {
-    /// Nothing.
     #[default]
     Nothing,
     /// From whom to whom.
@@ -242,7 +226,6 @@ pub struct Matrix {
     pub first: u32,
     /// How many cells a row has.
     pub columns: u32,
-    /// The cells.
     pub cells: Vec<Known>,
 }
 
@@ -264,11 +247,9 @@ pub enum Known {
 pub struct WriteLine {
     /// Counts the run's writes, from 1.
     pub number: u64,
-    /// When.
     pub at_us: u64,
     /// The node that wrote it.
     pub node: u32,
-    /// The key.
     pub key: String,
     /// How many nodes that are up have it.
     pub informed: u32,
@@ -279,13 +260,10 @@ pub struct WriteLine {
 pub struct MessageLine {
     /// Where it is.
     pub flight: Flight,
-    /// Its kind.
     pub kind: MessageKind,
-    /// Why it was sent.
     pub cause: Cause,
     /// The sender's number for it.
     pub number: u64,
-    /// Its size.
     pub bytes: u32,
     /// The writes in it, each as key and what was written; at most [`CARRIED_SHOWN_MAX`].
     pub carried: Vec<(String, String)>,
@@ -298,7 +276,6 @@ pub struct MessageLine {
 /// Most writes listed of one message.
 pub const CARRIED_SHOWN_MAX: usize = 12;
 
-/// Counts of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
     /// Messages sent.
@@ -307,7 +284,6 @@ pub struct Totals {
     pub payload: u64,
     /// Their bytes together.
     pub bytes: u64,
-    /// Messages that did not arrive.
     pub lost: u64,
     /// Sends that limiters put off.
     pub throttled: u64,
@@ -331,11 +307,8 @@ pub struct Sent {
 /// A row of the table of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
-    /// The node.
     pub node: u32,
-    /// Its name.
     pub id: NodeId,
-    /// Up or not.
     pub state: NodeState,
     /// Does it have the latest write?
     pub news: News,
@@ -347,7 +320,6 @@ pub struct Row {
     pub keys: u32,
     /// Members that it holds active.
     pub active: u32,
-    /// Its links.
     pub links: u32,
     /// Messages that it has sent in this life.
     pub sent: u64,
@@ -358,13 +330,10 @@ pub struct Row {
 /// Everything about one node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Detail {
-    /// The node.
     pub node: u32,
-    /// Its name.
     pub id: NodeId,
     /// Which run of it.
     pub generation: Generation,
-    /// Up or not.
     pub state: NodeState,
     /// The part of a cut network in which it is.
     pub group: Option<u8>,
@@ -385,9 +354,7 @@ pub struct Detail {
 /// A message that brought a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hop {
-    /// The sender.
     pub from: u32,
-    /// The receiver.
     pub to: u32,
     /// When it arrived.
     pub at_us: u64,
@@ -440,14 +407,10 @@ pub const MEMBERS_SHOWN_MAX: usize = 200;
 /// Most entries listed of one node.
 pub const ENTRIES_SHOWN_MAX: usize = 100;
 
-/// An entry of a store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryLine {
-    /// The key.
     pub key: String,
-    /// Is it a counter?
     pub is_counter: bool,
-    /// The value as text.
     pub value: String,
     /// Who wrote a register.
     pub author: Option<NodeId>,
@@ -458,13 +421,11 @@ pub struct EntryLine {
 pub struct MemberLine {
     /// The node, if its name is one of the run's.
     pub node: Option<u32>,
-    /// Its name.
     pub id: NodeId,
     /// What is believed of it.
     pub status: Status,
     /// How late its word on itself is.
     pub incarnation: Incarnation,
-    /// Is there a link to it?
     pub linked: bool,
     /// For how long it has owed an answer.
     pub silent_us: Option<u64>,

@@ -14,7 +14,6 @@ pub const NAMES_MAX: usize = 8;
 /// Why a node lacks a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Why {
-    /// What is in the way.
     pub reason: Reason,
     /// The same as a sentence.
     pub because: String,
@@ -22,12 +21,9 @@ pub struct Why {
     pub next: String,
 }
 
-/// What is in the way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    /// The node is not up.
     Down,
-    /// The node's process is stopped.
     Paused,
     /// Nobody who is up has it any more.
     Forgotten,
@@ -37,7 +33,6 @@ pub enum Reason {
     Cut,
     /// Someone who has it may not send now.
     Denied,
-    /// It was sent and lost.
     Lost,
     /// Whoever is to send it has no link to the node yet.
     NoLink,
@@ -67,7 +62,6 @@ pub struct Timers {
 /// A member that owes an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AwaitedLine {
-    /// Who.
     pub id: NodeId,
     /// For how long.
     pub since_us: u64,
@@ -80,7 +74,6 @@ pub struct AwaitedLine {
 /// A member that is suspected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoubtLine {
-    /// Who.
     pub id: NodeId,
     /// How long until it counts as down.
     pub left_us: u64,

@@ -16,9 +16,7 @@ const LISTED_MAX: usize = 8;
 pub struct Path {
     /// One end; the one that still hears the other, if only one does.
     pub from: u16,
-    /// The other end.
     pub to: u16,
-    /// What is the matter with it.
     pub state: PathState,
 }
 
@@ -27,7 +25,6 @@ pub struct Path {
 pub enum PathState {
     /// What the first end sends never reaches the other; back it does.
     CutOneWay,
-    /// Nothing passes.
     Cut,
     /// Messages take a time of their own.
     Slow,
@@ -36,16 +33,13 @@ pub enum PathState {
 /// Which signs of paths stand in the picture.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PathSigns {
-    /// Those of cut ones.
     pub cut: bool,
-    /// Those of slow ones.
     pub slow: bool,
     /// Those of nodes in another part of a network that is cut.
     pub parts: bool,
 }
 
 impl PathSigns {
-    /// For these paths.
     pub fn of(paths: &[Path]) -> Self {
         let slow = paths.iter().filter(|path| path.state == PathState::Slow).count();
         Self { cut: paths.len() > slow, slow: slow > 0, parts: false }
@@ -86,9 +80,7 @@ pub struct Trouble {
 /// The first few of some nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Few {
-    /// Their names.
     pub names: Vec<NodeId>,
-    /// How many more there are.
     pub more: u32,
 }
 

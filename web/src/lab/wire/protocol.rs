@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 /// Everything of the run in sight that can be kept or handed on.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
-    /// The moment.
     pub now_us: u64,
     /// What is done on the branch in sight, also after this moment.
     pub log: Vec<(u64, Operation)>,
@@ -43,73 +42,58 @@ pub enum Command {
         script: Vec<(u64, Operation)>,
         /// Will anyone go back in it? Only then copies are kept on the way.
         goes_back: bool,
-        /// What to report.
         look: Look,
     },
     /// Let time pass until then, or as far as one tick gets.
     Advance {
         /// When to stop.
         to_us: u64,
-        /// What to report.
         look: Look,
     },
     /// Let the next event happen.
     Step {
-        /// What to report.
         look: Look,
     },
     /// Go to the moment before the last event.
     StepBack {
-        /// What to report.
         look: Look,
     },
     /// Go to a time of this branch, or as far as one tick gets: from there on [`Command::Advance`] goes on.
     Seek {
-        /// When.
         to_us: u64,
-        /// What to report.
         look: Look,
     },
     /// Begin a branch here, on which nothing else is different yet.
     Fork {
-        /// What to report.
         look: Look,
     },
     /// Look at another branch, at the same time if it goes so far.
     Switch {
-        /// Which.
         branch: u32,
-        /// What to report.
         look: Look,
     },
     /// Do something to the cluster, now. Where time has been before, that begins a branch.
     Do {
         /// What, one after the other.
         operations: Vec<Operation>,
-        /// What to report.
         look: Look,
     },
     /// Give back what memory can be spared: nobody looks.
     Rest {
-        /// What to report.
         look: Look,
     },
-    /// Report.
     Look(Look),
     /// Run a scenario that the simulator knows by name to its end, apart from the cluster in sight, and tell its hash.
     TraceHash {
         /// The page's number for the question.
         id: u32,
-        /// The scenario's name.
         name: String,
     },
     /// Look at a recording, in place of the run or recording before.
     Open {
         /// The page's number for it, repeated in its frames.
         run: u32,
-        /// The file's name.
         name: String,
-        /// What stands in it.
         bytes: Vec<u8>,
     },
     /// Hand over everything of the run in sight that can be kept.
@@ -121,7 +105,6 @@ pub enum Command {
         scenario: Box<Scenario>,
         /// What is done when.
         script: Vec<(u64, Operation)>,
-        /// The moment.
         to_us: u64,
         /// The trace too, or only its hash?
         with_lines: bool,
@@ -157,7 +140,6 @@ pub enum MessageRef {
 /// What a view needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Asked {
-    /// Nothing.
     #[default]
     Nothing,
     /// To whom each node sends what is new.
@@ -183,36 +165,26 @@ pub const WRITES_MAX: u32 = 8;
 pub enum Operation {
     /// Set a register at a node. Text that is JSON is that value, any other text is a string.
     Write {
-        /// The node that is asked.
         node: u32,
-        /// The key.
         key: String,
-        /// The value.
         value: String,
     },
     /// Write to a multi-value register at a node: concurrent writes are all kept.
     Put {
-        /// The node that is asked.
         node: u32,
-        /// The key.
         key: String,
         /// The value, as for [`Operation::Write`].
         value: String,
     },
     /// Add to a counter at a node.
     Increment {
-        /// The node that is asked.
         node: u32,
-        /// The counter's key.
         key: String,
-        /// How much.
         by: i64,
     },
     /// Delete whatever can be read under a key at a node.
     Delete {
-        /// The node that is asked.
         node: u32,
-        /// The key.
         key: String,
     },
     /// Stop a node without a word.
@@ -223,18 +195,15 @@ pub enum Operation {
     RestartWithData(u32),
     /// Stop a node's process: it handles nothing until it is resumed.
     Pause(u32),
-    /// Let a paused node go on.
     Resume(u32),
     /// Let a node handle everything later than it could.
     Slow {
-        /// Which.
         node: u32,
         /// How much later, in microseconds; 0 ends it.
         delay_us: u64,
     },
     /// Set a node's clock to the true time and so much.
     Skew {
-        /// Whose.
         node: u32,
         /// How far it is ahead, in microseconds; negative is behind.
         skew_us: i64,
@@ -245,23 +214,19 @@ pub enum Operation {
     Cut(Vec<u32>),
     /// Let nothing pass from one node to the other; back it does.
     CutOneWay {
-        /// The sender.
         from: u32,
         /// Who gets nothing.
         to: u32,
     },
     /// Let messages between two nodes take a time of their own.
     DelayLink {
-        /// One end.
         a: u32,
-        /// The other.
         b: u32,
         /// How long, in microseconds; none: as everywhere.
         latency_us: Option<u64>,
     },
     /// Take a message out that is under way, by its number in the run.
     Drop(u64),
-    /// End all cuts.
     Heal,
     /// Let all nodes gossip in another way.
     Tune(Tuning),
@@ -269,9 +234,7 @@ pub enum Operation {
     Network(Network),
     /// Add an element to a set at a node.
     Add {
-        /// The node that is asked.
         node: u32,
-        /// The set's key.
         key: String,
         /// The element, as the value for [`Operation::Write`].
         element: String,
@@ -285,7 +248,6 @@ pub enum Operation {
     },
     /// Let a node stand far from all others.
     Move {
-        /// Which.
         node: u32,
         /// How much longer its messages take, either way, in microseconds; 0 brings it back.
         away_us: u64,
@@ -323,7 +285,6 @@ pub enum Report {
     Retraced(Result<Retraced, String>),
 }
 
-/// Writes a command or a report.
 pub fn encode(message: &impl Serialize) -> Vec<u8> {
     postcard::to_allocvec(message).expect("encoding to memory does not fail")
 }

@@ -65,7 +65,6 @@ impl Series {
         Self { samples: samples.to_vec(), operations: operations.to_vec(), keeps_steps: self.keeps_steps }
     }
 
-    /// The points.
     pub fn samples(&self) -> &[Sample] {
         &self.samples
     }

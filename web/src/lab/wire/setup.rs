@@ -71,21 +71,18 @@ pub enum Edit {
     Variation(Variation),
 }
 
-/// Which limiter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LimiterKind {
     /// Tokens that come back evenly.
     Bucket,
     /// Tokens that are set back at once.
     Window,
-    /// None.
     Unlimited,
 }
 
 /// How latency varies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Variation {
-    /// Not at all.
     Fixed,
     /// Evenly, by half of itself either way.
     Even,
@@ -96,13 +93,10 @@ pub enum Variation {
 /// The setup as it stands in the panel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {
-    /// How news spreads.
     pub strategy: Strategy,
     /// Who gives in an exchange.
     pub mode: Mode,
-    /// Which limiter.
     pub limiter: LimiterKind,
-    /// How latency varies.
     pub variation: Variation,
     /// The fields with text, as typed.
     pub typed: BTreeMap<Field, String>,
@@ -139,7 +133,6 @@ impl Default for Setup {
 pub type Errors = BTreeMap<Field, String>;
 
 impl Setup {
-    /// What stands in a field.
     pub fn text(&self, field: Field) -> &str {
         self.typed.get(&field).map_or("", String::as_str)
     }
@@ -335,7 +328,6 @@ fn latency(variation: Variation, median_us: u64) -> Latency {
 }
 
 impl LimiterKind {
-    /// The word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Bucket => "bucket",
@@ -344,7 +336,6 @@ impl LimiterKind {
         }
     }
 
-    /// The kind for a word.
     pub fn parse(word: &str) -> Self {
         match word {
             "window" => Self::Window,
@@ -355,7 +346,6 @@ impl LimiterKind {
 }
 
 impl Variation {
-    /// The word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Fixed => "fixed",
@@ -364,7 +354,6 @@ impl Variation {
         }
     }
 
-    /// The kind for a word.
     pub fn parse(word: &str) -> Self {
         match word {
             "fixed" => Self::Fixed,

@@ -34,7 +34,6 @@ pub struct NodeAddress {
 /// Why a text names no node. [`fmt::Display`] says what to type instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AddressError {
-    /// Nothing was typed.
     Empty,
     /// Far longer than any address.
     TooLong,

@@ -38,7 +38,6 @@ pub enum Phase {
     Connecting {
         /// Counts tries since the last success, from 1.
         attempt: u32,
-        /// When it began.
         since_ms: u64,
         /// Is the socket open, and only the node's first word missing?
         is_open: bool,
@@ -47,7 +46,6 @@ pub enum Phase {
     Probing {
         /// Counts tries since the last success, from 1.
         attempt: u32,
-        /// When it began.
         since_ms: u64,
     },
     /// Open, and the node speaks.
@@ -73,7 +71,6 @@ pub enum Happened {
     Now,
     /// The user ends it.
     Ended,
-    /// The socket is open.
     Opened,
     /// The node said something that the page understands.
     Heard,
@@ -85,14 +82,12 @@ pub enum Happened {
     Closed {
         /// The WebSocket close code.
         code: u16,
-        /// The reason that came with it.
         reason: String,
     },
     /// The browser refused to make the socket.
     Forbidden(String),
     /// The address was asked what it is.
     Found(Finding),
-    /// Time passed.
     Tick,
     /// The page saw nothing of so long, in milliseconds: it was busy or frozen in the background, or the machine slept.
     Missed(u64),
@@ -129,7 +124,6 @@ impl Connection {
         self.address.as_ref()
     }
 
-    /// What it is up to.
     pub fn phase(&self) -> &Phase {
         &self.phase
     }

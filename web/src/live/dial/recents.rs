@@ -1,7 +1,6 @@
 //! The addresses that were connected to lately, newest first, as they are stored between visits. Pure: storing them
 //! is `browser`'s business.
 
-/// How many are remembered.
 pub const RECENTS_MAX: usize = 8;
 
 /// The list with `label` at its head.
@@ -17,7 +16,6 @@ pub fn from_text(text: &str) -> Vec<String> {
     recents
 }
 
-/// The list as text.
 pub fn to_text(recents: &[String]) -> String {
     serde_json::Value::from(recents).to_string()
 }

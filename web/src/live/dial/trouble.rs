@@ -20,12 +20,7 @@ pub enum Finding {
         words: Option<String>,
     },
     /// A node answers, of this version.
-    Node {
-        /// Its name.
-        name: String,
-        /// The version of its program.
-        version: String,
-    },
+    Node { name: String, version: String },
 }
 
 /// How much of a stranger's answer is repeated, in characters.
@@ -94,12 +89,7 @@ pub enum Trouble {
         words: Option<String>,
     },
     /// A node answers there, but takes no observer that speaks like this page.
-    NoObservers {
-        /// The node.
-        node: String,
-        /// The version of its program.
-        version: String,
-    },
+    NoObservers { node: String, version: String },
     /// The node speaks, but this page does not understand it.
     OtherVersion {
         /// What could not be read.
@@ -111,15 +101,11 @@ pub enum Trouble {
         detail: String,
     },
     /// The node said goodbye.
-    Goodbye {
-        /// Why it stopped.
-        reason: String,
-    },
+    Goodbye { reason: String },
     /// The connection broke or was closed by the node.
     Gone {
         /// The WebSocket close code.
         code: u16,
-        /// The reason that came with it.
         reason: String,
     },
     /// The socket did not open, or opened and nothing came.

@@ -22,9 +22,7 @@ const READS_MAX: usize = 4_096;
 pub enum Happened {
     /// The page sent an encoded [`Order`].
     Told(Vec<u8>),
-    /// A socket opened.
     Opened(LinkId),
-    /// A frame came in.
     Frame(LinkId, Vec<u8>),
     /// A frame came in that is none of the protocol: text.
     Strange(LinkId),
@@ -32,18 +30,15 @@ pub enum Happened {
     Sent(LinkId),
     /// A socket is closed, or did not open.
     Closed {
-        /// Which.
         link: LinkId,
         /// The WebSocket close code.
         code: u16,
-        /// The reason that came with it.
         reason: String,
     },
     /// The deadline has passed.
     Timeout,
 }
 
-/// What is to be done.
 #[derive(Debug, PartialEq)]
 pub enum Todo {
     /// Open a socket to a URL, with what lets the tab in there.

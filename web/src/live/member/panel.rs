@@ -17,9 +17,7 @@ pub(in crate::live) struct MemberRow {
     pub node_store: Option<String>,
     /// Are writes made by the tab's member?
     pub writes_as_tab: bool,
-    /// Join.
     pub on_join: Callback<()>,
-    /// Leave.
     pub on_leave: Callback<()>,
     /// Let the tab's member write, or the observed node.
     pub on_writes_as_tab: Callback<bool>,

@@ -12,19 +12,15 @@ pub enum Order {
     Write {
         /// The page's number for it, repeated in the report.
         id: u64,
-        /// The key.
         key: String,
-        /// What to do to it.
         change: Change,
     },
-    /// Say goodbye.
     Leave,
 }
 
 /// Who joins which cluster, and where.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Join {
-    /// The cluster's name.
     pub cluster: String,
     /// The member's name, a dot, and what proves to nodes that it is its own.
     pub badge: String,
@@ -37,7 +33,6 @@ pub struct Join {
 }
 
 impl Join {
-    /// The member's name.
     pub fn name(&self) -> Option<NodeId> {
         self.badge.split('.').next().and_then(|name| NodeId::new(name).ok())
     }
@@ -50,11 +45,8 @@ pub enum Change {
     Set(String, Option<u64>),
     /// Write to a multi-value register, in place of all that the member has seen there.
     Put(String),
-    /// Add to a counter.
     Increment(i64),
-    /// Add an element to a set.
     Add(String),
-    /// Remove an element from a set.
     Remove(String),
     /// Delete whatever can be read under the key.
     Delete,
@@ -79,7 +71,6 @@ pub enum Report {
 /// What is read under a key after a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reads {
-    /// Was there anything to change?
     pub changed: bool,
     /// What is read now, as JSON text, and its kind; none if nothing is.
     pub now: Option<(Kind, String)>,
@@ -88,7 +79,6 @@ pub struct Reads {
 /// How the member stands.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Standing {
-    /// Its name.
     pub name: NodeId,
     /// What it holds itself to be.
     pub status: Status,
@@ -123,7 +113,6 @@ pub struct Standing {
 /// A change of the member's store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heard {
-    /// The key.
     pub key: String,
     /// What is read there, as JSON text; none if nothing is.
     pub value: Option<String>,
@@ -131,11 +120,8 @@ pub struct Heard {
     pub from: Option<NodeId>,
 }
 
-/// How a member ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum End {
-    /// It said goodbye.
     Left,
-    /// Another member has its name.
     NameTaken,
 }

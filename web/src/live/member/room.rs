@@ -32,7 +32,6 @@ pub struct Room {
     _other_code: crate::browser::Listener,
 }
 
-/// What can happen to it.
 #[derive(Debug)]
 pub enum Msg {
     /// The room has answered.

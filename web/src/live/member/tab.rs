@@ -155,7 +155,6 @@ impl Tab {
         self.worker.is_some()
     }
 
-    /// Does it take part now?
     pub(in crate::live) fn is_member(&self) -> bool {
         self.standing.as_ref().is_some_and(|standing| standing.end.is_none() && standing.status.is_active())
     }

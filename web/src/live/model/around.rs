@@ -95,7 +95,6 @@ enum Question {
     RoundTrip(NodeId),
 }
 
-/// The book.
 #[derive(Debug, Clone, Default)]
 pub struct Around {
     /// What each member believes.

@@ -16,7 +16,6 @@ const FLOOD_PER_S: u64 = LINES_MAX as u64 / 10;
 pub struct Line {
     /// Counts the lines of this feed, from 1: a line's name on the screen.
     pub number: u64,
-    /// What happened.
     pub what: What,
     /// Within one stretch its teller told everything, messages included; none if that is not known.
     pub stretch: Option<u64>,
@@ -37,7 +36,6 @@ impl Line {
 /// See [`Line`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum What {
-    /// A record of the trace.
     Record(TraceRecord),
     /// So many records were dropped at the node before the next one.
     Dropped(u64),

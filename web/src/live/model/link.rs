@@ -14,7 +14,6 @@ pub struct Link {
     pub shown: ViewKind,
     /// The key of which it is shown who has what stands there.
     pub key: Option<String>,
-    /// The member that is selected.
     pub selected: Option<NodeId>,
 }
 

@@ -20,9 +20,7 @@ pub struct Message {
     pub other: Option<NodeId>,
     /// The sender's number for it; 0 for greetings.
     pub number: u64,
-    /// What it is.
     pub kind: MessageKind,
-    /// Its size.
     pub bytes: u32,
     /// Which end this is, and what only that one knows.
     pub end: End,
@@ -31,14 +29,11 @@ pub struct Message {
 /// See [`Message`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// It was sent.
     Sent {
         /// How many writes it carries.
         writes: u32,
-        /// Why it was sent.
         cause: Cause,
     },
-    /// It came in.
     Received {
         /// Did it bring anything new?
         news: bool,

@@ -12,29 +12,23 @@ pub const REQUESTS_MAX: usize = 20;
 pub struct Asked {
     /// Its number on the socket.
     pub id: u64,
-    /// What was asked.
     pub ask: Command,
     /// When, on the page's clock.
     pub at_ms: u64,
-    /// What came of it.
     pub fate: Fate,
 }
 
-/// What came of a request.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Fate {
-    /// No answer yet.
     Pending,
     /// Written; the entry as the node then read it, and how long the answer took.
     Done {
-        /// The entry.
         entry: EntryView,
         /// From the request to its answer.
         took_ms: u64,
     },
     /// Nothing can be read there now.
     Gone {
-        /// Was there anything to change?
         changed: bool,
         /// From the request to its answer.
         took_ms: u64,
@@ -88,7 +82,6 @@ impl Requests {
         self.asked.iter()
     }
 
-    /// Does any wait for its answer?
     pub fn is_pending(&self) -> bool {
         self.asked.iter().any(|asked| asked.fate == Fate::Pending)
     }

@@ -37,13 +37,9 @@ pub struct SeenEntry {
 pub struct Revisions {
     /// Of the node's own figures and the rates.
     pub node: u64,
-    /// Of the members.
     pub members: u64,
-    /// Of the entries.
     pub entries: u64,
-    /// Of the feed.
     pub feed: u64,
-    /// Of the requests.
     pub requests: u64,
     /// Of what other members say.
     pub around: u64,
@@ -70,7 +66,6 @@ pub struct View {
     pub requests: Requests,
     /// What other members say.
     pub around: Around,
-    /// What changed.
     pub revisions: Revisions,
     /// The observed node's clock when its store was first told to be as it is now.
     pub moved_us: u64,
@@ -96,9 +91,7 @@ pub struct Applied {
 /// A message between the observed node and a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Flash {
-    /// From whom.
     pub from: NodeId,
-    /// To whom.
     pub to: NodeId,
     /// Does it carry state, rather than questions and greetings?
     pub is_payload: bool,

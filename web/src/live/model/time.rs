@@ -21,7 +21,6 @@ pub enum Time {
     /// The present.
     #[default]
     Following,
-    /// This one.
     Still(u64),
     /// One so far behind the present, so that time passes.
     Behind(u64),
@@ -38,7 +37,6 @@ pub enum Turn {
     GoOn,
     /// Show this moment.
     Seek(u64),
-    /// A step back or forth.
     Step(Step),
 }
 
@@ -52,7 +50,6 @@ impl Time {
         }
     }
 
-    /// Going on from a moment.
     pub fn going_on(at_us: u64, now_us: u64) -> Self {
         match now_us.saturating_sub(at_us) {
             behind_us if behind_us <= FOLLOWS_US => Self::Following,

@@ -22,7 +22,6 @@ const TRIPS_LEAST: usize = 3;
 
 /// A setup like the cluster in sight, and what its latency was found from.
 pub(in crate::live) struct Fitted {
-    /// The setup.
     pub setup: Setup,
     /// How long a message travels one way, in microseconds, and from how many round trips that was found; none while too
     /// few were seen: then the setup's latency is a guess.
@@ -113,9 +112,7 @@ impl<'a> Cast<'a> {
 /// What is done at the start.
 struct Script {
     operations: Vec<(u64, Operation)>,
-    /// How many entries that makes.
     entries: usize,
-    /// How many are left out.
     left_out: usize,
 }
 

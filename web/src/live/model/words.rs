@@ -57,7 +57,6 @@ pub fn short(id: &rumormill_core::NodeId) -> String {
     if name.len() > 24 { format!("{}…{}", &name[..6], &name[name.len() - 12..]) } else { name.to_owned() }
 }
 
-/// What kind of entry it is.
 pub fn kind(kind: Kind) -> &'static str {
     match kind {
         Kind::Register => "register",

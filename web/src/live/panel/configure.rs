@@ -66,10 +66,8 @@ enum Msg {
     Apply,
 }
 
-/// Props of [`Configure`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct ConfigureProps {
-    /// What is known.
     pub model: Model,
     /// Counts the changes of what others say.
     pub revision: u64,
@@ -77,11 +75,9 @@ pub(in crate::live) struct ConfigureProps {
     pub members: Vec<NodeId>,
     /// Apply these changes to these members.
     pub on_tune: Callback<(Vec<NodeId>, Map<String, Value>)>,
-    /// The dialog was closed.
     pub onclose: Callback<()>,
 }
 
-/// The dialog.
 #[component]
 pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
     let draft = use_latest(|| None::<Draft>);

@@ -6,18 +6,14 @@ use rumormill_api::ServiceView;
 use rumormill_core::{Health, sort::sort_by};
 use yew::prelude::*;
 
-/// Props of [`HealthPanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct HealthProps {
-    /// What is known.
     pub model: Model,
     /// Counts the changes of what others say.
     pub revision: u64,
-    /// The way back.
     pub back: Html,
 }
 
-/// The panel.
 #[component]
 pub(in crate::live) fn HealthPanel(props: &HealthProps) -> Html {
     let list = use_list("live-services");

@@ -26,10 +26,8 @@ const LINE_MAX: usize = 400;
 /// How long a changed entry is marked, in milliseconds.
 const FRESH_FOR_MS: u64 = 2_000;
 
-/// Props of [`KeysPanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct KeysProps {
-    /// What is known.
     pub model: Model,
     /// Counts the changes of the entries and of the requests.
     pub revision: (u64, u64),
@@ -50,7 +48,6 @@ pub(in crate::live) struct KeysProps {
     pub on_wide: Callback<()>,
 }
 
-/// The panel.
 #[component]
 pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let list = use_list("live-entries");

@@ -32,16 +32,13 @@ pub(crate) const MEMBER_FIELDS: &[RowField<MemberRow>] = &[
 
 type Field = RowField<MemberRow>;
 
-/// Props of [`MembersTable`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct MembersProps {
-    /// What is known.
     pub model: Model,
     /// Counts the changes of the members, and of what others say.
     pub revision: (u64, u64),
     /// The page's clock, for ages.
     pub now_ms: u64,
-    /// The chosen member.
     pub selected: Option<NodeId>,
     /// A member was chosen, or the choice taken back.
     pub on_select: Callback<Option<NodeId>>,
@@ -50,7 +47,6 @@ pub(in crate::live) struct MembersProps {
     pub back: Option<Html>,
 }
 
-/// The table.
 #[component]
 pub(in crate::live) fn MembersTable(props: &MembersProps) -> Html {
     let list = use_list("live-members-table");
