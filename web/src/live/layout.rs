@@ -4,11 +4,9 @@
 use super::member::MemberRow;
 use super::model::remembered;
 use super::model::state::View;
-use super::model::time::Turn;
 use super::panel::configure::Configure;
-use super::panel::events::EventsPanel;
 use super::panel::health::HealthPanel;
-use super::panel::inspector::Inspector;
+use super::panel::inspector::inspector;
 use super::panel::keys::KeysPanel;
 use super::panel::members::MembersTable;
 use super::panel::spread::SpreadPanel;
@@ -53,6 +51,7 @@ impl Live {
         let model = self.shown_model();
         let revisions = &view.revisions;
         let on_ask = link.callback(Msg::Command);
+        let deselect = ui::back("live-deselect", link.callback(|()| Msg::Select(None)));
         let ages_ms = model.now_ms() / AGE_EVERY_MS * AGE_EVERY_MS;
         let can_write =
             if self.writes_as_tab { self.tab.is_member() } else { self.session.connection().is_live() };
@@ -73,14 +72,8 @@ impl Live {
                     }
                     <SpreadPanel model={model.clone()} revision={revisions.around} actions={back(ctx)}
                         active={ctx.props().active && self.beside == Beside::Spread} />
-                    <Inspector model={model.clone()} revision={[revisions.members, revisions.node, revisions.around]} now_ms={ages_ms}
-                        selected={self.selected.clone()} on_select={link.callback(Msg::Select)}
-                        on_connect_to={link.callback(Msg::ConnectTo)} />
-                    <EventsPanel model={model.clone()} revision={(revisions.feed, revisions.around)}
-                        behind={self.events_behind(view)} looked={view.around.message.clone()}
-                        on_pause={link.callback(|()| Msg::Turn(Turn::PauseOrFollow))}
-                        from_all={self.from_all} on_from_all={link.callback(Msg::FromAll)}
-                        on_message={link.callback(Msg::Message)} on_select={link.callback(Msg::Select)} back={back(ctx)} />
+                    { inspector(model, self.selected.as_ref(), deselect, &link.callback(Msg::ConnectTo), ages_ms) }
+                    { self.events(ctx, view, back(ctx)) }
                     <HealthPanel model={model.clone()} revision={revisions.around} back={back(ctx)} />
                     <TrafficPanel model={model.clone()} revision={revisions.node} active={ctx.props().active}
                         is_dark={ctx.props().is_dark} actions={back(ctx)} />

@@ -13,7 +13,8 @@ use super::model::shortcuts::Intent;
 use super::model::state::Revisions;
 use super::model::time::{Time, Turn};
 use super::model::{what_if, words};
-use super::panel::connect_bar::{ADDRESS_ID, ConnectBar};
+use super::panel::connect_bar::{ADDRESS_ID, connect_bar};
+use super::panel::events::first_filter;
 use super::panel::help::help;
 use super::panel::status;
 use super::panel::views::PICTURE_ID;
@@ -24,6 +25,7 @@ use super::time_bar::Past;
 use crate::lab::model::handover::Handover;
 use crate::lab::model::view_kind::ViewKind;
 use crate::share::dialog as share;
+use crate::ui::sentences::{Filter, FilterEdit};
 use crate::{
     browser::{
         Listener, files,
@@ -54,7 +56,6 @@ const UTC_KEY: &str = "rumormill.utc";
 /// What is said where nothing can be played.
 const UNPLAYED: &str = "Nothing to replay";
 
-/// Props of [`Live`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LiveProps {
     /// What the address of the page says, as [`Link`] reads it; empty if it says nothing.
@@ -69,7 +70,6 @@ pub struct LiveProps {
     pub on_file: Callback<File>,
     /// Is it the place in sight? Otherwise it keeps its state and paints nothing.
     pub active: bool,
-    /// Is the page dark?
     pub is_dark: bool,
 }
 
@@ -85,7 +85,6 @@ pub enum Beside {
     Members,
     /// How the latest write spread.
     Spread,
-    /// What happened.
     Events,
     /// What programs say of themselves.
     Services,
@@ -111,7 +110,6 @@ impl Beside {
     }
 }
 
-/// What can happen to the place.
 #[derive(Debug)]
 pub enum Msg {
     /// The socket or a probe said something, in this turn of the session.
@@ -124,7 +122,6 @@ pub enum Msg {
     Connect,
     /// Connect to this address, as a person or a node wrote it.
     ConnectTo(String),
-    /// End the connection.
     Disconnect,
     /// Try again at once.
     Now,
@@ -140,7 +137,6 @@ pub enum Msg {
     Window(u64),
     /// Colour members by who has what stands under this key, or by nothing of the kind.
     Seek(Option<String>),
-    /// Show this beside the picture.
     Beside(Beside),
     /// Give the keys the whole width, or no longer.
     Wide,
@@ -152,8 +148,8 @@ pub enum Msg {
     Elsewhere,
     /// Stay with this one.
     Here,
-    /// Command the node to write, or the tab's member.
-    Command(Command),
+    /// Ask the node to write, or the tab's member; perhaps with a time to live, in milliseconds.
+    Command((Command, Option<u64>)),
     /// The worker of the tab's member said something, in this turn.
     Tab(u64, member::Word),
     /// Let this tab be a member.
@@ -174,17 +170,16 @@ pub enum Msg {
     Message(Option<Message>),
     /// Look at this one, which was pointed at in the picture.
     MessageOfPicture(Option<Message>),
-    /// Command the other members what happens at them, or no longer.
+    /// Ask the other members what happens at them, or no longer.
     FromAll(bool),
+    Filter(FilterEdit),
     /// Look at another moment.
     Turn(Turn),
-    /// A key asks for something.
     Key(Intent),
     /// The user hands on what is in sight.
     Share(share::Intent),
     /// A copy was made, or denied.
     Copied(share::Copied),
-    /// Show the help, or no longer.
     Help(bool),
     /// Show times in UTC, or no longer.
     Utc,
@@ -196,7 +191,6 @@ pub enum Msg {
     Tune(Vec<NodeId>, Map<String, Value>),
 }
 
-/// The Live place.
 #[derive(Debug)]
 pub struct Live {
     pub(super) session: Session,
@@ -210,6 +204,7 @@ pub struct Live {
     pub(super) writes_as_tab: bool,
     /// Are the other members asked what happens at them?
     pub(super) from_all: bool,
+    pub(super) filter: Filter,
     pub(super) is_configuring: bool,
     /// Is the place in sight?
     pub(super) is_active: bool,
@@ -227,7 +222,6 @@ pub struct Live {
     pub(super) typed: String,
     pub(super) error: Option<AttrValue>,
     pub(super) recents: Vec<String>,
-    /// Has the present address been remembered?
     pub(super) is_remembered: bool,
     pub(super) selected: Option<NodeId>,
     pub(super) shown: ViewKind,
@@ -284,6 +278,7 @@ impl Component for Live {
             tab: Tab::new(on_tab),
             writes_as_tab: false,
             from_all: false,
+            filter: first_filter(),
             is_configuring: false,
             is_active: ctx.props().active,
             time: Time::Following,
@@ -408,7 +403,7 @@ impl Component for Live {
             Msg::Steps => self.steps = !self.steps,
             Msg::Here => self.is_elsewhere = false,
             Msg::Elsewhere => (self.is_elsewhere, self.focus) = (true, Some(ADDRESS_ID)),
-            Msg::Command(ask) => self.ask(ask),
+            Msg::Command((ask, ttl_ms)) => self.ask(ask, ttl_ms),
             Msg::Tab(turn, word) => {
                 if let Some((id, outcome)) = self.tab.hear(turn, word) {
                     self.session.noted(id, outcome);
@@ -440,6 +435,7 @@ impl Component for Live {
                 self.session.look_at(message);
             }
             Msg::FromAll(all) => self.from_all = all,
+            Msg::Filter(edit) => self.filter.edit(edit),
             Msg::Turn(turn) => self.turn(turn),
             Msg::Key(intent) => return self.on_key(intent, ctx),
             Msg::Help(open) => self.is_helping = open,
@@ -474,12 +470,7 @@ impl Component for Live {
             <div class="live" data-testid="live" data-state={status::state_word(connection.phase())}>
                 { status::source_bar(connection, &view, past, now_ms, self.controls(ctx)) }
                 if !has_data || !connection.is_live() || self.is_elsewhere {
-                    <ConnectBar typed={self.typed.clone()} error={self.error.clone()} recents={self.recents.clone()}
-                        is_wanted={status::is_wanted(connection.phase())}
-                        is_present={connection.is_live()
-                            && connection.address().is_some_and(|address| address.label() == self.typed)}
-                        on_typed={link.callback(Msg::Typed)} on_connect={link.callback(|()| Msg::Connect)}
-                        on_disconnect={link.callback(|()| Msg::Disconnect)} on_close={link.callback(|()| Msg::Here)} />
+                    { connect_bar(self, &link.callback(|message: Msg| message)) }
                 }
                 { self.notices(ctx, &view, now_ms) }
                 if has_data {

@@ -15,7 +15,6 @@ use yew::prelude::*;
 /// Most addresses that the tab's member tries to join through: the observed node, and two in case that it goes.
 const JOIN_AT_MAX: usize = 3;
 
-/// Where the recent addresses are stored.
 pub(super) const RECENTS_KEY: &str = "rumormill.live.recent";
 
 impl Live {
@@ -48,7 +47,6 @@ impl Live {
         }
     }
 
-    /// What a key asks for.
     pub(super) fn on_key(&mut self, intent: Intent, ctx: &Context<Self>) -> bool {
         match intent {
             Intent::Help => self.is_helping = true,
@@ -111,15 +109,15 @@ impl Live {
         }
     }
 
-    pub(super) fn ask(&mut self, ask: Command) {
+    pub(super) fn ask(&mut self, ask: Command, ttl_ms: Option<u64>) {
         // Whoever writes does it now, and wants to see what comes of it.
         self.turn(Turn::Follow);
         if !self.writes_as_tab {
-            self.session.ask(ask);
+            self.session.ask(ask, ttl_ms);
             return;
         }
         let id = self.session.note(ask.clone());
-        if !self.tab.write(id, &ask) {
+        if !self.tab.write(id, &ask, ttl_ms) {
             let outcome = Reply::Refused("this tab is no member, so a write would reach nobody".to_owned());
             self.session.noted(id, outcome);
         }

@@ -14,7 +14,7 @@ use crate::browser::{
     socket::{Seen, Socket, SocketEvent, look_at},
     time::{date_ms, now_ms, random_u32},
 };
-use rumormill_api::{Command, OBSERVE_SUBPROTOCOL, Reply, Request, ServerMessage};
+use rumormill_api::{Command, OBSERVE_SUBPROTOCOL, Reply, Request, RequestWithTtl, ServerMessage};
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
@@ -30,7 +30,6 @@ const FLASHES_MAX: usize = 600;
 /// What the outside world said, to be handed back to [`Session::hear`].
 #[derive(Debug)]
 pub enum Word {
-    /// Something happened to the socket.
     Socket(SocketEvent),
     /// This answers at the address.
     Found(Finding),
@@ -72,7 +71,7 @@ impl PartialEq for Model {
 }
 
 /// A connection and what it brought.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Session {
     connection: Connection,
     model: Model,
@@ -91,25 +90,13 @@ pub(super) struct Session {
 impl Session {
     /// No connection yet. What sockets say goes to `on_word`, which must hand it to [`Session::hear`].
     pub(super) fn new(on_word: Callback<(u64, Word)>) -> Self {
-        Self {
-            connection: Connection::default(),
-            model: Model::default(),
-            history: History::default(),
-            socket: None,
-            turn: 0,
-            on_word,
-            ticked_ms: None,
-            cluster: None,
-            cluster_before: None,
-        }
+        Self { on_word, ..Self::default() }
     }
 
-    /// The connection.
     pub(super) fn connection(&self) -> &Connection {
         &self.connection
     }
 
-    /// What it brought.
     pub(super) fn model(&self) -> &Model {
         &self.model
     }
@@ -172,7 +159,7 @@ impl Session {
     }
 
     /// Asks the node to write. False if there is no connection to ask through.
-    pub(super) fn ask(&mut self, ask: Command) -> bool {
+    pub(super) fn ask(&mut self, ask: Command, ttl_ms: Option<u64>) -> bool {
         let Some(socket) = self.socket.as_ref().filter(|_| self.connection.is_live()) else { return false };
         let mut view = self.model.view.borrow_mut();
         let now_ms = clock_ms();
@@ -182,8 +169,7 @@ impl Session {
         if let Some(own) = view.node().cloned() {
             view.around.prepare(&request, &own, clock_us, now_ms);
         }
-        let text = serde_json::to_string(&request).expect("a request is plain data");
-        if !socket.send(&text) {
+        if !send(socket, request, ttl_ms) {
             view.requests.interrupt();
         }
         true
@@ -260,9 +246,9 @@ impl Session {
         let Some(socket) = self.socket.as_ref().filter(|_| self.connection.is_live()) else { return };
         let mut view = self.model.view.borrow_mut();
         for request in questions(&mut view, clock_ms()) {
-            // If it is not sent, the connection is lost, and that is told by itself.
-            let _ = socket.send(&serde_json::to_string(&request).expect("a request is plain data"));
             view.revisions.around += u64::from(matches!(request.command, Command::Configure { .. }));
+            // If it is not sent, the connection is lost, and that is told by itself.
+            send(socket, request, None);
         }
     }
 
@@ -337,12 +323,21 @@ impl Session {
     }
 
     fn handle(&mut self, happened: Happened) {
+        self.note_choice(&happened, clock_ms());
         let luck = u64::from(random_u32() % 100);
         match self.connection.handle(happened, luck, clock_ms()) {
             None => {}
             Some(Todo::HangUp) => self.hang_up(),
             Some(Todo::Dial(address)) => self.dial(&address),
             Some(Todo::Probe(address)) => self.probe(&address),
+        }
+    }
+
+    /// A node that still speaks when the page turns away from it is not lost.
+    fn note_choice(&self, happened: &Happened, now_ms: u64) {
+        let speaks = self.connection.is_live() && self.connection.late_ms(now_ms).is_none();
+        if speaks && matches!(happened, Happened::Wanted(_) | Happened::Ended) {
+            self.model.view.borrow_mut().feed.close();
         }
     }
 
@@ -379,6 +374,11 @@ impl Session {
     }
 }
 
+fn send(socket: &Socket, Request { id, command }: Request, ttl_ms: Option<u64>) -> bool {
+    let request = RequestWithTtl { id, command, ttl_ms };
+    socket.send(&serde_json::to_string(&request).expect("a request is plain data"))
+}
+
 /// The page's clock in whole milliseconds.
 pub(super) fn clock_ms() -> u64 {
     now_ms() as u64
@@ -387,6 +387,31 @@ pub(super) fn clock_ms() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::live::dial::address::PageOrigin;
+    use crate::live::fixtures::{own, snapshot, status};
+    use crate::live::model::feed::What;
+
+    #[test]
+    fn a_connection_is_listed_as_lost_only_if_it_was() {
+        let wanted = || Happened::Wanted(NodeAddress::parse("h:1", PageOrigin::Plain).expect("an address"));
+        let check = |happened, now_ms, expected| {
+            let mut session = Session::new(Callback::noop());
+            for before in [wanted(), Happened::Opened, Happened::Heard] {
+                session.connection.handle(before, 0, 0);
+            }
+            let view = Rc::clone(&session.model.view);
+            view.borrow_mut().apply(snapshot(0, status("a", 1), vec![own("a")]), 0);
+            view.borrow_mut().feed.add(Vec::new(), 1);
+            session.note_choice(&happened, now_ms);
+            session.hang_up();
+            let listed: Vec<_> = view.borrow().feed.lines().skip(1).map(|line| line.what.clone()).collect();
+            assert_eq!(listed, [expected], "{happened:?} at {now_ms}");
+        };
+        check(wanted(), 100, What::Closed);
+        check(Happened::Ended, 100, What::Closed);
+        check(wanted(), 5_000, What::Gap);
+        check(Happened::Closed { code: 1006, reason: String::new() }, 100, What::Gap);
+    }
 
     #[test]
     fn before_the_nodes_first_word_there_is_no_moment_to_stand_still_at() {

@@ -1,18 +1,15 @@
-//! Labelled controls: numbers, words, choices, sliders, ticks. Each says below itself what is wrong with what was
+//! Labelled controls: numbers, words, choices, ticks. Each says below itself what is wrong with what was
 //! typed; what is right is decided by whoever owns the value.
 
 use crate::browser::element;
 use yew::prelude::*;
 
-/// What a control is labelled with.
 struct Label<'a> {
     words: &'a AttrValue,
     /// The `id` of the control; hint and error get `{id}-hint` and `{id}-error`.
     id: &'a AttrValue,
     hint: Option<&'a AttrValue>,
     error: Option<&'a AttrValue>,
-    /// The value in words, at the right end of the label.
-    output: Option<&'a AttrValue>,
 }
 
 /// A label above a control, hint and error below it.
@@ -22,9 +19,6 @@ fn field(label: Label<'_>, control: Html) -> Html {
         <div class="field">
             <label class="field-label" for={id.clone()}>
                 <span>{ label.words }</span>
-                if let Some(output) = label.output {
-                    <output for={id.clone()}>{ output }</output>
-                }
             </label>
             { control }
             if let Some(error) = label.error {
@@ -40,10 +34,8 @@ fn described_by(id: &str, hint: bool, error: bool) -> Option<String> {
     if error { Some(format!("{id}-error")) } else { hint.then(|| format!("{id}-hint")) }
 }
 
-/// Props of [`TextField`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct TextFieldProps {
-    /// The label.
     pub label: AttrValue,
     /// Its `id` and `data-testid`.
     pub id: AttrValue,
@@ -51,10 +43,8 @@ pub struct TextFieldProps {
     pub value: AttrValue,
     /// What was typed, on every change.
     pub oninput: Callback<String>,
-    /// What it is for.
     #[prop_or_default]
     pub hint: Option<AttrValue>,
-    /// What is wrong with it.
     #[prop_or_default]
     pub error: Option<AttrValue>,
     /// Is it a number, for which some devices have a keyboard of their own?
@@ -85,10 +75,9 @@ pub fn TextField(props: &TextFieldProps) -> Html {
         None => input,
     };
     let (hint, error) = (props.hint.as_ref(), props.error.as_ref());
-    field(Label { words: &props.label, id: &props.id, hint, error, output: None }, control)
+    field(Label { words: &props.label, id: &props.id, hint, error }, control)
 }
 
-/// Props of [`Select`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectProps {
     /// Its `data-testid`.
@@ -96,14 +85,12 @@ pub struct SelectProps {
     /// Its `id`, if a label names it.
     #[prop_or_default]
     pub id: Option<AttrValue>,
-    /// The value that it shows.
     pub value: AttrValue,
     /// Values and what they are called.
     pub options: Vec<(AttrValue, AttrValue)>,
     /// What stands there while the value is none of them.
     #[prop_or_default]
     pub otherwise: Option<AttrValue>,
-    /// What was chosen.
     pub onchange: Callback<String>,
     /// The `id` of what describes it.
     #[prop_or_default]
@@ -134,20 +121,15 @@ pub fn Select(props: &SelectProps) -> Html {
     }
 }
 
-/// Props of [`SelectField`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectFieldProps {
-    /// The label.
     pub label: AttrValue,
     /// Its `id` and `data-testid`.
     pub id: AttrValue,
-    /// The chosen value.
     pub value: AttrValue,
     /// Values and what they are called.
     pub options: Vec<(AttrValue, AttrValue)>,
-    /// What was chosen.
     pub onchange: Callback<String>,
-    /// What it is for.
     #[prop_or_default]
     pub hint: Option<AttrValue>,
 }
@@ -161,61 +143,18 @@ pub fn SelectField(props: &SelectFieldProps) -> Html {
                 described_by={described_by(&props.id, props.hint.is_some(), false)} />
     };
     let hint = props.hint.as_ref();
-    field(Label { words: &props.label, id: &props.id, hint, error: None, output: None }, control)
+    field(Label { words: &props.label, id: &props.id, hint, error: None }, control)
 }
 
-/// Props of [`SliderField`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct SliderFieldProps {
-    /// The label.
-    pub label: AttrValue,
-    /// Its `id` and `data-testid`.
-    pub id: AttrValue,
-    /// Where it stands.
-    pub value: f64,
-    /// Its left end.
-    pub min: f64,
-    /// Its right end.
-    pub max: f64,
-    /// Its steps.
-    pub step: f64,
-    /// The value in words: shown beside the label, and what a screen reader says.
-    pub output: AttrValue,
-    /// Where it was put.
-    pub oninput: Callback<f64>,
-    /// What it is for.
-    #[prop_or_default]
-    pub hint: Option<AttrValue>,
-}
-
-/// A value on a scale.
-#[component]
-pub fn SliderField(props: &SliderFieldProps) -> Html {
-    let current = props.value;
-    let oninput = props.oninput.reform(move |event: InputEvent| element::number(&event).unwrap_or(current));
-    let control = html! {
-            <input type="range" id={props.id.clone()} min={props.min.to_string()} max={props.max.to_string()}
-                step={props.step.to_string()} value={props.value.to_string()} {oninput}
-                aria-valuetext={props.output.clone()} data-testid={props.id.clone()} />
-    };
-    let (hint, output) = (props.hint.as_ref(), Some(&props.output));
-    field(Label { words: &props.label, id: &props.id, hint, error: None, output }, control)
-}
-
-/// Props of [`Check`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct CheckProps {
-    /// The label.
     pub label: AttrValue,
     /// Its `id` and `data-testid`.
     pub id: AttrValue,
-    /// Is it ticked?
     pub checked: bool,
-    /// Whether it is now.
     pub onchange: Callback<bool>,
 }
 
-/// A tick.
 #[component]
 pub fn Check(props: &CheckProps) -> Html {
     let onchange = props.onchange.reform(|event: Event| element::checked(&event));

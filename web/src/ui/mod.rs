@@ -1,5 +1,6 @@
 //! The base components that both places are built from: typed props in, markup with the classes of
-//! `web/style/components.css` out. They know nothing of gossip.
+//! `web/style/components.css` out. They know nothing of gossip. The public modules are the larger parts that Lab and
+//! Live share.
 
 mod button;
 mod panel;
@@ -13,18 +14,25 @@ mod menu;
 mod latest;
 mod keys;
 mod list;
+mod message;
 mod icon;
+
+pub mod settings;
+pub mod sentences;
+pub mod events;
+pub mod time_bar;
 
 pub use badge::{Badge, SourceBar, Tone};
 pub use button::{Button, ButtonKind};
 pub use dialog::Dialog;
-pub use field::{Check, Select, SelectField, SliderField, TextField};
+pub use field::{Check, Select, SelectField, TextField};
 pub use icon::{IconName, icon};
 pub use keys::key_list;
 pub use latest::{Latest, use_latest};
 pub use list::{one_line, use_list};
 pub use menu::Menu;
+pub use message::message_ends;
 pub use notice::{Announcer, Empty, Notice};
-pub use panel::{Panel, back, way};
+pub use panel::{Panel, back, close, way};
 pub use segmented::{Choice, Segmented};
-pub use table::{Column, Facts, RowField, Table};
+pub use table::{Column, Fact, RowField, Table, fact_list};

@@ -6,10 +6,8 @@ use super::{
 };
 use yew::prelude::*;
 
-/// Props of [`Panel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PanelProps {
-    /// Its heading.
     pub title: AttrValue,
     /// The name by which tests find it; its heading gets `{testid}-title` as `id`, what is in it `{testid}-body`.
     pub testid: AttrValue,
@@ -19,10 +17,8 @@ pub struct PanelProps {
     /// Does its content scroll when it is too long?
     #[prop_or_default]
     pub scrolls: bool,
-    /// More classes.
     #[prop_or_default]
     pub class: Classes,
-    /// What is in it.
     #[prop_or_default]
     pub children: Html,
 }
@@ -52,6 +48,10 @@ pub fn back(testid: &'static str, onclick: Callback<()>) -> Html {
     html! {
         <Button label="Back" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} shortcut="Esc" {testid} {onclick} />
     }
+}
+
+pub fn close(label: &'static str, testid: AttrValue, onclick: Callback<()>) -> Html {
+    html! { <Button {label} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} {testid} {onclick} /> }
 }
 
 /// A line that leads to what is not at hand.

@@ -2,35 +2,28 @@
 
 use yew::prelude::*;
 
-/// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// Its heading.
     pub title: AttrValue,
     /// Does it hold numbers, which stand to the right?
     pub is_number: bool,
 }
 
 impl Column {
-    /// A column of words.
     pub fn text(title: impl Into<AttrValue>) -> Self {
         Self { title: title.into(), is_number: false }
     }
 
-    /// A column of numbers.
     pub fn number(title: impl Into<AttrValue>) -> Self {
         Self { title: title.into(), is_number: true }
     }
 }
 
-/// Props of [`Table`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct TableProps {
     /// What the table holds, for screen readers.
     pub caption: AttrValue,
-    /// The columns.
     pub columns: Vec<Column>,
-    /// The name by which tests find it.
     pub testid: AttrValue,
     /// The rows: `<tr>` elements.
     #[prop_or_default]
@@ -53,26 +46,12 @@ pub fn Table(props: &TableProps) -> Html {
     }
 }
 
-/// Props of [`Facts`].
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct FactsProps {
-    /// Names and values.
-    pub facts: Vec<(AttrValue, AttrValue)>,
-    /// The name by which tests find the list.
-    #[prop_or_default]
-    pub testid: Option<AttrValue>,
-}
+/// A name and its value.
+pub type Fact = (&'static str, String);
 
-/// A list of names and values.
-#[component]
-pub fn Facts(props: &FactsProps) -> Html {
-    html! {
-        <dl class="facts" data-testid={props.testid.clone()}>
-            { for props.facts.iter().map(|(name, value)| html! {
-                <><dt>{ name }</dt><dd>{ value }</dd></>
-            }) }
-        </dl>
-    }
+pub fn fact_list(testid: &'static str, facts: Vec<Fact>) -> Html {
+    let facts = facts.into_iter().map(|(name, value)| html! { <><dt>{ name }</dt><dd>{ value }</dd></> });
+    html! { <dl class="facts" data-testid={testid}>{ for facts }</dl> }
 }
 
 /// What is told of each row of some kind: a column in the export, and perhaps one on the page.
@@ -117,7 +96,6 @@ impl<R> RowField<R> {
         Some(Column { title: (*title).into(), is_number: matches!(cell, Cell::Count) })
     }
 
-    /// Its cell there.
     pub fn cell(&self, row: &R) -> Option<Html> {
         Some(match self.shown.as_ref()?.1 {
             Cell::Markup(cell) => html! { <td>{ cell(row) }</td> },

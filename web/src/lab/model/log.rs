@@ -2,7 +2,7 @@
 //! was told, and what comes later stays known.
 
 use crate::lab::wire::protocol::Branch;
-use crate::lab::wire::sentences::{Choice, Filter, Line, Topic, gathered};
+use crate::ui::sentences::{Filter, Line, Topic, gathered};
 
 /// Most highlights of a branch, and most other lines: more than anyone scrolls through.
 pub const LINES_MAX: usize = 500;
@@ -24,6 +24,8 @@ struct Book {
     others: Vec<Line>,
     /// Up to when it was told last.
     told_us: u64,
+    /// Has time just jumped to `told_us`? What happened at that very moment may then be told again.
+    is_turned: bool,
 }
 
 impl Log {
@@ -41,7 +43,7 @@ impl Log {
     /// Time has gone to another moment: from there on it is told again.
     pub fn turn(&mut self, at_us: u64) {
         if let Some(book) = self.books.get_mut(self.branch) {
-            book.told_us = at_us;
+            (book.told_us, book.is_turned) = (at_us, true);
         }
     }
 
@@ -55,12 +57,16 @@ impl Log {
             *made += 1;
             Line { number: *made, ..line }
         });
-        let (highlights, others) = numbered.partition(|line| Choice::Highlights.takes(line.topic));
+        let (highlights, others): (Vec<_>, _) = numbered.partition(|line| line.topic.is_highlight());
         let book = &mut self.books[self.branch];
         for (known, new) in [(&mut book.highlights, highlights), (&mut book.others, others)] {
+            if book.is_turned {
+                let again = upto(&new, book.told_us);
+                known.retain(|old| !again.iter().any(|new| (new.at_us, &new.text) == (old.at_us, &old.text)));
+            }
             replace(known, book.told_us, now_us, new);
         }
-        book.told_us = now_us;
+        (book.told_us, book.is_turned) = (now_us, false);
     }
 
     /// The newest lines that the filter takes, as of a moment, newest first.
@@ -91,7 +97,12 @@ impl Log {
 impl Book {
     fn until(&self, at_us: u64) -> Self {
         let lines = |lines| upto(lines, at_us).to_vec();
-        Self { highlights: lines(&self.highlights), others: lines(&self.others), told_us: at_us }
+        Self {
+            highlights: lines(&self.highlights),
+            others: lines(&self.others),
+            told_us: at_us,
+            is_turned: false,
+        }
     }
 }
 
@@ -123,7 +134,7 @@ mod tests {
     }
 
     fn words(log: &Log, now_us: u64) -> String {
-        let filter = Filter { choice: Choice::Everything, ..Filter::default() };
+        let filter = Filter::showing(&Topic::ALL);
         log.newest(&filter, now_us, 9).iter().map(|line| line.text.as_str()).collect()
     }
 
@@ -147,12 +158,24 @@ mod tests {
     }
 
     #[test]
+    fn going_back_to_the_moment_of_an_event_does_not_list_it_again() {
+        let (mut log, added) = (Log::default(), line(0, Topic::Change, "a"));
+        log.take(vec![added.clone()], 0);
+        log.take(vec![added.clone()], 0);
+        assert_eq!(words(&log, 0), "aa", "it was done twice");
+        log.turn(0);
+        log.take(vec![added.clone(), added], 1);
+        assert_eq!(words(&log, 1), "aa");
+    }
+
+    #[test]
     fn what_was_done_outlives_what_nodes_believe() {
         let mut log = Log::default();
         log.take(vec![line(1, Topic::Fault, "crashed")], 1);
         let beliefs = (0..2 * LINES_MAX).map(|_| line(2, Topic::Member, "b")).collect();
         log.take(beliefs, 2);
-        let filter = Filter { words: "crash".into(), ..Filter::default() };
+        let mut filter = Filter::default();
+        filter.words = "crash".into();
         assert_eq!(log.newest(&filter, 2, 9).len(), 1);
     }
 }

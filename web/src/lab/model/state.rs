@@ -17,11 +17,11 @@ use crate::lab::wire::protocol::{
     Branch, Command, Detail, Mark, MessageLine, MessageRef, Operation, Row, Sent, Shown, Spread, Totals,
     WriteLine,
 };
-use crate::lab::wire::sentences::{Filter, Line};
 use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::replay::recording::Facts;
 use crate::runs::Plan;
+use crate::ui::sentences::{Filter, Line};
 use rumormill_sim::Scenario;
 use std::rc::Rc;
 
@@ -32,15 +32,13 @@ const SHOW_FROM_US: u64 = 400_000;
 pub const ROWS_PER_PAGE: u32 = 100;
 
 /// Everything that the page shows, but for what moves.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct View {
     /// The setup as it stands in the panel.
     pub setup: Setup,
-    /// What is wrong with it.
     pub errors: Errors,
     /// The preset that the setup began as.
     pub preset: &'static str,
-    /// Has the setup been changed since?
     pub changed: bool,
     pub(in crate::lab) script: Vec<(u64, Operation)>,
     /// Is the script done as it stands, whatever the size? It is one of a run by hand then.
@@ -73,7 +71,6 @@ pub struct View {
     pub run: u32,
     /// The number of the run of which the worker told last.
     pub(in crate::lab) told_run: u32,
-    /// Does time pass?
     pub playing: bool,
     /// Does the first preset play by itself, for whoever knows the story?
     pub is_show: bool,
@@ -87,7 +84,6 @@ pub struct View {
     pub seek_us: Option<u64>,
     /// How far the branch in sight has been played.
     pub end_us: u64,
-    /// All branches of the run.
     pub branches: Vec<Branch>,
     /// The branch in sight.
     pub branch: u32,
@@ -95,11 +91,9 @@ pub struct View {
     pub speed: f64,
     /// Does time slow down while messages with state are under way?
     pub legible: bool,
-    /// The selected node.
     pub selected: Option<u32>,
     /// The nodes as they were in the last frame.
     pub(in crate::lab) marks: Vec<Mark>,
-    /// How the cluster is looked at.
     pub view_kind: ViewKind,
     /// Did the user choose that?
     pub view_kind_is_own: bool,
@@ -123,9 +117,7 @@ pub struct View {
     pub steps: bool,
     /// Does the ring show what the selected node believes?
     pub beliefs: bool,
-    /// The form.
     pub form: Form,
-    /// The filter of events.
     pub filter: Filter,
     /// The page of the table.
     pub page: u32,
@@ -149,13 +141,11 @@ pub struct View {
     pub rows: Vec<Row>,
     /// Whom most suspect, and how many do.
     pub suspect: Option<(rumormill_core::NodeId, u32)>,
-    /// What happened.
     pub log: Log,
     /// The charts' data.
     pub series: Series,
     /// Why something was not possible.
     pub refused: Option<String>,
-    /// Is the help open?
     pub help: bool,
     /// Is the meter in sight?
     pub meter: bool,
@@ -169,69 +159,17 @@ impl View {
         let preset = &presets::all()[0];
         let mut view = Self {
             began_as: preset.setup.clone(),
-            script_is_exact: false,
-            linked: None,
-            on_way: false,
-            link_note: None,
             own_name: OWN.to_owned(),
             setup: preset.setup.clone(),
-            errors: Errors::new(),
             preset: preset.name,
-            changed: false,
             script: preset.script.clone(),
-            model_of: None,
-            is_replay: false,
-            file_sent: 0,
-            replay: None,
-            not_opened: None,
-            scenario: None,
-            history: History::default(),
-            run: 0,
-            told_run: 0,
-            playing: false,
-            is_show: false,
-            story: None,
-            stops_us: None,
-            goal_us: None,
-            seek_us: None,
-            end_us: 0,
-            branches: Vec::new(),
-            branch: 0,
             speed: preset.speed,
-            legible: false,
-            selected: None,
-            marks: Vec::new(),
             view_kind: preset.view_kind.unwrap_or_default(),
-            view_kind_is_own: false,
             window_us: WINDOWS[1].0,
             stride: 1,
-            write: None,
-            writes: Vec::new(),
-            shown: Shown::default(),
-            message: None,
-            message_line: None,
-            side: Side::default(),
-            steps: false,
-            beliefs: false,
-            form: Form::default(),
-            filter: Filter::default(),
-            page: 0,
-            now_us: 0,
-            spread: Spread::default(),
             parts: 1,
-            signs: PathSigns::default(),
-            has_unknown: false,
-            under_way: 0,
-            totals: Totals::default(),
-            detail: None,
-            rows: Vec::new(),
-            suspect: None,
-            log: Log::default(),
-            series: Series::default(),
-            refused: None,
-            help: false,
-            meter: false,
             keys: true,
+            ..Self::default()
         };
         let commands = view.start();
         (view, commands)
@@ -244,7 +182,6 @@ impl View {
         view
     }
 
-    /// Does what the user wants.
     pub fn act(&mut self, action: Action) -> Vec<Command> {
         if self.is_out_of_place(&action) {
             return Vec::new();
@@ -262,11 +199,7 @@ impl View {
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
             Action::TakeOver(handover) => return self.take_over(*handover),
-            Action::Type(field, text) => return self.set_up(self.setup.clone().with(field, text)),
-            Action::Strategy(strategy) => return self.set_up(Setup { strategy, ..self.setup.clone() }),
-            Action::Mode(mode) => return self.set_up(Setup { mode, ..self.setup.clone() }),
-            Action::Limiter(limiter) => return self.set_up(self.setup.clone().with_limiter(limiter)),
-            Action::Variation(variation) => return self.set_up(Setup { variation, ..self.setup.clone() }),
+            Action::Edit(edit) => return self.set_up(self.setup.clone().edited(edit)),
             Action::NewRun | Action::StartOver => return self.start(),
             Action::NewSeed(seed) => {
                 self.setup = self.setup.clone().with(Field::Seed, seed.to_string());
@@ -365,8 +298,7 @@ impl View {
             Action::Back => return self.back(),
             Action::Steps => self.steps = !self.steps,
             Action::Beliefs(beliefs) => self.beliefs = beliefs,
-            Action::Choice(choice) => self.filter.choice = choice,
-            Action::Words(words) => self.filter.words = words,
+            Action::Filter(edit) => self.filter.edit(edit),
             Action::OnlySelected(only) => {
                 self.filter.node = self.selected.filter(|_| only).and_then(|node| self.name(node));
             }
@@ -388,7 +320,6 @@ impl View {
         self.log.newest(&self.filter, self.now_us, count)
     }
 
-    /// How many nodes the run has.
     pub fn nodes(&self) -> u32 {
         if let Some(replay) = &self.replay {
             return replay.names.len() as u32;
@@ -405,12 +336,10 @@ impl View {
             .map(|(_, operation)| operation)
     }
 
-    /// How many pages the table has.
     pub fn pages(&self) -> u32 {
         self.nodes().div_ceil(ROWS_PER_PAGE)
     }
 
-    /// The name of a node.
     pub fn name(&self, node: u32) -> Option<rumormill_core::NodeId> {
         if let Some(replay) = &self.replay {
             return replay.names.get(node as usize).cloned();
@@ -435,7 +364,6 @@ impl View {
         self.start()
     }
 
-    /// How the cluster stands.
     pub fn standing(&self) -> Standing {
         match () {
             () if !self.has_run() => Standing::Nothing,

@@ -32,7 +32,6 @@ pub struct Room {
     _other_code: crate::browser::Listener,
 }
 
-/// What can happen to it.
 #[derive(Debug)]
 pub enum Msg {
     /// The room has answered.
@@ -79,7 +78,7 @@ impl Component for Room {
                     self.green = Some(Timeout::new(GREEN_MS, move || link.send_message(Msg::Fade)));
                 }
             }
-            Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 })),
+            Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 }, None)),
             Msg::Fade => self.green = None,
         }
         true
