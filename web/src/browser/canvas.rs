@@ -15,7 +15,7 @@ use yew::NodeRef;
 pub struct Canvas {
     element: HtmlCanvasElement,
     context: CanvasRenderingContext2d,
-    scale: f64,
+    size: (f32, f32),
     dashed: bool,
 }
 
@@ -35,19 +35,20 @@ impl Canvas {
     pub fn attach(node: &NodeRef) -> Option<Self> {
         let element = node.cast::<HtmlCanvasElement>()?;
         let context = element.get_context("2d").ok()??.dyn_into().ok()?;
-        let mut canvas = Self { element, context, scale: 1.0, dashed: false };
+        let mut canvas = Self { element, context, size: (1.0, 1.0), dashed: false };
         canvas.fit();
         Some(canvas)
     }
 
     /// Fits the bitmap to the element's size and the screen's resolution, and clears it.
     pub fn fit(&mut self) {
-        self.scale = window().device_pixel_ratio().clamp(1.0, 3.0);
+        let scale = window().device_pixel_ratio().clamp(1.0, 3.0);
+        self.size = (self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32);
         let (width, height) = self.size();
-        self.element.set_width((f64::from(width) * self.scale).round() as u32);
-        self.element.set_height((f64::from(height) * self.scale).round() as u32);
+        self.element.set_width((f64::from(width) * scale).round() as u32);
+        self.element.set_height((f64::from(height) * scale).round() as u32);
         // The font is part of what a new size resets.
-        let _ = self.context.set_transform(self.scale, 0.0, 0.0, self.scale, 0.0, 0.0);
+        let _ = self.context.set_transform(scale, 0.0, 0.0, scale, 0.0, 0.0);
         self.dashed = false;
     }
 
@@ -56,9 +57,9 @@ impl Canvas {
         self.element.is_connected()
     }
 
-    /// The element's size.
+    /// As it was last fitted: asking the element would make the browser lay out the page.
     pub fn size(&self) -> (f32, f32) {
-        (self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32)
+        self.size
     }
 
     /// Makes everything transparent.

@@ -131,6 +131,19 @@ impl Layout {
         }
     }
 
+    pub fn place(&self, node: u32) -> Option<Point> {
+        self.nodes.get(node as usize).copied()
+    }
+
+    pub fn line(&self, from: u32, to: u32) -> Option<(Point, Point)> {
+        self.place(from).zip(self.place(to))
+    }
+
+    /// How many nodes the arrow keys skip to get a row further.
+    pub fn stride(&self) -> u32 {
+        if let Shape::Grid { columns } = self.shape { columns.max(1) } else { 1 }
+    }
+
     /// The node at or near a point, if there is one within reach: `slack` pixels beyond its shape.
     pub fn hit(&self, point: Point, slack: f32) -> Option<u32> {
         let near = (0..).zip(&self.nodes).map(|(index, place)| (place.distance(point), index));

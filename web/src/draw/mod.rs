@@ -1,6 +1,9 @@
 //! How the page draws a cluster, wherever what it knows of it comes from: shapes, their colours, where nodes and their names
 //! stand, and the canvas that they are painted on. It knows neither simulations nor connections.
 
+pub mod views;
+pub mod figure;
+pub mod scene;
 pub mod broadcast_tree;
 pub mod layout;
 pub mod layout_rows;

@@ -25,7 +25,8 @@ const MARGIN_PX: f32 = 16.0;
 
 /// Names of at most so many characters; `names` are in their order. Of one that is too long its beginning stays, or the
 /// part in which it differs from those next to it.
-pub fn cut(names: &[&str], most: usize) -> Vec<String> {
+pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
+    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
     let alike = |a: &str, b: &str| a.bytes().zip(b.bytes()).take_while(|(a, b)| a == b).count();
     let cut = |(at, name): (usize, &&str)| {
         let before = at.checked_sub(1).map_or(0, |before| alike(name, names[before]));
@@ -59,7 +60,7 @@ pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
 
 /// The names for which there is room, each around its place, cut to that and to `most` characters. Whoever is `first`
 /// is named before all others.
-pub fn beside(layout: &Layout, names: &[&str], most: usize, first: Option<u32>) -> Vec<(Point, String)> {
+pub fn beside(layout: &Layout, names: &[String], most: usize, first: Option<u32>) -> Vec<(Point, String)> {
     let names = cut(names, most.min(room(layout)));
     let mut places = layout.names();
     if let Some(first) = first {
@@ -149,7 +150,7 @@ mod tests {
         let names = ["n1", "n2", "rumorm", "n4", "n5"].map(str::to_owned);
         let tree = Layout::tree(5, Tree { arity: 2, cycles: false }, 560.0, 400.0);
         for layout in [ring(&names, 560.0, 400.0), ring(&names, 300.0, 400.0), tree] {
-            let words = beside(&layout, &names.each_ref().map(String::as_str), CHARS_MAX, None);
+            let words = beside(&layout, &names, CHARS_MAX, None);
             assert_eq!(words.len(), 5, "{:?}", layout.shape);
             for (place, name) in words {
                 let near = (0..5).min_by(|a, b| {
@@ -167,8 +168,7 @@ mod tests {
             for (width, height) in [(560.0, 560.0), (340.0, 400.0), (900.0, 500.0)] {
                 let tree = Layout::tree(count as u32, Tree { arity: 2, cycles: false }, width, height);
                 for layout in [ring(&names, width, height), Layout::grid(count as u32, width, height), tree] {
-                    let raw: Vec<&str> = names.iter().map(String::as_str).collect();
-                    let words = beside(&layout, &raw, CHARS_MAX, None);
+                    let words = beside(&layout, &names, CHARS_MAX, None);
                     for (at, (place, name)) in words.iter().enumerate() {
                         let half = half_px(name);
                         assert!(
@@ -194,13 +194,12 @@ mod tests {
     fn long_names_fit_in_every_figure_and_the_first_is_always_named() {
         for count in [2_usize, 7, 11, 20, 60, 400] {
             let names: Vec<String> = (0..count).map(|node| format!("ip-10-0-{node}-17.internal")).collect();
-            let raw: Vec<&str> = names.iter().map(String::as_str).collect();
             for (width, height) in [(330.0, 400.0), (360.0, 500.0), (620.0, 140.0), (900.0, 500.0)] {
                 let tree = Layout::tree(count as u32, Tree { arity: 2, cycles: false }, width, height);
                 let level = Layout::by_parents(&vec![None; count], width, height);
-                let ring = ring(&cut(&raw, 12), width, height);
+                let ring = ring(&cut(&names, 12), width, height);
                 for layout in [ring, Layout::grid(count as u32, width, height), tree, level] {
-                    let words = beside(&layout, &raw, 12, Some(1));
+                    let words = beside(&layout, &names, 12, Some(1));
                     for (place, name) in &words {
                         let half = half_px(name);
                         assert!(

@@ -2,15 +2,56 @@
 
 use super::palette::Palette;
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes};
-use crate::browser::canvas::{Align, Canvas};
+use crate::browser::canvas::{Align, Canvas, Resized};
+use std::{cell::Cell, rc::Rc};
+use yew::{Callback, NodeRef};
 
 /// The size of words.
 const NAME_PX: u32 = 11;
 
-/// Paints the layers in order, after clearing what was there.
-pub fn paint(canvas: &mut Canvas, layers: &[Layer], palette: &Palette) {
+/// Owns a canvas from when it is on the page, and follows its size.
+#[derive(Debug, Default)]
+pub struct Painter {
+    canvas: Option<Canvas>,
+    is_resized: Rc<Cell<bool>>,
+    _watch: Option<Resized>,
+}
+
+impl Painter {
+    /// Call after each rendering: the element may be a new one.
+    pub fn attach(&mut self, node: &NodeRef, on_resize: Option<Callback<()>>) {
+        if self.canvas.as_ref().is_some_and(Canvas::is_on_page) {
+            return;
+        }
+        let is_resized = Rc::new(Cell::new(true));
+        let flag = Rc::clone(&is_resized);
+        let _watch = Resized::watch(node, move || {
+            flag.set(true);
+            on_resize.iter().for_each(|on_resize| on_resize.emit(()));
+        });
+        *self = Self { canvas: Canvas::attach(node), is_resized, _watch };
+    }
+
+    /// Call before painting. True if the canvas is new or has another size: then it is blank.
+    pub fn fit(&mut self) -> bool {
+        self.is_resized.take() && self.canvas.as_mut().map(Canvas::fit).is_some()
+    }
+
+    pub fn size(&self) -> (f32, f32) {
+        self.canvas.as_ref().map_or((1.0, 1.0), Canvas::size)
+    }
+
+    /// Paints the layers in order, after clearing what was there.
+    pub fn paint(&mut self, layers: &[Layer], is_dark: bool) {
+        if let Some(canvas) = &mut self.canvas {
+            paint(canvas, layers, Palette::of(is_dark));
+        }
+    }
+}
+
+fn paint(canvas: &mut Canvas, layers: &[Layer], palette: &Palette) {
     canvas.clear();
-    for layer in layers {
+    for layer in layers.iter().filter(|layer| !layer.shapes.is_empty()) {
         let color = color(palette, layer.color);
         if let Shapes::Words(anchor, words) = &layer.shapes {
             let align = match anchor {
@@ -86,8 +127,7 @@ fn trace(canvas: &Canvas, shapes: &Shapes) {
     }
 }
 
-/// The colour of a role.
-pub fn color(palette: &Palette, color: Color) -> &'static str {
+fn color(palette: &Palette, color: Color) -> &'static str {
     match color {
         Color::Ground => palette.ground,
         Color::Line => palette.line,

@@ -111,6 +111,16 @@ pub fn layer(color: Color, alpha: f32, ink: Ink, shapes: Shapes) -> Layer {
     Layer { color, alpha, ink, shapes }
 }
 
+pub fn words(anchor: Anchor, words: Vec<(Point, String)>) -> Layer {
+    layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(anchor, words))
+}
+
+/// A line from node to node, but for the room that the nodes take.
+pub fn trimmed((from, to): (Point, Point), room: f32) -> (Point, Point) {
+    let trim = (room / from.distance(to).max(1.0)).min(0.45);
+    (from.toward(to, trim), to.toward(from, trim))
+}
+
 /// Circles that are open, and as large as full ones of that radius.
 pub fn ring(color: Color, radius: f32, places: Vec<Point>) -> Layer {
     let width = (radius * 0.26).clamp(1.25, 2.5);

@@ -2,20 +2,63 @@
 
 use super::layout::Point;
 use super::nodes::{Message, News, Node, State, messages, nodes};
-use super::shapes::{Color, Ink, Layer, Shapes};
+use super::shapes::{Color, Ink, Layer, Shapes, head, layer};
 use std::fmt::Write;
 use yew::prelude::*;
 
 /// The side of a sign, in pixels.
 const SIDE: f32 = 16.0;
 
-/// A node, as pictures have it.
+#[derive(Clone, Copy, Debug)]
+pub enum Sign {
+    Node(State, News),
+    Message { is_payload: bool },
+    Lost,
+    Line(Color, Ink),
+    Arrow(Color, Ink),
+    Circle(Color, Ink),
+    Square(Color, Ink),
+}
+
+/// Whether it is shown, the sign, and what it means.
+pub type LegendEntry = (bool, Sign, &'static str);
+
+pub fn legend(class: &'static str, entries: &[LegendEntry]) -> Html {
+    let shown = entries.iter().filter(|(is_shown, ..)| *is_shown);
+    html! {
+        <ul {class} aria-label="Legend">
+            { for shown.map(|(_, sign, words)| html! { <li>{ sign.html() }{ *words }</li> }) }
+        </ul>
+    }
+}
+
+impl Sign {
+    fn html(self) -> Html {
+        let (from, to) = (Point::new(1.0, SIDE / 2.0), Point::new(SIDE - 1.0, SIDE / 2.0));
+        let line = Shapes::Lines(vec![(from, to)]);
+        let (color, ink, shapes) = match self {
+            Self::Node(state, news) => return node_sign(state, news),
+            Self::Message { is_payload } => return message_sign(is_payload, false),
+            Self::Lost => return message_sign(true, true),
+            Self::Arrow(color, ink) => {
+                let head = Shapes::Lines(head(from, to, 6.0).to_vec());
+                return sign(&[layer(color, 1.0, ink, line), layer(color, 1.0, Ink::Stroke(1.75), head)]);
+            }
+            Self::Line(color, ink) => (color, ink, line),
+            Self::Circle(color, ink) => (color, ink, Shapes::Circles(6.5, vec![from.toward(to, 0.5)])),
+            Self::Square(color, ink) => {
+                (color, ink, Shapes::Boxes(vec![(Point::new(2.5, 2.5), Point::new(13.5, 13.5))]))
+            }
+        };
+        sign(&[layer(color, 1.0, ink, shapes)])
+    }
+}
+
 pub fn node_sign(state: State, news: News) -> Html {
     let at = Point::new(SIDE / 2.0, SIDE / 2.0);
     sign(&nodes(&[Node { at, state, news }], 6.0))
 }
 
-/// A message, as pictures have it.
 pub fn message_sign(is_payload: bool, is_lost: bool) -> Html {
     // It comes from afar, so that its tail is seen; a lost one gets half-way.
     let from = Point::new(-70.0, SIDE / 2.0);

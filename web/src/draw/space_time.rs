@@ -4,6 +4,7 @@
 
 use super::layout::{Point, round_step};
 use super::nodes::{News, Node, State, nodes};
+use super::scene::{Hit, MESSAGE_REACH_PX};
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes, head, layer};
 use crate::format::moment;
 
@@ -92,15 +93,6 @@ pub enum Clock {
     },
 }
 
-/// What is at a place.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hit {
-    /// A lane.
-    Lane(usize),
-    /// A message, by its name.
-    Message(u64),
-}
-
 /// Room below for the times, and on the right.
 const BOTTOM: f32 = 24.0;
 const RIGHT: f32 = 20.0;
@@ -111,8 +103,6 @@ const NAME_PX: f32 = 16.0;
 const GAP_MAX: f32 = 100.0;
 /// The part of its way on which a lost message is drawn.
 const LOST_AT: f32 = 0.55;
-/// How near a message must be to be meant.
-const REACH_PX: f32 = 7.0;
 /// Of more messages, those without news have no heads: they would be a fog.
 const HEADS_MAX: usize = 300;
 /// What the name of a moment takes.
@@ -192,7 +182,7 @@ impl Diagram {
         let near = self.messages.iter().filter_map(|message| {
             let (from, to, _) = self.way(scale, message)?;
             let away = distance_to_line(point, from, to);
-            (away <= REACH_PX).then_some((away, message.id))
+            (away <= MESSAGE_REACH_PX).then_some((away, message.id))
         });
         let message = near.min_by(|a, b| a.0.total_cmp(&b.0));
         let lane = ((point.y - self.top) / self.gap()).floor();
@@ -200,7 +190,7 @@ impl Diagram {
         let from_lane = lane.map_or(f32::MAX, |lane| (point.y - self.y(lane)).abs());
         match message {
             Some((away, id)) if away < from_lane && point.x > scale.left => Some(Hit::Message(id)),
-            _ => lane.map(Hit::Lane),
+            _ => lane.map(|lane| Hit::Node(lane as u32)),
         }
     }
 
@@ -485,7 +475,7 @@ mod tests {
         let diagram = diagram(vec![message(7, Some(12 * S), Some(13 * S), false)]);
         let (from, to, _) = diagram.way(diagram.scale(), &diagram.messages[0]).expect("it is in sight");
         assert_eq!(diagram.hit(from.toward(to, 0.3)), Some(Hit::Message(7)));
-        assert_eq!(diagram.hit(Point::new(5.0, diagram.y(1))), Some(Hit::Lane(1)));
+        assert_eq!(diagram.hit(Point::new(5.0, diagram.y(1))), Some(Hit::Node(1)));
         assert_eq!(diagram.hit(Point::new(5.0, 299.0)), None);
     }
 

@@ -1,13 +1,34 @@
 //! Nodes by zone: a disc for each, with room around it for nodes that stand far away. Pure geometry, in CSS pixels.
 
 use super::layout::{Layout, Point, Shape};
-use super::shapes::{Anchor, Color, Ink, Layer, Shapes, layer};
 
 /// The angle from one seed of a sunflower to the next, in radians: so any number of nodes fills a disc evenly.
 const GOLDEN_ANGLE: f32 = 2.399_963;
 
 /// How much of its share of the canvas a disc spans.
 const SPAN: f32 = 0.66;
+
+/// How near to the canvas's edge a node is drawn at most.
+const EDGE_PX: f32 = 28.0;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Zones {
+    /// The words above and below each zone.
+    pub titles: Vec<[String; 2]>,
+    /// The zone of each node, as an index into `titles`.
+    pub of_nodes: Vec<usize>,
+    pub outliers: Vec<Outlier>,
+}
+
+/// A node outside of its zone's disc.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Outlier {
+    pub node: usize,
+    /// From the disc's middle, in radians and in radii of the disc.
+    pub angle: f32,
+    pub distance: f32,
+    pub label: String,
+}
 
 /// Where the zones lie.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -20,9 +41,9 @@ pub struct Discs {
     pub words: Vec<(Point, String)>,
 }
 
-impl Discs {
-    /// The zones that have these words above and below them, and the places of nodes that are in those zones.
-    pub fn new(titles: &[[String; 2]], zones: &[usize], (width, height): (f32, f32)) -> (Self, Layout) {
+impl Zones {
+    pub fn lay_out(&self, (width, height): (f32, f32)) -> (Discs, Layout) {
+        let Self { titles, of_nodes: zones, outliers } = self;
         let cell =
             |columns: usize| (width / columns as f32, height / titles.len().div_ceil(columns).max(1) as f32);
         let side = |columns: &usize| cell(*columns).0.min(cell(*columns).1);
@@ -41,7 +62,7 @@ impl Discs {
                 .beside(turn * GOLDEN_ANGLE, radius * 0.88 * ((turn + 0.5) / (sizes[*zone] + 0.5)).sqrt())
         };
         let node_radius = (radius * 0.4 / sizes.iter().copied().fold(1.0, f32::max).sqrt()).clamp(1.5, 10.0);
-        let layout = Layout {
+        let mut layout = Layout {
             nodes: zones.iter().zip(turns).map(place).collect(),
             node_radius,
             shape: Shape::Levels,
@@ -52,15 +73,15 @@ impl Discs {
             [(-1.0, above), (1.0, below)]
                 .map(|(side, text)| (Point::new(at.x, at.y + side * (radius + 11.0)), text.clone()))
         });
-        (Self { words: words.collect(), centers, radius }, layout)
-    }
-
-    /// Their rims and words.
-    pub fn layers(&self) -> [Layer; 2] {
-        [
-            layer(Color::Line, 1.0, Ink::Stroke(1.5), Shapes::Circles(self.radius, self.centers.clone())),
-            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(Anchor::Middle, self.words.clone())),
-        ]
+        let mut words: Vec<_> = words.collect();
+        for outlier in outliers {
+            let at = centers[zones[outlier.node]].beside(outlier.angle, radius * outlier.distance);
+            let at =
+                Point::new(at.x.min(width - EDGE_PX).max(EDGE_PX), at.y.min(height - EDGE_PX).max(EDGE_PX));
+            words.push((Point::new(at.x, at.y - node_radius - 11.0), outlier.label.clone()));
+            layout.nodes[outlier.node] = at;
+        }
+        (Discs { words, centers, radius }, layout)
     }
 }
 
@@ -74,7 +95,8 @@ mod tests {
             [(1, 1, (900.0, 600.0)), (2, 1_000, (900.0, 600.0)), (5, 50, (370.0, 330.0))]
         {
             let zones: Vec<usize> = (0..nodes).map(|node| node % count).collect();
-            let (discs, layout) = Discs::new(&vec![Default::default(); count], &zones, size);
+            let titles = vec![Default::default(); count];
+            let (discs, layout) = Zones { titles, of_nodes: zones.clone(), outliers: vec![] }.lay_out(size);
             for (node, at) in layout.nodes.iter().enumerate() {
                 assert!(at.distance(discs.centers[zones[node]]) + layout.node_radius < discs.radius);
                 assert!(

@@ -1,6 +1,6 @@
 //! The pointer on the picture: a click selects what is under it, and among zones a node can be dragged away.
 
-use crate::draw::layout::Point;
+use crate::draw::{layout::Point, scene::Hit};
 use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::panel::picture_panel::Pointer;
 use crate::lab::place::Lab;
@@ -17,12 +17,18 @@ impl Lab {
         match (pointer, self.stage.held) {
             (Pointer::Down, _) => {
                 let may_drag = view.view_kind == ViewKind::Zones && view.replay.is_none();
-                self.stage.held =
-                    self.stage.node_at(at, HIT_SLACK_PX).filter(|_| may_drag).map(|node| (node, at));
+                self.stage.held = self
+                    .stage
+                    .figure
+                    .layout
+                    .hit(at, HIT_SLACK_PX)
+                    .filter(|_| may_drag)
+                    .map(|node| (node, at));
                 self.was_dragged = false;
             }
             (Pointer::Moved, Some((node, from))) if self.was_dragged || from.distance(at) > HIT_SLACK_PX => {
-                (self.stage.moving, self.was_dragged) = (view.move_to(node, at, &self.stage.discs), true);
+                (self.stage.moving, self.was_dragged) =
+                    (view.move_to(node, at, &self.stage.figure.discs), true);
             }
             (Pointer::Up, Some(_)) => {
                 drop(view);
@@ -46,10 +52,11 @@ impl Lab {
         let light = self.light(ctx, &view);
         let hit = self.stage.hit(&view, &self.frame, &light, at, HIT_SLACK_PX);
         drop(view);
-        self.is_pointed = hit.node.is_some() || hit.message.is_some();
-        self.act(match hit.message {
-            Some(message) => Action::Message(Some(MessageRef::Id(message))),
-            None => Action::Select(hit.node),
+        self.is_pointed = hit.is_some();
+        self.act(match hit {
+            Some(Hit::Message(message)) => Action::Message(Some(MessageRef::Id(message))),
+            Some(Hit::Node(node)) => Action::Select(Some(node)),
+            None => Action::Select(None),
         });
         self.tell_address(ctx);
     }

@@ -1,5 +1,5 @@
 //! What goes on in the Lab from one repaint of the display to the next: asking the worker for the time that is due, taking
-//! in what it reports, painting. It decides nothing: what a report means is told in `intake`, what is painted in `scene`.
+//! in what it reports, painting. It decides nothing: what a report means is told in `intake`, what is painted in `picture`.
 
 use super::model::pace::legible_speed;
 use super::model::state::View;
@@ -21,7 +21,7 @@ impl Lab {
         let view = Rc::clone(&self.view);
         let mut stage = std::mem::take(&mut self.stage);
         stage.paint(&view.borrow(), &self.frame, &self.light(ctx, &view.borrow()));
-        view.borrow_mut().stride = stage.stride();
+        view.borrow_mut().stride = stage.figure.layout.stride();
         self.stage = stage;
         self.meter.work(now_ms() - started_ms);
         self.meter.frame(at_ms);

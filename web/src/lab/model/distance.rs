@@ -1,8 +1,8 @@
 //! Where the nodes stand, as far as it follows from what was done: their zones, and who was moved away. How far a node is drawn
 //! from its zone and how late it hears are one thing. Pure.
 
-use crate::draw::layout::{Layout, Point};
-use crate::draw::zones::Discs;
+use crate::draw::layout::Point;
+use crate::draw::zones::{Discs, Outlier, Zones};
 use crate::format::{nodes, span};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
@@ -13,9 +13,6 @@ const BETWEEN_US: u64 = 300_000;
 /// How much later a node hears that stands a zone's radius outside of it, and how much later at most, in microseconds.
 const RADIUS_US: f32 = 600_000.0;
 const AWAY_MAX_US: u64 = 2_000_000;
-
-/// How near to the canvas's edge a node is drawn at most, in pixels.
-const EDGE_PX: f32 = 28.0;
 
 /// Parts the nodes into so many zones of about one size.
 pub fn zones(count: u32, nodes: u32) -> Operation {
@@ -48,8 +45,8 @@ impl View {
         zone_of(self.nodes().saturating_sub(1), self.zone_sizes().0) + 1
     }
 
-    /// The picture of the zones on a canvas of this size, with a move that is still being made.
-    pub fn map(&self, moving: Option<&Operation>, size: (f32, f32)) -> (Discs, Layout) {
+    /// The zones, with a move that is still being made.
+    pub fn zones(&self, moving: Option<&Operation>) -> Zones {
         let (sizes, latency_us) = self.zone_sizes();
         let zones: Vec<usize> = (0..self.nodes()).map(|node| zone_of(node, sizes)).collect();
         let count = self.zone_count();
@@ -60,7 +57,6 @@ impl View {
                 _ => [format!("zone z{zone}, {nodes}"), format!("{} to other zones", span(latency_us))],
             }
         };
-        let (mut discs, mut layout) = Discs::new(&(0..count).map(title).collect::<Vec<_>>(), &zones, size);
         let mut moves = vec![(0, 0); zones.len()];
         for operation in self.done().chain(moving) {
             if let Operation::Move { node, away_us, degrees } = *operation
@@ -69,23 +65,17 @@ impl View {
                 *last = (away_us, degrees);
             }
         }
-        for (node, (away_us, degrees)) in
-            moves.into_iter().enumerate().filter(|(_, (away_us, _))| *away_us > 0)
-        {
-            let at = discs.centers[zones[node]]
-                .beside(f32::from(degrees).to_radians(), discs.radius * (1.0 + away_us as f32 / RADIUS_US));
-            let at =
-                Point::new(at.x.min(size.0 - EDGE_PX).max(EDGE_PX), at.y.min(size.1 - EDGE_PX).max(EDGE_PX));
-            discs.words.push((
-                Point::new(at.x, at.y - layout.node_radius - 11.0),
-                format!("+{} ms", away_us / 1_000),
-            ));
-            layout.nodes[node] = at;
-        }
-        (discs, layout)
+        let moved = moves.into_iter().enumerate().filter(|(_, (away_us, _))| *away_us > 0);
+        let outliers = moved.map(|(node, (away_us, degrees))| Outlier {
+            node,
+            angle: f32::from(degrees).to_radians(),
+            distance: 1.0 + away_us as f32 / RADIUS_US,
+            label: format!("+{} ms", away_us / 1_000),
+        });
+        Zones { titles: (0..count).map(title).collect(), of_nodes: zones, outliers: outliers.collect() }
     }
 
-    /// The move that brings a node to a place of that picture. Within its zone it is back.
+    /// The move that brings a node to a place of the picture. Within its zone it is back.
     pub fn move_to(&self, node: u32, at: Point, discs: &Discs) -> Option<Operation> {
         let center =
             *discs.centers.get(zone_of(node, self.zone_sizes().0)).filter(|_| node < self.nodes())?;
@@ -111,16 +101,16 @@ mod tests {
         let (mut pair, size, far) = (Pair::new(), (900.0, 600.0), Point::new(820.0, 70.0));
         pair.act(Action::Do(zones(2, 50)));
         pair.play_to(100_000);
-        let (discs, before) = pair.view.map(None, size);
+        let (discs, before) = pair.view.zones(None).lay_out(size);
         for (to, expected) in [(far, far), (discs.centers[1], before.nodes[30]), (far, far)] {
             pair.act(Action::Do(pair.view.move_to(30, to, &discs).expect("there is such a node")));
             assert!(
-                pair.view.map(None, size).1.nodes[30].distance(expected) < 6.0,
+                pair.view.zones(None).lay_out(size).1.nodes[30].distance(expected) < 6.0,
                 "{:?}",
                 pair.view.refused
             );
         }
         pair.act(Action::Seek(50_000));
-        assert_eq!(pair.view.map(None, size).1, before);
+        assert_eq!(pair.view.zones(None).lay_out(size).1, before);
     }
 }

@@ -1,103 +1,6 @@
-//! The ways of looking at the cluster, and what of them stands in the page's address. Pure.
+//! The view in the page's address. Pure.
 
-/// How the cluster is looked at.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ViewKind {
-    /// Nodes on a ring, in the order of their names.
-    #[default]
-    Ring,
-    /// Nodes by their depth in the strategy's own tree: to whom each sends what is new.
-    Tree,
-    /// Nodes by the way that the write took: from whom each learned it.
-    Way,
-    /// Nodes in rows, for many of them.
-    Grid,
-    /// Who holds whom for what.
-    Matrix,
-    /// A line for each node, time to the right, a slanted line for each message.
-    SpaceTime,
-    /// The table, which holds everything that the others show.
-    Table,
-    /// Who has which of the latest writes. In the Lab only: members do not tell.
-    Writes,
-    /// Nodes in a group for each zone.
-    Zones,
-}
-
-/// What a view is made of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
-    /// Nodes have places of their own, so that a line can be drawn between them.
-    Places,
-    Lanes,
-    Matrix,
-    Table,
-}
-
-/// Each view with its word in addresses, its title, its form, and whether Live has it; in the order of [`ViewKind`], which is
-/// that of their keys from `1` on.
-const VIEWS: &[(ViewKind, &str, &str, Form, bool)] = &[
-    (ViewKind::Ring, "ring", "Ring", Form::Places, true),
-    (ViewKind::Tree, "tree", "Tree", Form::Places, true),
-    (ViewKind::Way, "way", "Way of the write", Form::Places, true),
-    (ViewKind::Grid, "grid", "Grid", Form::Places, true),
-    (ViewKind::Matrix, "matrix", "Who knows whom", Form::Matrix, true),
-    (ViewKind::SpaceTime, "space-time", "Space-time", Form::Lanes, true),
-    (ViewKind::Table, "table", "Table", Form::Table, true),
-    (ViewKind::Writes, "writes", "Who has what", Form::Matrix, false),
-    (ViewKind::Zones, "zones", "Zones", Form::Places, true),
-];
-
-impl ViewKind {
-    /// All, in the order of their keys.
-    pub fn all() -> impl Iterator<Item = Self> {
-        VIEWS.iter().map(|view| view.0)
-    }
-
-    /// The word for it.
-    pub fn as_str(self) -> &'static str {
-        VIEWS[self as usize].1
-    }
-
-    /// What the user calls it.
-    pub fn title(self) -> &'static str {
-        VIEWS[self as usize].2
-    }
-
-    fn form(self) -> Form {
-        VIEWS[self as usize].3
-    }
-
-    /// Can Live show it?
-    pub fn is_live(&self) -> bool {
-        VIEWS[*self as usize].4
-    }
-
-    /// The view for a word.
-    pub fn parse(word: &str) -> Option<Self> {
-        Self::all().find(|view_kind| view_kind.as_str() == word)
-    }
-
-    /// The view for a key.
-    pub fn of_key(key: &str) -> Option<Self> {
-        Self::all().nth(key.parse::<usize>().ok()?.checked_sub(1)?)
-    }
-
-    /// Is it drawn, rather than written into a table? The matrix of the Lab is drawn, that of Live is a table.
-    pub fn is_drawn(self) -> bool {
-        matches!(self.form(), Form::Places | Form::Lanes)
-    }
-
-    /// Do the nodes have places of their own in it?
-    pub fn has_places(self) -> bool {
-        self.form() == Form::Places
-    }
-
-    /// Does it compare all with all?
-    pub fn is_matrix(self) -> bool {
-        self.form() == Form::Matrix
-    }
-}
+pub use crate::draw::views::ViewKind;
 
 /// What of the view stands in the query of the page's address. Other parts of the query are left as they are.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -161,18 +64,6 @@ impl ViewQuery {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn words_name_view_kinds() {
-        for view_kind in ViewKind::all() {
-            assert_eq!(ViewKind::parse(view_kind.as_str()), Some(view_kind));
-        }
-        assert_eq!(ViewKind::parse("globe"), None);
-        assert_eq!(
-            ["1", "8", "0", "99", "x"].map(ViewKind::of_key),
-            [Some(ViewKind::Ring), Some(ViewKind::Writes), None, None, None]
-        );
-    }
 
     #[test]
     fn a_query_keeps_what_is_not_the_sights() {

@@ -5,7 +5,7 @@ use crate::draw::layout::Point;
 use crate::format::nodes;
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::keys::RING_ID;
-use crate::lab::panel::help::{legend, matrix_legend, path_legend};
+use crate::lab::picture::legend::{legend, matrix_legend, path_legend};
 use crate::lab::wire::paths::PathSigns;
 use yew::prelude::*;
 

@@ -14,13 +14,14 @@ pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
     html! {
         <>
             if view.view_kind == ViewKind::SpaceTime {
-                { window(view, on) }
+                { window("window", &WINDOWS, view.window_us, on.reform(Action::Window)) }
             }
             if view.view_kind == ViewKind::Zones && view.replay.is_none() {
                 { zones(view, on) }
             }
             if view.writes.len() > 1 && !view.view_kind.is_matrix() {
-                { by_write(view, on) }
+                { who_has("by-write", view.write.map(|number| number.to_string()), view.write_choices(),
+                    on.reform(|number: String| Action::ByWrite(number.parse().ok()))) }
             }
             { views("view", view.view_kind_shown(), view.has_tree(), false, on.reform(Action::ViewKind)) }
         </>
@@ -64,23 +65,32 @@ fn zones(view: &View, on: &Callback<Action>) -> Html {
     }
 }
 
-fn window(view: &View, on: &Callback<Action>) -> Html {
-    let choices = WINDOWS.iter().map(|(us, words)| Choice::new(us.to_string(), *words)).collect::<Vec<_>>();
+/// How much time the space-time diagram shows.
+pub(crate) fn window(
+    name: &'static str,
+    all: &[(u64, &'static str)],
+    chosen_us: u64,
+    on: Callback<u64>,
+) -> Html {
+    let choices = all.iter().map(|(us, words)| Choice::new(us.to_string(), *words)).collect::<Vec<_>>();
     html! {
-        <Segmented label="Time shown" name="window" value={view.window_us.to_string()} {choices}
-            onchange={on.reform(|word: AttrValue| Action::Window(word.parse().unwrap_or(WINDOWS[1].0)))} />
+        <Segmented label="Time shown" {name} value={chosen_us.to_string()} {choices}
+            onchange={on.reform(move |word: AttrValue| word.parse().unwrap_or(chosen_us))} />
     }
 }
 
-fn by_write(view: &View, on: &Callback<Action>) -> Html {
-    let chosen = view.write.map(|number| number.to_string()).unwrap_or_default();
-    let onchange = on.reform(|number: String| Action::ByWrite(number.parse().ok()));
-    let options: Vec<(AttrValue, AttrValue)> =
-        view.write_choices().into_iter().map(|(number, words)| (number.into(), words.into())).collect();
+/// By which write or key nodes are coloured. A choice is a value and its words.
+pub(crate) fn who_has(
+    name: &'static str,
+    chosen: Option<String>,
+    choices: Vec<(String, String)>,
+    onchange: Callback<String>,
+) -> Html {
+    let options: Vec<_> = choices.into_iter().map(|(value, words)| (value.into(), words.into())).collect();
     html! {
-        <label class="by-write">
+        <label class={classes!("by-write", name)}>
             <span class="muted">{ "Who has" }</span>
-            <Select testid="by-write" value={chosen} {options} {onchange} />
+            <Select testid={name} value={chosen.unwrap_or_default()} {options} {onchange} />
         </label>
     }
 }

@@ -1,5 +1,6 @@
 //! The members by the tag `zone`, and how far each zone is from the observed node. Pure.
 
+use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
 use crate::live::model::state::View;
 use rumormill_api::MemberView;
@@ -32,8 +33,7 @@ pub fn measured(view: &View) -> impl Iterator<Item = &NodeId> {
     names(view).into_iter().filter_map(|name| measured_in(name, view))
 }
 
-/// What stands above and below each zone, and the zone of each member.
-pub fn groups(view: &View) -> (Vec<[String; 2]>, Vec<usize>) {
+pub fn groups(view: &View) -> Zones {
     let names = names(view);
     let title = |name: &&str| {
         let count = nodes(members(view).filter(|member| zone(member) == *name).count() as u32);
@@ -45,7 +45,7 @@ pub fn groups(view: &View) -> (Vec<[String; 2]>, Vec<usize>) {
         ]
     };
     let zones = members(view).map(|member| names.partition_point(|name| *name < zone(member)));
-    (names.iter().map(title).collect(), zones.collect())
+    Zones { titles: names.iter().map(title).collect(), of_nodes: zones.collect(), outliers: Vec::new() }
 }
 
 #[cfg(test)]
@@ -65,7 +65,7 @@ mod tests {
         );
         assert!(measured(&view).eq([&id("c")]));
         view.around.round_trips_us.insert(id("c"), 80_000);
-        let (titles, zones) = groups(&view);
+        let Zones { titles, of_nodes: zones, .. } = groups(&view);
         assert_eq!(titles, [["no zone, 1 node", ""], ["us, 2 nodes", "round trip 80.0 ms"]]);
         assert_eq!(zones, [0, 1, 1]);
     }

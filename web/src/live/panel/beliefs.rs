@@ -1,12 +1,11 @@
 //! The matrix of beliefs: a row for each member that is asked, a column for each member that anyone knows; a mark says
 //! for what the one holds the other. Where rows differ, the members do not agree, and that is said in words.
 
-use crate::draw::nodes::News;
 use crate::format::{age, counted};
 use crate::live::model::around::{Belief, asked, unasked};
 use crate::live::model::knowledge::Health;
 use crate::live::model::state::View;
-use crate::live::picture::legend::{has_mark, health_mark, mark_of};
+use crate::live::picture::legend::{health_mark, mark_of, of_members};
 use crate::live::session::Model;
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{NodeId, Status};
@@ -140,9 +139,6 @@ fn cell(status: Option<Status>, of: &NodeId) -> Html {
     }
 }
 
-/// The order of the marks in the legend.
-const MARKS: [Health; 5] = [Health::Alive, Health::Joining, Health::Suspect, Health::Down, Health::Left];
-
 /// The marks that are in sight, in words.
 fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], is_sought: bool) -> Html {
     let held: Set<Health> = rows
@@ -150,16 +146,7 @@ fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], is_sought: bool) 
         .filter_map(|id| beliefs.get(*id))
         .flat_map(|belief| belief.of.values().map(|status| Health::of(*status, None)))
         .collect();
-    html! {
-        <ul class="live-legend" aria-label="Legend">
-            { for MARKS.into_iter().filter(|health| held.contains(health)).map(|health| html! {
-                <li key={health.as_str()}>{ health_mark(health) }</li>
-            }) }
-            if is_sought {
-                { for [News::Has, News::Lacks, News::Unknown].map(|has| html! { <li>{ has_mark(has) }</li> }) }
-            }
-        </ul>
-    }
+    of_members(&|health| held.contains(&health), is_sought, &[])
 }
 
 /// Whether all who answer agree, and if not, about whom; and who does not answer. What those without a row said, or

@@ -2,22 +2,24 @@
 //! what that shows is its own business.
 
 use crate::lab::model::view_kind::ViewKind;
-use crate::lab::panel::view_options::views;
+use crate::lab::panel::view_options::{views, who_has, window};
 use crate::live::model::state::{Revisions, View};
 use crate::live::panel::beliefs::BeliefsMatrix;
 use crate::live::panel::connect_bar::seen_from;
 use crate::live::panel::members::MembersTable;
 use crate::live::panel::status;
-use crate::live::picture::graph::{PictureView, tree_of_strategy};
-use crate::live::picture::lanes_view::{LanesView, WINDOWS};
+use crate::live::picture::{input::tree_of_strategy, view::PictureView};
 use crate::live::place::{Live, Msg};
 use crate::live::session::Model;
-use crate::ui::{Check, Choice, Segmented, Select};
+use crate::ui::Check;
 use rumormill_core::sort::sort;
 use yew::prelude::*;
 
 /// The `id` of the picture with what stands in its corners.
 pub(in crate::live) const PICTURE_ID: &str = "live-picture";
+
+/// How much time can be shown, in microseconds, and in words.
+const WINDOWS: [(u64, &str); 3] = [(4_000_000, "4 s"), (16_000_000, "16 s"), (60_000_000, "60 s")];
 
 /// Most keys that can be chosen from the list. Any key can be chosen where the keys stand.
 const KEYS_MAX: usize = 40;
@@ -35,20 +37,25 @@ impl Live {
         let on_select = link.callback(Msg::Select);
         let revision = (revisions.members, revisions.around);
         let has_tree = tree_of_strategy(&model.view.borrow()).is_some();
+        let view = self.session.model().view.borrow();
         let shown = match self.view_kind(model) {
             ViewKind::Matrix => html! { <BeliefsMatrix model={model.clone()} {revision} {now_ms} /> },
             ViewKind::Table => html! {
                 <MembersTable model={model.clone()} {revision} {now_ms}
                     selected={self.selected.clone()} {on_select} />
             },
-            ViewKind::SpaceTime => self.space_time(ctx, model, revisions),
-            view_kind => html! {
-                <PictureView model={model.clone()} canvas={self.picture.clone()} {view_kind} {revision}
-                    {now_ms} selected={self.selected.clone()} {on_select}
-                    active={ctx.props().active} is_dark={ctx.props().is_dark} />
-            },
+            view_kind => {
+                // Lanes follow the events; the other pictures show ages.
+                let last = if view_kind == ViewKind::SpaceTime { revisions.feed } else { now_ms };
+                html! {
+                    <PictureView model={model.clone()} canvas={self.picture.clone()} {view_kind}
+                        revision={[revisions.members, revisions.around, last]} selected={self.selected.clone()} {on_select}
+                        window_us={self.window_us} from_all={self.from_all} on_message={link.callback(Msg::MessageOfPicture)}
+                        inspected={view.around.message.as_ref().map(|it| it.message.clone())}
+                        active={ctx.props().active} is_dark={ctx.props().is_dark} />
+                }
+            }
         };
-        let view = self.session.model().view.borrow();
         let seen_through = view.node().filter(|_| view.is_current());
         let scrolls = (!self.shown.is_drawn()).then_some("live-scrolls");
         html! {
@@ -60,7 +67,8 @@ impl Live {
                     <div class="view-options" data-testid="live-options">
                         { self.by_key(ctx, model) }
                         if self.shown == ViewKind::SpaceTime {
-                            { self.lanes_options(ctx) }
+                            { window("live-window", &WINDOWS, self.window_us, link.callback(Msg::Window)) }
+                            <Check label="Ask all" id="live-talk-all" checked={self.from_all} onchange={link.callback(Msg::FromAll)} />
                         }
                         { views("live-view", self.view_kind(model), has_tree, true, link.callback(Msg::Show)) }
                     </div>
@@ -81,30 +89,6 @@ impl Live {
         }
     }
 
-    fn space_time(&self, ctx: &Context<Self>, model: &Model, revisions: &Revisions) -> Html {
-        let link = ctx.link();
-        let looked = self.session.model().view.borrow().around.message.as_ref().map(|it| it.message.clone());
-        let revision = [revisions.members, revisions.around, revisions.feed];
-        html! {
-            <LanesView model={model.clone()} canvas={self.picture.clone()} {revision} window_us={self.window_us} {looked}
-                from_all={self.from_all} selected={self.selected.clone()} on_select={link.callback(Msg::Select)}
-                on_message={link.callback(Msg::MessageOfPicture)} active={ctx.props().active} is_dark={ctx.props().is_dark} />
-        }
-    }
-
-    fn lanes_options(&self, ctx: &Context<Self>) -> Html {
-        let choices =
-            WINDOWS.iter().map(|(us, words)| Choice::new(us.to_string(), *words)).collect::<Vec<_>>();
-        html! {
-            <>
-                <Segmented label="Time shown" name="live-window" value={self.window_us.to_string()} {choices}
-                    onchange={ctx.link().batch_callback(|word: AttrValue| word.parse().ok().map(Msg::Window))} />
-                <Check label="Ask all" id="live-talk-all" checked={self.from_all}
-                    onchange={ctx.link().callback(Msg::FromAll)} />
-            </>
-        }
-    }
-
     /// By what members are coloured: by what they know of all, or of one key.
     fn by_key(&self, ctx: &Context<Self>, model: &Model) -> Html {
         let view = model.view.borrow();
@@ -114,17 +98,10 @@ impl Live {
         // The first choice is no key.
         let onchange =
             ctx.link().callback(|value: String| Msg::Seek(value.strip_prefix('=').map(str::to_owned)));
-        let value = |key: &str| AttrValue::from(["=", key].concat());
-        let keys = key_choices(&view, self.sought.as_deref()).into_iter();
-        let options = keys.map(|key| (value(&key), AttrValue::from(key)));
-        let options: Vec<_> = [("".into(), "the latest write".into())].into_iter().chain(options).collect();
-        html! {
-            <label class="by-write live-by-key">
-                <span class="muted">{ "Who has" }</span>
-                <Select testid="live-by-key" value={self.sought.as_deref().map(value).unwrap_or_default()} {options}
-                    {onchange} />
-            </label>
-        }
+        let value = |key: &str| ["=", key].concat();
+        let keys = key_choices(&view, self.sought.as_deref()).into_iter().map(|key| (value(&key), key));
+        let choices = [(String::new(), "the latest write".to_owned())].into_iter().chain(keys).collect();
+        who_has("live-by-key", self.sought.as_deref().map(value), choices, onchange)
     }
 
     /// How the view is to be read, if that is not plain.

@@ -2,10 +2,50 @@
 
 use crate::draw::{
     nodes::{News, State},
-    sign::node_sign,
+    shapes::{Color, Ink},
+    sign::{LegendEntry, Sign, legend, node_sign},
 };
-use crate::live::model::knowledge::Health;
+use crate::live::model::knowledge::{Health, MemberRow};
 use yew::prelude::*;
+
+/// The healths that are in sight, who has the key if one is asked about, and more.
+pub(in crate::live) fn of_members(
+    is_shown: &dyn Fn(Health) -> bool,
+    is_sought: bool,
+    more: &[LegendEntry],
+) -> Html {
+    let healths =
+        [Health::Alive, Health::Silent, Health::Suspect, Health::Joining, Health::Down, Health::Left]
+            .map(|health| (is_shown(health), Sign::Node(health.into(), News::Lacks), health.as_str()));
+    let news = [News::Has, News::Lacks, News::Unknown]
+        .map(|has| (is_sought, Sign::Node(State::Alive, has), has.words()));
+    legend("live-legend", &[&healths, &news[..], more].concat())
+}
+
+pub(super) fn of_scene(rows: &[MemberRow]) -> Html {
+    let is_sought = rows.iter().any(|row| row.has.is_some());
+    let is_shown = |health| match health {
+        Health::Alive => !is_sought,
+        _ => rows.iter().any(|row| row.health == health),
+    };
+    let more = [
+        (!is_sought, Sign::Node(State::Alive, News::Unknown), "not known yet"),
+        (true, Sign::Message { is_payload: true }, "message with writes"),
+        (true, Sign::Message { is_payload: false }, "other message"),
+    ];
+    of_members(&is_shown, is_sought, &more)
+}
+
+pub(super) fn of_lanes(from_all: bool, has_signs: bool) -> Html {
+    let entries = [
+        (true, Sign::Arrow(Color::Fresh, Ink::Stroke(1.75)), "with writes"),
+        (true, Sign::Arrow(Color::Left, Ink::Stroke(1.75)), "other message"),
+        (true, Sign::Line(Color::Left, Ink::Dashed(1.5)), "sent only"),
+        (from_all, Sign::Lost, "missing"),
+        (has_signs, Sign::Node(State::Alive, News::Has), "key changed"),
+    ];
+    legend("live-legend", &entries)
+}
 
 /// Whether a member has it, as shape and words.
 pub(in crate::live) fn has_mark(has: News) -> Html {

@@ -1,4 +1,10 @@
 use super::*;
+use crate::draw::shapes::{Color, Ink, Layer, Shapes};
+use crate::draw::{broadcast_tree::BroadcastTree, figure::Figure, scene::Hit, views::ViewKind};
+use crate::lab::{
+    picture::cuts,
+    wire::paths::{Path, PathState},
+};
 
 fn flight(from: u16, to: u16, payload: bool, lost: bool) -> Flight {
     Flight { from, to, sent_us: 1_000, travels_us: 100, payload, lost, id: 7 }
@@ -9,21 +15,14 @@ fn frame(states: &[(NodeState, bool)], flights: Vec<Flight>) -> Frame {
     Frame { marks, flights, ..Frame::default() }
 }
 
-fn subject<'a>(layout: &'a Layout, frame: &'a Frame) -> Subject<'a> {
-    Subject {
-        layout,
-        names: &[],
-        frame,
-        now_us: 1_050,
-        tree: None,
-        edges: &[],
-        path: &[],
-        message: None,
-        selected: None,
-        linked: &[],
-        beliefs: None,
-        still: false,
-    }
+fn figure(layout: &Layout) -> Figure {
+    let mut figure = Figure::default();
+    figure.layout = layout.clone();
+    figure
+}
+
+fn shown(layout: &Layout, frame: &Frame, now_us: u64) -> Vec<Layer> {
+    scene(layout, frame, None, false, now_us).layers(&figure(layout))
 }
 
 /// All circles and crosses of a colour.
@@ -43,7 +42,7 @@ const DOWN: (NodeState, bool) = (NodeState::Down, false);
 fn each_state_has_its_colour_and_shape() {
     let layout = Layout::ring(5, 400.0, 400.0);
     let frame = frame(&[UP, FRESH, DOWN, (NodeState::Left, false), (NodeState::Joining, false)], vec![]);
-    let layers = foreground(&subject(&layout, &frame));
+    let layers = shown(&layout, &frame, 1_050);
     assert_eq!(places(&layers, Color::Alive), [layout.nodes[0], layout.nodes[4]]);
     assert_eq!(places(&layers, Color::Fresh), [layout.nodes[1]]);
     assert_eq!(places(&layers, Color::Left), [layout.nodes[3]]);
@@ -66,15 +65,14 @@ fn a_message_is_half_way_at_half_time_and_never_beyond_its_end() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![message]);
     let half = layout.nodes[0].toward(layout.nodes[1], 0.5);
-    assert_eq!(places(&foreground(&subject(&layout, &frame)), Color::Fresh), [half]);
+    assert_eq!(places(&shown(&layout, &frame, 1_050), Color::Fresh), [half]);
 }
 
 #[test]
 fn a_lost_message_stops_half_way_as_a_cross() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![flight(0, 2, true, true)]);
-    let late = Subject { now_us: 1_099, ..subject(&layout, &frame) };
-    let layers = foreground(&late);
+    let layers = shown(&layout, &frame, 1_099);
     assert!(places(&layers, Color::Fresh).is_empty());
     assert_eq!(places(&layers, Color::Down), [layout.nodes[0].toward(layout.nodes[2], 0.5)]);
 }
@@ -83,14 +81,14 @@ fn a_lost_message_stops_half_way_as_a_cross() {
 fn messages_of_nodes_that_are_not_there_are_left_out() {
     let layout = Layout::ring(2, 400.0, 400.0);
     let frame = frame(&[UP; 2], vec![flight(0, 9, true, false)]);
-    assert!(places(&foreground(&subject(&layout, &frame)), Color::Fresh).is_empty());
+    assert!(places(&shown(&layout, &frame, 1_050), Color::Fresh).is_empty());
 }
 
 #[test]
 fn nothing_travels_for_those_who_want_it_still() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![flight(0, 2, true, false), flight(1, 3, false, false)]);
-    let at = |now_us| foreground(&Subject { still: true, now_us, ..subject(&layout, &frame) });
+    let at = |now_us| scene(&layout, &frame, None, true, now_us).layers(&figure(&layout));
     assert_eq!(at(1_001), at(1_090));
     assert!(!places(&at(1_001), Color::Talk).is_empty());
 }
@@ -100,7 +98,10 @@ fn the_tree_leaves_out_who_is_held_to_be_down() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP, DOWN, UP, UP], vec![]);
     let tree = BroadcastTree::Fixed(rumormill_core::broadcast::tree::Tree { arity: 2, cycles: false });
-    let edges = |frame: &Frame| tree_edges(&layout, frame, tree);
+    let edges = |frame: &Frame| {
+        let cluster = cluster(&View::new().0, frame, &vec![String::new(); 4], None);
+        Figure::new(ViewKind::Ring, Cluster { tree: Some(tree), ..cluster }, (400.0, 400.0)).lines
+    };
     assert_eq!(edges(&frame), [(layout.nodes[0], layout.nodes[2]), (layout.nodes[0], layout.nodes[3])]);
     frame.held = vec![true; 4];
     assert_eq!(edges(&frame).len(), 3, "nobody has noticed yet");
@@ -111,7 +112,7 @@ fn beliefs_take_the_place_of_the_truth() {
     let layout = Layout::ring(3, 400.0, 400.0);
     let frame = frame(&[UP, UP, DOWN], vec![]);
     let beliefs = [Some(Status::Alive), None, Some(Status::Alive)];
-    let layers = foreground(&Subject { beliefs: Some(&beliefs), ..subject(&layout, &frame) });
+    let layers = scene(&layout, &frame, Some(&beliefs), false, 0).layers(&figure(&layout));
     assert_eq!(places(&layers, Color::Alive), [layout.nodes[0], layout.nodes[2]]);
     assert_eq!(places(&layers, Color::Left), [layout.nodes[1]]);
 }
@@ -121,7 +122,7 @@ fn a_cut_is_drawn_between_its_parts_and_nothing_without_one() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP; 4], vec![]);
     let marks = |frame: &Frame| {
-        backdrop(&subject(&layout, frame)).into_iter().filter(|layer| layer.color == Color::Down).count()
+        cuts::layers(&layout, frame).into_iter().filter(|layer| layer.color == Color::Down).count()
     };
     assert_eq!(marks(&frame), 0);
     frame.groups = vec![0, 0, 1, 1];
@@ -134,7 +135,7 @@ fn a_cut_path_has_a_head_at_each_end_that_hears_nothing() {
     let mut frame = frame(&[UP; 4], vec![]);
     let mut lines = |paths: &[(u16, u16, PathState)]| -> Vec<(Color, Vec<(Point, Point)>)> {
         frame.paths = paths.iter().map(|&(from, to, state)| Path { from, to, state }).collect();
-        let layers = backdrop(&subject(&layout, &frame)).into_iter();
+        let layers = cuts::layers(&layout, &frame).into_iter();
         layers
             .filter_map(|layer| match layer.shapes {
                 Shapes::Lines(lines) => Some((layer.color, lines)),
@@ -156,11 +157,22 @@ fn a_cut_path_has_a_head_at_each_end_that_hears_nothing() {
 fn the_selection_shows_its_links() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![]);
-    let layers = foreground(&Subject { selected: Some(1), linked: &[0, 3, 77], ..subject(&layout, &frame) });
+    let scene = Scene { selected: Some(1), linked: vec![0, 3, 77], ..scene(&layout, &frame, None, false, 0) };
+    let layers = scene.layers(&figure(&layout));
     let lines = layers.iter().find_map(|layer| match &layer.shapes {
         Shapes::Lines(lines) => Some(lines.len()),
         _ => None,
     });
     assert_eq!(lines, Some(2));
     assert_eq!(places(&layers, Color::Focus), [layout.nodes[1]]);
+}
+
+#[test]
+fn a_click_finds_a_node_then_a_message_then_a_node_nearby() {
+    let (layout, frame) = (Layout::ring(4, 400.0, 400.0), frame(&[UP; 4], vec![flight(0, 2, true, false)]));
+    let hit = |at, now_us| scene(&layout, &frame, None, false, now_us).hit(&figure(&layout), at, 10.0);
+    let nearby = layout.nodes[0].toward(layout.nodes[2], 0.05);
+    assert_eq!(hit(layout.nodes[0], 1_000), Some(Hit::Node(0)));
+    assert_eq!([hit(nearby, 1_005), hit(nearby, 1_050)], [Some(Hit::Message(7)), Some(Hit::Node(0))]);
+    assert_eq!(hit(layout.center, 1_000), None);
 }

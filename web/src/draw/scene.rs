@@ -1,0 +1,76 @@
+//! The part of a cluster's picture that moves: nodes, messages and the selection on a [`Figure`], and what a click hits. Pure.
+
+use super::figure::Figure;
+use super::layout::Point;
+use super::nodes::{self, Message, Node};
+use super::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
+
+/// How far beside a message a click still finds it.
+pub(super) const MESSAGE_REACH_PX: f32 = 7.0;
+
+#[derive(Clone, Debug, Default)]
+pub struct Scene {
+    pub nodes: Vec<Node>,
+    /// Those with an id can be clicked and inspected.
+    pub messages: Vec<(Option<u64>, Message)>,
+    pub inspected: Option<u64>,
+    pub selected: Option<u32>,
+    /// The selected node's peers, and the hops by which the write came to it.
+    pub linked: Vec<u32>,
+    pub path: Vec<(u32, u32)>,
+    /// Messages that stand still have a line from sender to receiver.
+    pub is_still: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hit {
+    /// By its index in the picture: in a space-time diagram, that of its lane.
+    Node(u32),
+    Message(u64),
+}
+
+impl Scene {
+    /// The lowest layer first; all lie above the figure's own.
+    pub fn layers(&self, figure: &Figure) -> Vec<Layer> {
+        let Figure { layout, cluster, .. } = figure;
+        let radius = layout.node_radius;
+        let circle = |color, width, radius, at: Option<Point>| {
+            layer(color, 1.0, Ink::Stroke(width), Shapes::Circles(radius, at.into_iter().collect()))
+        };
+        let links = self.linked.iter().filter_map(|peer| layout.line(self.selected?, *peer)).collect();
+        let mut arrows = Vec::new();
+        for line in self.path.iter().filter_map(|&(from, to)| layout.line(from, to)) {
+            let (from, to) = trimmed(line, radius + 3.0);
+            arrows.push((from, to));
+            arrows.extend(head(from, to, 7.0));
+        }
+        let inspected =
+            self.inspected.and_then(|_| self.messages.iter().find(|(id, _)| *id == self.inspected));
+        let inspected = inspected.map(|(_, message)| message.at());
+        let mut layers = vec![
+            layer(Color::Focus, 0.55, Ink::Stroke(1.25), Shapes::Lines(links)),
+            layer(Color::Fresh, 1.0, Ink::Stroke(2.5), Shapes::Lines(arrows)),
+            circle(Color::Focus, 1.75, nodes::message_size(radius) + 4.0, inspected),
+        ];
+        layers.extend(nodes::messages(
+            self.messages.iter().map(|(_, message)| *message),
+            radius,
+            !self.is_still,
+        ));
+        layers.extend(nodes::nodes(&self.nodes, radius));
+        let [observer, selected] = [cluster.observer, self.selected].map(|node| layout.place(node?));
+        layers.push(circle(Color::Alive, 1.5, radius + 4.5, observer));
+        layers.push(circle(Color::Focus, 2.0, radius + if observer.is_some() { 7.0 } else { 4.5 }, selected));
+        layers.retain(|layer| !layer.shapes.is_empty());
+        layers
+    }
+
+    /// A node's own shape comes first, then messages, then `slack` pixels around nodes.
+    pub fn hit(&self, figure: &Figure, point: Point, slack: f32) -> Option<Hit> {
+        let near =
+            self.messages.iter().filter_map(|(id, message)| Some((message.at().distance(point), (*id)?)));
+        let message = near.min_by(|a, b| a.0.total_cmp(&b.0)).filter(|(away, _)| *away <= MESSAGE_REACH_PX);
+        let node = figure.layout.hit(point, if message.is_some() { 1.0 } else { slack });
+        node.map(Hit::Node).or(message.map(|(_, id)| Hit::Message(id)))
+    }
+}

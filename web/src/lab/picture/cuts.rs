@@ -1,0 +1,71 @@
+//! Partitions, and paths that are cut or slow, as shapes. Only simulations and their recordings know of them. Pure.
+
+use crate::draw::layout::{Layout, Point, Shape};
+use crate::draw::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
+use crate::lab::wire::paths::{Path, PathState};
+use crate::lab::wire::protocol::Frame;
+
+pub fn layers(layout: &Layout, frame: &Frame) -> Vec<Layer> {
+    let mut layers = cut_marks(layout, &frame.groups);
+    layers.extend(paths(layout, &frame.paths));
+    layers.retain(|layer| !layer.shapes.is_empty());
+    layers
+}
+
+/// Paths that are cut or slow, dashed. Where one is cut there is a head at each end that hears nothing.
+fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
+    let (mut cut, mut heads, mut slow) = (Vec::new(), Vec::new(), Vec::new());
+    for path in paths {
+        let Some(line) = layout.line(path.from.into(), path.to.into()) else { continue };
+        let (from, to) = trimmed(line, layout.node_radius + 4.0);
+        match path.state {
+            PathState::Slow => slow.push((from, to)),
+            PathState::Cut | PathState::CutOneWay => cut.push((from, to)),
+        }
+        match path.state {
+            PathState::Slow => {}
+            PathState::CutOneWay => heads.extend(head(from, to, 8.0)),
+            PathState::Cut => heads.extend(head(from, to, 8.0).into_iter().chain(head(to, from, 8.0))),
+        }
+    }
+    vec![
+        layer(Color::Suspect, 0.9, Ink::Dashed(1.5), Shapes::Lines(slow)),
+        layer(Color::Down, 0.9, Ink::Dashed(1.75), Shapes::Lines(cut)),
+        layer(Color::Down, 1.0, Ink::Stroke(2.0), Shapes::Lines(heads)),
+    ]
+}
+
+/// A dashed circle around those that a cut has parted from the first nodes, where they do not stand side by side.
+fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
+    let places = |part: u8| {
+        let of_part = layout.nodes.iter().zip(groups).filter(|(_, group)| **group == part);
+        of_part.map(|(place, _)| *place).collect::<Vec<Point>>()
+    };
+    let parts = groups.iter().max().copied().unwrap_or(0);
+    let rim = |part: u8| layout.node_radius + 2.0 + 2.0 * f32::from(part.min(4));
+    (1..=parts)
+        .map(|part| layer(Color::Down, 0.9, Ink::Dashed(1.5), Shapes::Circles(rim(part), places(part))))
+        .collect()
+}
+
+/// A bracket around each part of a cut network.
+fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
+    if layout.shape != Shape::Ring {
+        return parted(layout, groups);
+    }
+    let arcs = layout.arcs(groups);
+    if arcs.len() < 2 {
+        return Vec::new();
+    }
+    let gap = (4.0 / layout.radius).min(0.02);
+    let arcs: Vec<(f32, f32)> = arcs.iter().map(|(start, end, _)| (start + gap, end - gap)).collect();
+    // Beyond the names.
+    let radius = layout.radius + layout.node_radius + 33.0;
+    let border = |angle: f32, out: f32| layout.center.beside(angle, out);
+    let (inner, outer) = (layout.radius * 0.2, layout.radius + layout.node_radius + 35.0);
+    let borders = arcs.iter().map(|(start, _)| (border(start - gap, inner), border(start - gap, outer)));
+    vec![
+        layer(Color::Down, 0.9, Ink::Stroke(3.0), Shapes::Arcs(layout.center, radius, arcs.clone())),
+        layer(Color::Down, 0.7, Ink::Dashed(1.5), Shapes::Lines(borders.collect())),
+    ]
+}

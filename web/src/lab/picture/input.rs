@@ -1,0 +1,80 @@
+//! Turns the Lab's state and the last frame into the input of the cluster's picture. Pure.
+
+use crate::draw::figure::Cluster;
+use crate::draw::layout::{Layout, Point};
+use crate::draw::names;
+use crate::draw::nodes::{Message, News, Node, State};
+use crate::draw::scene::Scene;
+use crate::lab::model::state::View;
+use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, Shown};
+use rumormill_core::Status;
+
+/// `moving` is the move of a node that is being dragged.
+pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Operation>) -> Cluster {
+    // The tree goes by who is held to be up: a crash is noticed only later.
+    let held =
+        |(node, mark): (usize, &Mark)| (node as u32, *frame.held.get(node).unwrap_or(&mark.state.is_up()));
+    Cluster {
+        names: names.to_vec(),
+        name_chars_max: names::CHARS_MAX,
+        tree: view.tree(),
+        tree_order: frame.marks.iter().enumerate().map(held).collect(),
+        parents: view.parents().filter(|parents| parents.len() == names.len()).unwrap_or_default(),
+        eager_links: if let Shown::Links(links) = &view.shown { Some(links.clone()) } else { None },
+        zones: view.zones(moving),
+        ..Cluster::default()
+    }
+}
+
+/// Nodes and messages at a moment a little after the frame's. One node's `beliefs` take the place of the truth.
+pub fn scene(
+    layout: &Layout,
+    frame: &Frame,
+    beliefs: Option<&[Option<Status>]>,
+    is_still: bool,
+    now_us: u64,
+) -> Scene {
+    let places = layout.nodes.iter().copied();
+    let believed =
+        |(at, status): (Point, &Option<Status>)| Node { at, state: (*status).into(), news: News::Lacks };
+    let nodes = match beliefs {
+        Some(beliefs) => places.zip(beliefs).map(believed).collect(),
+        None => places.zip(&frame.marks).map(|(at, mark)| mark.node(at)).collect(),
+    };
+    let message = |flight: &Flight| {
+        let (from, to) = layout.line(flight.from.into(), flight.to.into())?;
+        // One that stands still stands before its receiver.
+        let part = if is_still { 0.9 } else { progress(flight, now_us) };
+        Some((Some(flight.id), Message { from, to, part, is_payload: flight.payload, is_lost: flight.lost }))
+    };
+    Scene {
+        nodes,
+        messages: frame.flights.iter().filter_map(message).collect(),
+        is_still,
+        ..Scene::default()
+    }
+}
+
+impl Mark {
+    /// The node at its place, as it is drawn.
+    pub fn node(self, at: Point) -> Node {
+        let state = match self.state {
+            NodeState::Alive => State::Alive,
+            NodeState::Joining => State::Joining,
+            NodeState::Down => State::Down,
+            NodeState::Left | NodeState::Absent => State::Left,
+            NodeState::Paused => State::Paused,
+        };
+        Node { at, state, news: self.news }
+    }
+}
+
+/// How much of its way a message has behind it: 0 at the sender, 1 at the receiver.
+fn progress(flight: &Flight, now_us: u64) -> f32 {
+    let gone_us = now_us.saturating_sub(flight.sent_us);
+    (gone_us as f32 / flight.travels_us.max(1) as f32).min(1.0)
+}
+
+#[cfg(test)]
+#[path = "input_tests.rs"]
+mod tests;

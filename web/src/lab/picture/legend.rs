@@ -1,0 +1,49 @@
+//! Which signs the Lab explains, under its pictures and in its help.
+
+use crate::draw::nodes::{News, State};
+use crate::draw::shapes::{Color, Ink};
+use crate::draw::sign::{self, Sign};
+use crate::lab::wire::paths::PathSigns;
+use yew::Html;
+
+/// All signs of nodes and messages, or those that one always meets.
+pub fn legend(all: bool, has_unknown: bool) -> Html {
+    let entries = [
+        (true, Sign::Node(State::Alive, News::Has), "has the news"),
+        (true, Sign::Node(State::Alive, News::Lacks), "not yet"),
+        (has_unknown, Sign::Node(State::Alive, News::Unknown), News::Unknown.words()),
+        (true, Sign::Node(State::Down, News::Lacks), "down"),
+        (all, Sign::Node(State::Joining, News::Lacks), "joining"),
+        (all, Sign::Node(State::Left, News::Lacks), "left"),
+        (all, Sign::Node(State::Paused, News::Lacks), "paused"),
+        (true, Sign::Message { is_payload: true }, "carries news"),
+        (true, Sign::Message { is_payload: false }, "other message"),
+        (true, Sign::Lost, "lost"),
+    ];
+    sign::legend("lab-legend", &entries)
+}
+
+pub fn matrix_legend() -> Html {
+    let entries = [
+        (true, Sign::Node(State::Alive, News::Lacks), "alive"),
+        (true, Sign::Node(State::Suspect, News::Lacks), "suspect"),
+        (true, Sign::Node(State::Down, News::Lacks), "down"),
+        (true, Sign::Node(State::Left, News::Lacks), "left"),
+        (true, Sign::Square(Color::Suspect, Ink::Stroke(1.5)), "wrong"),
+        (true, Sign::Node(State::Alive, News::Has), "has the write"),
+    ];
+    sign::legend("lab-legend", &entries)
+}
+
+pub fn path_legend(paths: PathSigns) -> Option<Html> {
+    let entries = [
+        (
+            paths.cut,
+            Sign::Arrow(Color::Down, Ink::Dashed(1.5)),
+            "cut: nothing arrives where the arrow points",
+        ),
+        (paths.slow, Sign::Line(Color::Suspect, Ink::Dashed(1.5)), "slow path"),
+        (paths.parts, Sign::Circle(Color::Down, Ink::Dashed(1.25)), "cut off from the others"),
+    ];
+    (paths != PathSigns::default()).then(|| sign::legend("lab-legend path-legend", &entries))
+}
