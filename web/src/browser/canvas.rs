@@ -19,17 +19,6 @@ pub struct Canvas {
     dashed: bool,
 }
 
-/// Where words stand about their place.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Align {
-    /// To its right.
-    Left,
-    /// Around it.
-    Center,
-    /// To its left.
-    Right,
-}
-
 impl Canvas {
     /// The canvas that a node reference names, once it is on the page.
     pub fn attach(node: &NodeRef) -> Option<Self> {
@@ -75,27 +64,15 @@ impl Canvas {
 
     /// Adds a circle to the path.
     pub fn circle(&self, x: f32, y: f32, radius: f32) {
-        self.context.move_to(f64::from(x + radius), f64::from(y));
+        self.move_to(x + radius, y);
         // Fails only for a negative radius.
-        let _ = self.context.arc(
-            f64::from(x),
-            f64::from(y),
-            f64::from(radius.max(0.0)),
-            0.0,
-            std::f64::consts::TAU,
-        );
+        let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), 0.0, std::f64::consts::TAU);
     }
 
     /// Adds an arc to the path, clockwise.
     pub fn arc(&self, x: f32, y: f32, radius: f32, start: f32, end: f32) {
         self.move_to(x + radius * start.cos(), y + radius * start.sin());
-        let _ = self.context.arc(
-            f64::from(x),
-            f64::from(y),
-            f64::from(radius.max(0.0)),
-            f64::from(start),
-            f64::from(end),
-        );
+        let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), start.into(), end.into());
     }
 
     /// Adds a rectangle to the path.
@@ -134,18 +111,16 @@ impl Canvas {
         self.context.stroke();
     }
 
-    /// Writes words, vertically centred on their place.
-    pub fn words(&self, text: &str, (x, y): (f32, f32), align: Align, px: u32, color: &str) {
+    /// Writes words, vertically centred on their places. `align` is a value of CSS's `text-align`.
+    pub fn words<'a>(&self, words: impl Iterator<Item = (f32, f32, &'a str)>, align: &str, color: &str) {
         self.context.set_global_alpha(1.0);
         self.context.set_fill_style_str(color);
-        self.context.set_font(&format!("{px}px system-ui, sans-serif"));
+        self.context.set_font("11px system-ui, sans-serif");
         self.context.set_text_baseline("middle");
-        self.context.set_text_align(match align {
-            Align::Left => "left",
-            Align::Center => "center",
-            Align::Right => "right",
-        });
-        let _ = self.context.fill_text(text, f64::from(x), f64::from(y));
+        self.context.set_text_align(align);
+        for (x, y, text) in words {
+            let _ = self.context.fill_text(text, x.into(), y.into());
+        }
     }
 }
 

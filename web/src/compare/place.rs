@@ -3,6 +3,7 @@
 use super::answer::{Cell, Cells, answer, cells};
 use super::cases::{Case, STRATEGIES, plans, read, write};
 use crate::browser::page;
+use crate::draw::chart::{Plot, svg};
 use crate::format::{bytes, nodes, span};
 use crate::lab::model::handover::Handover;
 use crate::lab::panel::settings_panel::{explained, number, title};
@@ -249,7 +250,7 @@ fn shown(
     let (strategy, case) = of;
     let seed = cell.seed;
     let onclick = ctx.link().callback(move |_: MouseEvent| Msg::Play(strategy, case, seed));
-    let end_us = end_us.unwrap_or(1);
+    let [band, median] = cell.band.paths(&Plot::in_svg(end_us.unwrap_or(1)));
     let took = match cell.took_us {
         Some(us) => span(us),
         None => "never".to_owned(),
@@ -259,12 +260,7 @@ fn shown(
         <button type="button" class="compare-cell" title="Play it in the Lab" {onclick}
             data-testid={format!("compare-{}-{}", strategy.as_str(), case.as_str())}>
             <span class="sr-only">{ heading }</span>
-            <i>
-                <svg viewBox="0 0 1000 1000" preserveAspectRatio="none" aria-hidden="true">
-                    <path class="compare-band" d={cell.band.area(end_us)} />
-                    <path class="compare-line" d={cell.band.median(end_us)} />
-                </svg>
-            </i>
+            <i>{ svg(&[("compare-band", &band), ("compare-line", &median)], None) }</i>
             <b class="num">{ took }</b>
             <span class="num">{ bytes(cell.bytes) }</span>
             <span class="compare-missed num">{ missed(cell) }</span>

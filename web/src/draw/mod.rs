@@ -4,6 +4,7 @@
 pub mod views;
 pub mod figure;
 pub mod scene;
+pub mod chart;
 pub mod broadcast_tree;
 pub mod layout;
 pub mod layout_rows;

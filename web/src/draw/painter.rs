@@ -2,12 +2,9 @@
 
 use super::palette::Palette;
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes};
-use crate::browser::canvas::{Align, Canvas, Resized};
+use crate::browser::canvas::{Canvas, Resized};
 use std::{cell::Cell, rc::Rc};
 use yew::{Callback, NodeRef};
-
-/// The size of words.
-const NAME_PX: u32 = 11;
 
 /// Owns a canvas from when it is on the page, and follows its size.
 #[derive(Debug, Default)]
@@ -55,13 +52,11 @@ fn paint(canvas: &mut Canvas, layers: &[Layer], palette: &Palette) {
         let color = color(palette, layer.color);
         if let Shapes::Words(anchor, words) = &layer.shapes {
             let align = match anchor {
-                Anchor::Start => Align::Left,
-                Anchor::Middle => Align::Center,
-                Anchor::End => Align::Right,
+                Anchor::Start => "left",
+                Anchor::Middle => "center",
+                Anchor::End => "right",
             };
-            for (place, text) in words {
-                canvas.words(text, (place.x, place.y), align, NAME_PX, color);
-            }
+            canvas.words(words.iter().map(|(at, text)| (at.x, at.y, text.as_str())), align, color);
             continue;
         }
         canvas.begin();

@@ -1,6 +1,7 @@
 //! Percentiles over many runs of one setup: where the coverage of 90 of 100 runs lies at each moment. Pure sums.
 
 use super::outcome::Outcome;
+use crate::draw::chart::{Plot, area_between, path};
 use rumormill_core::sort::{sort, sort_by};
 
 /// What many runs have in common.
@@ -21,50 +22,23 @@ pub struct Band {
 /// Runs of a band: enough that its edges stand still.
 pub const RUNS: u64 = 100;
 
-/// The side of the square in which curves are drawn.
-pub const SIDE: f64 = 1_000.0;
-
 /// Moments of the band: finer than the chart shows.
 const POINTS: u64 = 160;
 
 const PARTS: [f64; 3] = [0.05, 0.5, 0.95];
 
 impl Band {
-    /// The area in which 90 of 100 runs lie, as the path of an SVG whose box is [`SIDE`] by [`SIDE`] and ends at `end_us`.
-    pub fn area(&self, end_us: u64) -> String {
-        let mut back = self.rank(0, end_us);
-        back.reverse();
-        line(&self.rank(2, end_us), 'M') + &line(&back, 'L') + "Z"
+    /// The coverage over time at the 5th, the 50th and the 95th percentile.
+    pub fn percentiles(&self) -> [Vec<(u64, f32)>; 3] {
+        [0, 1, 2].map(|rank| self.points.iter().map(|(at_us, parts)| (*at_us, parts[rank])).collect())
     }
 
-    /// What half of the runs reach, as a path in the same box.
-    pub fn median(&self, end_us: u64) -> String {
-        line(&self.rank(1, end_us), 'M')
+    /// The area in which 90 of 100 runs lie, and the median, as SVG paths. Runs stay where they end.
+    pub fn paths(&self, plot: &Plot) -> [String; 2] {
+        let [low, median, high] =
+            self.percentiles().map(|values| plot.hold(plot.curve(&values), plot.end_us));
+        [path(&area_between(high, &low)) + "Z", path(&median)]
     }
-
-    fn rank(&self, rank: usize, end_us: u64) -> Vec<(f64, f64)> {
-        let mut points: Vec<_> =
-            self.points.iter().map(|(at_us, parts)| place(*at_us, parts[rank], end_us)).collect();
-        // Runs stay where they end.
-        points.extend(points.last().map(|(_, y)| (SIDE, *y)));
-        points
-    }
-}
-
-/// Where a part of the nodes at a moment stands in the box.
-pub fn place(at_us: u64, part: f32, end_us: u64) -> (f64, f64) {
-    let x = at_us.min(end_us) as f64 / end_us.max(1) as f64 * SIDE;
-    (x, (1.0 - f64::from(part)) * SIDE)
-}
-
-/// Points as the commands of a path, the first one begins with `begin`.
-pub fn line(points: &[(f64, f64)], begin: char) -> String {
-    let mut path = String::new();
-    for (at, (x, y)) in points.iter().enumerate() {
-        let verb = if at == 0 { begin } else { 'L' };
-        path += &format!("{verb}{x:.1} {y:.1}");
-    }
-    path
 }
 
 /// The part of the nodes that had the write at a moment.

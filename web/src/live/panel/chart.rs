@@ -1,64 +1,57 @@
-//! Where the lines of a traffic chart run, in CSS pixels: a pure layout. A second that nobody watched breaks the line
-//! and is shown as a gap. What is drawn with it is the painter's business.
+//! A traffic chart as shapes. A second that nobody watched breaks the lines and is shown as a gap. Pure.
 
-/// How many seconds a chart spans: two minutes.
-pub(in crate::live) const SPAN_S: usize = 120;
+use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
+use crate::draw::{chart::Plot, layout::Point};
 
-/// Room for the scale's words at the left.
-const LEFT: f64 = 44.0;
-/// Room for the time's words at the bottom.
-const BOTTOM: f64 = 18.0;
-/// Room above, so that the topmost word is whole.
-const TOP: f64 = 8.0;
-/// Room at the right, so that the newest point is whole.
-const RIGHT: f64 = 8.0;
+const SPAN_S: usize = 120;
 
-/// A point in CSS pixels.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(in crate::live) struct Point {
-    /// From the left.
-    pub(in crate::live) x: f64,
-    /// From the top.
-    pub(in crate::live) y: f64,
+/// With room for the scales' words.
+fn plot(size: (f32, f32)) -> Plot {
+    Plot::new(size, [8.0, 8.0, 18.0, 48.0], moment_us(0))
 }
 
-/// A chart, laid out.
-#[derive(Debug, Clone, PartialEq, Default)]
-pub(in crate::live) struct Layout {
-    /// The largest value that fits.
-    pub(in crate::live) top: f64,
-    /// Heights of the scale's lines and their values, from the bottom.
-    pub(in crate::live) levels: Vec<(f64, f64)>,
-    /// Where the plot begins and ends, left to right.
-    pub(in crate::live) plot_x: (f64, f64),
-    /// Where the plot begins and ends, top to bottom.
-    pub(in crate::live) plot_y: (f64, f64),
-    /// For each series, its unbroken stretches.
-    pub(in crate::live) lines: Vec<Vec<Vec<Point>>>,
-    /// Where nothing is known, left to right.
-    pub(in crate::live) gaps: Vec<(f64, f64)>,
-    /// Marks of the time axis and how many seconds ago they are.
-    pub(in crate::live) times: Vec<(f64, usize)>,
+fn moment_us(ago_s: usize) -> u64 {
+    (SPAN_S - 1 - ago_s) as u64 * 1_000_000
 }
 
-/// Lays out series of one value per second, the newest last; none where nobody watched.
-pub(in crate::live) fn layout(series: &[Vec<Option<f64>>], width: f64, height: f64) -> Layout {
-    let plot_x = (LEFT, (width - RIGHT).max(LEFT + 1.0));
-    let plot_y = (TOP, (height - BOTTOM).max(TOP + 1.0));
-    let largest = series.iter().flatten().flatten().copied().fold(0.0, f64::max);
-    let (top, step) = scale(largest);
-    let x = |ago: f64| plot_x.1 - (plot_x.1 - plot_x.0) * ago / (SPAN_S - 1) as f64;
-    let y = |value: f64| plot_y.1 - (plot_y.1 - plot_y.0) * value / top;
-    let levels = (0..=(top / step).round() as usize).map(|at| at as f64 * step);
-    Layout {
-        top,
-        levels: levels.map(|value| (y(value), value)).collect(),
-        plot_x,
-        plot_y,
-        lines: series.iter().map(|values| stretches(values, &x, &y)).collect(),
-        gaps: series.first().map(|values| gaps(values, &x)).unwrap_or_default(),
-        times: [0, 30, 60, 90].into_iter().map(|ago| (x(ago as f64), ago)).collect(),
+/// What was sent and received in each second, the newest last. `label` names a value on the scale.
+pub(super) fn layers(
+    seconds: &[Option<[f64; 2]>],
+    label: &dyn Fn(f64) -> String,
+    size: (f32, f32),
+) -> Vec<Layer> {
+    let plot = plot(size);
+    let (top, step) = scale(seconds.iter().flatten().flatten().copied().fold(0.0, f64::max));
+    let at = |ago_s, value: f64| plot.at(moment_us(ago_s), (value / top) as f32);
+    let newest_first = seconds.iter().rev().take(SPAN_S).enumerate();
+    let known: Vec<_> = newest_first.filter_map(|(ago_s, rates)| Some((ago_s, (*rates)?))).collect();
+    // Between known seconds only: what lies before the first one was not lost, it was not watched yet.
+    let gaps = known.windows(2).filter(|pair| pair[1].0 > pair[0].0 + 1);
+    let gaps: Vec<_> = gaps.map(|pair| plot.span(moment_us(pair[1].0), moment_us(pair[0].0))).collect();
+    let wide = gaps.iter().filter(|(from, to)| to.x - from.x > 70.0);
+    let mut centered: Vec<_> =
+        wide.map(|(from, to)| (from.toward(*to, 0.5), "not watched".to_owned())).collect();
+    centered.extend([30, 60, 90].map(|ago_s| (plot.tick(moment_us(ago_s)), format!("−{ago_s} s"))));
+    let steps = (top / step).round() as u32;
+    let levels = (0..=steps).map(|level| f64::from(level) * step);
+    let mut levels: Vec<_> =
+        levels.map(|value| (Point::new(plot.left - 6.0, at(0, value).y), label(value))).collect();
+    levels.push((plot.tick(plot.end_us), "now".to_owned()));
+    let gaps = layer(Color::Line, 0.55, Ink::Fill, Shapes::Boxes(gaps));
+    let mut layers =
+        vec![gaps, plot.grid(steps), words(Anchor::End, levels), words(Anchor::Middle, centered)];
+    for stretch in known.chunk_by(|newer, older| older.0 == newer.0 + 1) {
+        for (series, color, ink) in
+            [(0, Color::Alive, Ink::Stroke(1.75)), (1, Color::Fresh, Ink::Dashed(1.75))]
+        {
+            let line = stretch.iter().map(|(ago_s, rates)| at(*ago_s, rates[series])).collect();
+            layers.push(match stretch {
+                [_] => layer(color, 1.0, Ink::Fill, Shapes::Circles(1.75, line)),
+                _ => layer(color, 1.0, ink, Shapes::Path(line)),
+            });
+        }
     }
+    layers
 }
 
 /// The top of the scale and the step between its lines: 1, 2 or 5 times a power of ten, three to five steps.
@@ -77,50 +70,24 @@ fn scale(largest: f64) -> (f64, f64) {
     (steps * step, step)
 }
 
-fn newest_first(values: &[Option<f64>]) -> impl Iterator<Item = (usize, Option<f64>)> + '_ {
-    values.iter().rev().take(SPAN_S).copied().enumerate()
-}
-
-fn stretches(values: &[Option<f64>], x: &impl Fn(f64) -> f64, y: &impl Fn(f64) -> f64) -> Vec<Vec<Point>> {
-    let mut stretches: Vec<Vec<Point>> = Vec::new();
-    let mut is_open = false;
-    for (ago, value) in newest_first(values) {
-        let Some(value) = value else {
-            is_open = false;
-            continue;
-        };
-        if !is_open {
-            stretches.push(Vec::new());
-            is_open = true;
-        }
-        let point = Point { x: x(ago as f64), y: y(value) };
-        stretches.last_mut().expect("a stretch was begun just above").push(point);
-    }
-    stretches
-}
-
-/// Between known seconds only: what lies before the first and after the last one was not lost, it was not watched yet.
-fn gaps(values: &[Option<f64>], x: &impl Fn(f64) -> f64) -> Vec<(f64, f64)> {
-    let mut gaps = Vec::new();
-    let mut known_after = None;
-    for (ago, value) in newest_first(values) {
-        if value.is_none() {
-            continue;
-        }
-        if let Some(after) = known_after.filter(|after| ago > after + 1) {
-            gaps.push((x(ago as f64), x(after as f64)));
-        }
-        known_after = Some(ago);
-    }
-    gaps
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn laid(values: &[Option<f64>]) -> Layout {
-        layout(&[values.to_vec()], 400.0, 100.0)
+    const SIZE: (f32, f32) = (400.0, 100.0);
+
+    /// The stretches of what was sent, and the gaps.
+    fn laid(values: &[Option<f64>], size: (f32, f32)) -> (Vec<Vec<Point>>, Vec<(Point, Point)>) {
+        let seconds: Vec<_> = values.iter().map(|value| value.map(|sent| [sent, 0.0])).collect();
+        let (mut lines, mut gaps) = (Vec::new(), Vec::new());
+        for layer in layers(&seconds, &|value| value.to_string(), size) {
+            match (layer.color, layer.shapes) {
+                (Color::Alive, Shapes::Path(line) | Shapes::Circles(_, line)) => lines.push(line),
+                (_, Shapes::Boxes(boxes)) => gaps = boxes,
+                _ => {}
+            }
+        }
+        (lines, gaps)
     }
 
     #[test]
@@ -147,33 +114,30 @@ mod tests {
 
     #[test]
     fn a_gap_breaks_the_line_and_is_told() {
-        let chart = laid(&[Some(1.0), Some(2.0), None, None, Some(3.0), None]);
-        let sizes: Vec<_> = chart.lines[0].iter().map(Vec::len).collect();
+        let (lines, gaps) = laid(&[Some(1.0), Some(2.0), None, None, Some(3.0), None], SIZE);
+        let sizes: Vec<_> = lines.iter().map(Vec::len).collect();
         assert_eq!(sizes, [1, 2], "newest first");
-        assert_eq!(chart.gaps.len(), 1);
-        let (from, to) = chart.gaps[0];
-        assert!(from < to && to <= chart.plot_x.1);
+        assert_eq!(gaps.len(), 1);
+        let (from, to) = gaps[0];
+        assert!(from.x < to.x && to.x <= plot(SIZE).right);
     }
 
     #[test]
     fn everything_lies_inside_whatever_the_size() {
         let values: Vec<_> = (0..500).map(|at| Some(f64::from(at))).collect();
         for (width, height) in [(400.0, 100.0), (10.0, 10.0), (0.0, 0.0)] {
-            let chart = layout(std::slice::from_ref(&values), width, height);
-            let (left, right) = chart.plot_x;
-            let (top, bottom) = chart.plot_y;
+            let Plot { left, right, top, bottom, .. } = plot((width, height));
             let inside = |point: &Point| {
                 (left - 0.01..=right + 0.01).contains(&point.x)
                     && (top - 0.01..=bottom + 0.01).contains(&point.y)
             };
-            assert!(chart.lines.iter().flatten().flatten().all(inside), "{width} by {height}");
+            assert!(laid(&values, (width, height)).0.iter().flatten().all(inside), "{width} by {height}");
         }
-        assert_eq!(laid(&values).lines[0][0].len(), SPAN_S);
+        assert_eq!(laid(&values, SIZE).0[0].len(), SPAN_S);
     }
 
     #[test]
     fn nothing_is_a_chart_too() {
-        assert_eq!(laid(&[]).lines, vec![Vec::<Vec<Point>>::new()]);
-        assert!(layout(&[], 400.0, 100.0).gaps.is_empty());
+        assert_eq!(laid(&[], SIZE), (vec![], vec![]));
     }
 }

@@ -12,6 +12,7 @@ use crate::live::panel::spread_chart::{Paths, paths};
 use crate::live::session::Model;
 use crate::{
     browser::page,
+    draw::chart::svg,
     format::span,
     lab::{
         wire::protocol::Operation,
@@ -287,16 +288,17 @@ fn verdict(measure: &Measure, band: Option<&Band>, is_over: bool, is_guess: bool
 }
 
 fn drawn(chart: &Paths, label: &str) -> Html {
+    let paths = [
+        ("spread-grid", "M0 0H1000M0 500H1000M0 1000H1000"),
+        ("spread-band", &chart.band),
+        ("spread-doubt", &chart.doubt),
+        ("spread-median", &chart.median),
+        ("spread-measured", &chart.measured),
+    ];
     html! {
         <figure class="spread-chart" role="img" aria-label={label.to_owned()}>
             <div class="spread-y num" aria-hidden="true"><span>{ "100 %" }</span><span>{ "50 %" }</span><span>{ "0 %" }</span></div>
-            <svg viewBox="0 0 1000 1000" preserveAspectRatio="none" aria-hidden="true">
-                <path class="spread-grid" d="M0 0H1000M0 500H1000M0 1000H1000" />
-                <path class="spread-band" d={chart.band.clone()} />
-                <path class="spread-doubt" d={chart.doubt.clone()} />
-                <path class="spread-median" d={chart.median.clone()} />
-                <path class="spread-measured" d={chart.measured.clone()} data-testid="live-spread-measured" />
-            </svg>
+            { svg(&paths, Some("live-spread-measured")) }
             <div class="spread-x num" aria-hidden="true">
                 <span>{ "write" }</span><span>{ span(chart.end_us / 2) }</span><span>{ span(chart.end_us) }</span>
             </div>

@@ -1,7 +1,8 @@
 //! The measured curve of a write over the band that the simulator predicts, as paths of an SVG whose box is 1000 by
 //! 1000. Pure; how it looks is the style's business.
 
-use crate::runs::band::{Band, SIDE, line, place};
+use crate::draw::chart::{Plot, area_between, path};
+use crate::runs::Band;
 
 /// A prediction longer than so many times what was measured is cut off, so that the measured curve can be seen.
 const BEYOND_MEASURED: u64 = 6;
@@ -40,34 +41,19 @@ pub(in crate::live) fn paths(
     let sure_us = if curve.len() > 1 { last_us.saturating_add(within_us) } else { last_us };
     let shown_us = sure_us.max(predicted_us.min(most_us));
     let end_us = shown_us.saturating_add(shown_us / 9).max(1_000);
-    let steps = |moved: &dyn Fn(u64) -> u64| {
-        let mut steps: Vec<(f64, f64)> = Vec::new();
-        for (index, (at_us, part)) in curve.iter().enumerate() {
-            // The first step is the write, from which all others count.
-            let at_us = if index == 0 { *at_us } else { moved(*at_us) };
-            if let Some((_, before)) = steps.last().copied() {
-                steps.push((place(at_us, 0.0, end_us).0, before));
-            }
-            steps.push(place(at_us, *part, end_us));
-        }
-        if is_over {
-            steps.extend(steps.last().map(|(_, y)| (SIDE, *y)));
-        }
-        steps
+    let plot = Plot::in_svg(end_us);
+    let steps = |shift: fn(u64, u64) -> u64| {
+        let mut values = curve.to_vec();
+        // The first step is the write, from which all others count.
+        values.iter_mut().skip(1).for_each(|(at_us, _)| *at_us = shift(*at_us, within_us));
+        if is_over { plot.hold(plot.steps(&values), end_us) } else { plot.steps(&values) }
     };
     let mut doubt = String::new();
     if within_us > 0 && curve.len() > 1 {
-        let mut back = steps(&|at_us| at_us.saturating_add(within_us));
-        back.reverse();
-        doubt = line(&steps(&|at_us| at_us.saturating_sub(within_us)), 'M') + &line(&back, 'L') + "Z";
+        doubt = path(&area_between(steps(u64::saturating_sub), &steps(u64::saturating_add))) + "Z";
     }
-    Paths {
-        end_us,
-        band: band.map_or_else(String::new, |band| band.area(end_us)),
-        median: band.map_or_else(String::new, |band| band.median(end_us)),
-        measured: line(&steps(&|at_us| at_us), 'M'),
-        doubt,
-    }
+    let [band, median] = band.map(|band| band.paths(&plot)).unwrap_or_default();
+    Paths { end_us, band, median, measured: path(&steps(|at_us, _| at_us)), doubt }
 }
 
 #[cfg(test)]

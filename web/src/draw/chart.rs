@@ -1,0 +1,107 @@
+//! What all charts are made of: time to the right, a part of the whole upwards, and curves, steps and areas between the two.
+//! The same points go on a canvas as layers, or into an SVG that the stylesheet colours.
+
+use super::layout::Point;
+use super::shapes::{Color, Ink, Layer, Shapes, layer};
+use yew::prelude::*;
+
+/// The plot's edges in pixels, and the time at its right edge. The left one is at 0.
+#[derive(Clone, Copy, Debug)]
+pub struct Plot {
+    pub left: f32,
+    pub right: f32,
+    pub top: f32,
+    pub bottom: f32,
+    pub end_us: u64,
+}
+
+impl Plot {
+    /// On a canvas, with margins in the order of CSS.
+    pub fn new((width, height): (f32, f32), [top, right, bottom, left]: [f32; 4], end_us: u64) -> Self {
+        Self {
+            left,
+            right: (width - right).max(left + 10.0),
+            top,
+            bottom: (height - bottom).max(top + 10.0),
+            end_us,
+        }
+    }
+
+    /// The whole box of an [`svg`].
+    pub fn in_svg(end_us: u64) -> Self {
+        Self::new((1_000.0, 1_000.0), [0.0; 4], end_us)
+    }
+
+    /// What is later than the end stands at the end.
+    pub fn at(&self, at_us: u64, part: f32) -> Point {
+        let along = (at_us.min(self.end_us) as f64 / self.end_us.max(1) as f64) as f32;
+        Point::new(
+            self.left + (self.right - self.left) * along,
+            self.bottom - (self.bottom - self.top) * part,
+        )
+    }
+
+    pub fn curve(&self, values: &[(u64, f32)]) -> Vec<Point> {
+        values.iter().map(|&(at_us, part)| self.at(at_us, part)).collect()
+    }
+
+    /// Each value holds until the next one.
+    pub fn steps(&self, values: &[(u64, f32)]) -> Vec<Point> {
+        let mut line: Vec<Point> = Vec::new();
+        for at in self.curve(values) {
+            line.extend(line.last().filter(|last| last.y != at.y).map(|last| Point::new(at.x, last.y)));
+            line.push(at);
+        }
+        line
+    }
+
+    /// Carries a line's last value on to a later moment.
+    pub fn hold(&self, mut line: Vec<Point>, until_us: u64) -> Vec<Point> {
+        line.extend(line.last().map(|last| Point::new(self.at(until_us, 0.0).x, last.y)));
+        line
+    }
+
+    pub fn area_below(&self, line: &[Point]) -> Vec<Point> {
+        let foot = |end: Option<&Point>| end.map(|end| Point::new(end.x, self.bottom));
+        [foot(line.first()).as_slice(), line, foot(line.last()).as_slice()].concat()
+    }
+
+    /// From the top at one moment to the bottom at another: the corners of a box, or an upright line.
+    pub fn span(&self, from_us: u64, to_us: u64) -> (Point, Point) {
+        (self.at(from_us, 1.0), self.at(to_us, 0.0))
+    }
+
+    /// Level lines that divide the height into equal steps.
+    pub fn grid(&self, steps: u32) -> Layer {
+        let parts = (0..=steps).map(|step| step as f32 / steps as f32);
+        let lines = parts.map(|part| (self.at(0, part), self.at(self.end_us, part)));
+        layer(Color::Line, 1.0, Ink::Stroke(1.0), Shapes::Lines(lines.collect()))
+    }
+
+    /// Where the name of a moment stands.
+    pub fn tick(&self, at_us: u64) -> Point {
+        Point::new(self.at(at_us, 0.0).x, self.bottom + 11.0)
+    }
+}
+
+pub fn area_between(mut upper: Vec<Point>, lower: &[Point]) -> Vec<Point> {
+    upper.extend(lower.iter().rev());
+    upper
+}
+
+/// A line as the commands of an SVG path.
+pub fn path(line: &[Point]) -> String {
+    let verb = |at| if at == 0 { 'M' } else { 'L' };
+    line.iter().enumerate().map(|(at, Point { x, y })| format!("{}{x:.1} {y:.1}", verb(at))).collect()
+}
+
+/// Paths by their classes, the lowest first, stretched over the element.
+pub fn svg(paths: &[(&'static str, &str)], last_testid: Option<&'static str>) -> Html {
+    html! {
+        <svg viewBox="0 0 1000 1000" preserveAspectRatio="none" aria-hidden="true">
+            { for (1..).zip(paths).map(|(number, &(class, d))| html! {
+                <path {class} d={d.to_owned()} data-testid={last_testid.filter(|_| number == paths.len())} />
+            }) }
+        </svg>
+    }
+}
