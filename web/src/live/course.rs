@@ -2,13 +2,13 @@
 //! minutes, as paths of an SVG, and for which marks there is room for words. Pure.
 
 use super::model::history::Mark;
-use crate::runs::band::{SIDE, line, place};
+use crate::draw::chart::{Plot, path};
 use yew::{Html, html};
 
 /// How much of the bar a letter takes, in percent, on a screen for which there are words.
 const LETTER: f64 = 0.65;
 
-/// Paths in a box of [`SIDE`] by [`SIDE`]. They break where nobody spoke.
+/// Paths in the box of [`Plot::in_svg`]. They break where nobody spoke.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Curve {
     /// The line.
@@ -19,28 +19,17 @@ pub(super) struct Curve {
 
 /// The curve from `start_us` to `now_us`. Each part holds until the next one.
 pub(super) fn curve(parts: impl Iterator<Item = (u64, Option<f32>)>, start_us: u64, now_us: u64) -> Curve {
-    let at = |at_us: u64, part| place(at_us.saturating_sub(start_us), part, now_us.saturating_sub(start_us));
-    let mut stretches: Vec<Vec<(f64, f64)>> = Vec::new();
-    let mut before = None;
-    let end = [(now_us, None)];
-    for (at_us, part) in parts.chain(end) {
-        if let (Some(before), Some(stretch)) = (before, stretches.last_mut()) {
-            stretch.push(at(at_us, before));
+    let plot = Plot::in_svg(now_us.saturating_sub(start_us));
+    let (mut curve, mut stretch) = (Curve::default(), Vec::new());
+    for (at_us, part) in parts.chain([(now_us, None)]) {
+        let at_us = at_us.saturating_sub(start_us);
+        if let Some(part) = part {
+            stretch.push((at_us, part));
+        } else if !stretch.is_empty() {
+            let line = plot.hold(plot.steps(&std::mem::take(&mut stretch)), at_us);
+            curve.line += &path(&line);
+            curve.area += &(path(&plot.area_below(&line)) + "Z");
         }
-        match (before, part) {
-            (None, Some(part)) => stretches.push(vec![at(at_us, part)]),
-            (Some(before), Some(part)) if before != part => {
-                stretches.last_mut().into_iter().for_each(|stretch| stretch.push(at(at_us, part)));
-            }
-            _ => {}
-        }
-        before = part;
-    }
-    let mut curve = Curve::default();
-    for stretch in stretches {
-        curve.line += &line(&stretch, 'M');
-        let (first, last) = (stretch[0].0, stretch[stretch.len() - 1].0);
-        curve.area += &format!("M{first:.1} {SIDE}{}L{last:.1} {SIDE}Z", line(&stretch, 'L'));
     }
     curve
 }
@@ -86,7 +75,8 @@ mod tests {
         let first = "M0.0 0.0L500.0 0.0L500.0 500.0L600.0 500.0L700.0 500.0";
         assert_eq!(curve.line, format!("{first}M900.0 0.0L1000.0 0.0"));
         assert!(
-            curve.area.starts_with("M0.0 1000L0.0 0.0L500.0 0.0") && curve.area.ends_with("L1000.0 1000Z")
+            curve.area.starts_with("M0.0 1000.0L0.0 0.0L500.0 0.0")
+                && curve.area.ends_with("L1000.0 1000.0Z")
         );
         assert_eq!(super::curve([].into_iter(), 0, 9), Curve::default());
     }
