@@ -41,7 +41,6 @@ impl Canvas {
         self.dashed = false;
     }
 
-    /// Is the element still part of the page?
     pub fn is_on_page(&self) -> bool {
         self.element.is_connected()
     }
@@ -62,7 +61,6 @@ impl Canvas {
         self.context.begin_path();
     }
 
-    /// Adds a circle to the path.
     pub fn circle(&self, x: f32, y: f32, radius: f32) {
         self.move_to(x + radius, y);
         // Fails only for a negative radius.
@@ -75,22 +73,18 @@ impl Canvas {
         let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), start.into(), end.into());
     }
 
-    /// Adds a rectangle to the path.
     pub fn rect(&self, x: f32, y: f32, width: f32, height: f32) {
         self.context.rect(f64::from(x), f64::from(y), f64::from(width), f64::from(height));
     }
 
-    /// Goes on at another place.
     pub fn move_to(&self, x: f32, y: f32) {
         self.context.move_to(f64::from(x), f64::from(y));
     }
 
-    /// Adds a line to the path.
     pub fn line_to(&self, x: f32, y: f32) {
         self.context.line_to(f64::from(x), f64::from(y));
     }
 
-    /// Fills the path.
     pub fn fill(&self, color: &str, alpha: f32) {
         self.context.set_global_alpha(f64::from(alpha));
         self.context.set_fill_style_str(color);

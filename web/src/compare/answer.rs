@@ -10,7 +10,6 @@ use rumormill_core::Strategy;
 /// The figures of one strategy in one case.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cell {
-    /// How many runs there are.
     pub runs: u32,
     /// Runs in which all nodes that are up got the write.
     pub complete: u32,
@@ -18,7 +17,6 @@ pub struct Cell {
     pub took_us: Option<u64>,
     /// How many nodes did not get the write in the other runs: the median.
     pub missed: u64,
-    /// How many nodes are up.
     pub up: u32,
     /// What was sent from the write until all had it or nobody else would get it: the median.
     pub bytes: u64,

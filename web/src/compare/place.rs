@@ -20,7 +20,6 @@ const SEEDS: u64 = 10;
 /// Most workers: the page wants a core for itself.
 const WORKERS_MAX: usize = 4;
 
-/// Props of [`Compare`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct CompareProps {
     /// What the page's address says: the cluster; empty for the Lab's own first one.
@@ -33,12 +32,10 @@ pub struct CompareProps {
     pub on_play: Callback<Rc<Handover>>,
 }
 
-/// What can happen to the page.
 #[derive(Debug)]
 pub enum Msg {
     /// Another text stands in a field.
     Type(Field, String),
-    /// A worker said something.
     Heard(Heard),
     /// Start the workers again.
     Again,
@@ -46,7 +43,6 @@ pub enum Msg {
     Play(Strategy, Case, u64),
 }
 
-/// The page.
 #[derive(Debug)]
 pub struct Compare {
     setup: Setup,

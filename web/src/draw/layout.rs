@@ -6,14 +6,11 @@ use std::f32::consts::{PI, TAU};
 /// A place on the canvas, in CSS pixels from its top left corner.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Point {
-    /// To the right.
     pub x: f32,
-    /// Down.
     pub y: f32,
 }
 
 impl Point {
-    /// A point.
     pub const fn new(x: f32, y: f32) -> Self {
         Self { x, y }
     }
@@ -30,23 +27,17 @@ impl Point {
         Self::new(self.x + far * angle.cos(), self.y + far * angle.sin())
     }
 
-    /// How far apart two points are.
     pub fn distance(self, other: Self) -> f32 {
         (self.x - other.x).hypot(self.y - other.y)
     }
 }
 
-/// In what figure the nodes stand.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Shape {
-    /// A ring.
     #[default]
     Ring,
     /// Rows of so many.
-    Grid {
-        /// Nodes in a row.
-        columns: u32,
-    },
+    Grid { columns: u32 },
     /// The levels of a tree.
     Levels,
 }
@@ -54,7 +45,6 @@ pub enum Shape {
 /// Where the names of nodes in rows stand: where there is no other node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Names {
-    /// Below each node.
     #[default]
     Below,
     /// On the right of each: the levels are close. In a grid, beside the first of each row.
@@ -72,7 +62,6 @@ pub struct Layout {
     pub center: Point,
     /// The radius of the outermost row.
     pub radius: f32,
-    /// The radius of a node's shape.
     pub node_radius: f32,
     /// How many rows the ring has; 0 without nodes.
     pub rows: u32,
@@ -80,7 +69,6 @@ pub struct Layout {
     pub(super) slots: u32,
     /// Every how many nodes there is room for a name; 0 for nowhere.
     pub label_every: u32,
-    /// The figure.
     pub shape: Shape,
     /// Where names stand in a grid and in the levels of a tree.
     pub names: Names,
@@ -90,7 +78,6 @@ pub struct Layout {
 
 /// Room for names around the ring, and for the brackets of a cut around those.
 const MARGIN: f32 = 49.0;
-/// The largest a node is drawn.
 const NODE_RADIUS_MAX: f32 = 10.0;
 /// The smallest a node may be before the ring takes another row.
 const NODE_RADIUS_MIN: f32 = 3.5;

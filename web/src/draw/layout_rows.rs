@@ -130,7 +130,6 @@ pub fn parents_over(links: &[(u32, u32)], root: u32, count: u32) -> Vec<Option<u
     parents
 }
 
-/// One level of a tree.
 struct Level {
     nodes: Vec<u32>,
     /// Room for so many.

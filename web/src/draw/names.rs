@@ -120,7 +120,6 @@ fn closest_px(layout: &Layout) -> f32 {
     pairs.map(|pair| (pair[0].x - pair[1].x).abs()).fold(f32::MAX, f32::min)
 }
 
-/// How wide the widest of them is.
 pub fn widest_px(names: &[String]) -> f32 {
     names.iter().map(|name| 2.0 * half_px(name)).fold(0.0, f32::max)
 }

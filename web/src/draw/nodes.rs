@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// What is true of a node, or what someone believes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Up.
     Alive,
     /// Up, and has not heard from another one yet.
     Joining,
@@ -17,22 +16,17 @@ pub enum State {
     Paused,
     /// Owes an answer.
     Silent,
-    /// Suspected.
     Suspect,
-    /// Down.
     Down,
     /// Said goodbye, or is not there yet.
     Left,
-    /// Nothing is known of it.
     Unknown,
 }
 
 /// Does a node have what the picture is about?
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum News {
-    /// It has it.
     Has,
-    /// It has not.
     Lacks,
     /// Nobody told.
     Unknown,
@@ -45,7 +39,6 @@ impl From<bool> for News {
 }
 
 impl News {
-    /// In words.
     pub fn words(self) -> &'static str {
         match self {
             Self::Has => "has it",
@@ -55,29 +48,22 @@ impl News {
     }
 }
 
-/// A node at its place.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Node {
     /// Its middle.
     pub at: Point,
-    /// How it is.
     pub state: State,
-    /// What it has.
     pub news: News,
 }
 
-/// A message on its way.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Message {
-    /// The sender's place.
     pub from: Point,
-    /// The receiver's place.
     pub to: Point,
     /// How much of the way it has behind it: 0 at the sender, 1 at the receiver.
     pub part: f32,
     /// Can it carry news?
     pub is_payload: bool,
-    /// Will it never arrive?
     pub is_lost: bool,
 }
 
@@ -107,7 +93,6 @@ impl Message {
     }
 }
 
-/// The nodes, as shapes of that radius.
 pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let places = |wanted: &dyn Fn(State, News) -> bool| -> Vec<Point> {
         nodes.iter().filter(|node| wanted(node.state, node.news)).map(|node| node.at).collect()

@@ -3,38 +3,22 @@
 /// The colours of one theme, as CSS.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Palette {
-    /// The canvas's ground.
     pub ground: &'static str,
-    /// Text and strong lines.
-    pub ink: &'static str,
-    /// Names and axes.
     pub muted: &'static str,
-    /// Grid lines and tree edges.
     pub line: &'static str,
-    /// A node that is up.
     pub alive: &'static str,
-    /// A node that is suspected or believed otherwise.
     pub suspect: &'static str,
-    /// A node that is down, and what is lost.
     pub down: &'static str,
-    /// A node that has left.
     pub left: &'static str,
-    /// Whoever and whatever has the latest write.
     pub fresh: &'static str,
-    /// Under the line of the coverage.
     pub fresh_soft: &'static str,
-    /// Messages without state.
     pub talk: &'static str,
-    /// The selection.
     pub focus: &'static str,
-    /// Where most runs lie.
     pub band: &'static str,
 }
 
-/// For a light page.
 pub const LIGHT: Palette = Palette {
     ground: "#ffffff",
-    ink: "#15191f",
     muted: "#545d69",
     line: "#d5dbe3",
     alive: "#5b6470",
@@ -48,10 +32,8 @@ pub const LIGHT: Palette = Palette {
     band: "#0072b2",
 };
 
-/// For a dark page.
 pub const DARK: Palette = Palette {
     ground: "#151b23",
-    ink: "#e6edf3",
     muted: "#9ca7b3",
     line: "#2b3542",
     alive: "#9aa4b2",
@@ -66,7 +48,6 @@ pub const DARK: Palette = Palette {
 };
 
 impl Palette {
-    /// The one for the page as it is.
     pub fn of(is_dark: bool) -> &'static Self {
         if is_dark { &DARK } else { &LIGHT }
     }

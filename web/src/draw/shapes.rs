@@ -8,17 +8,13 @@ use super::layout::Point;
 pub enum Color {
     /// What lies under all: it hides lines that pass behind a node.
     Ground,
-    /// Edges of the tree.
     Line,
-    /// Names.
     Muted,
-    /// Up.
     Alive,
     /// Believed to be something else than it is.
     Suspect,
     /// Down, lost, cut.
     Down,
-    /// Left.
     Left,
     /// Has, or carries, the latest write.
     Fresh,
@@ -35,20 +31,15 @@ pub enum Color {
 /// Shapes of one look, painted together.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Layer {
-    /// Its colour.
     pub color: Color,
-    /// How opaque it is.
     pub alpha: f32,
-    /// How its shapes are painted.
     pub ink: Ink,
-    /// The shapes.
     pub shapes: Shapes,
 }
 
 /// How shapes are painted.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Ink {
-    /// Filled.
     Fill,
     /// Outlined, so wide.
     Stroke(f32),
@@ -65,7 +56,6 @@ pub enum Shapes {
     Diamonds(f32, Vec<Point>),
     /// Diagonal crosses of one half width.
     Crosses(f32, Vec<Point>),
-    /// Straight lines.
     Lines(Vec<(Point, Point)>),
     /// Arcs around a centre: radius, then start and end angle of each.
     Arcs(Point, f32, Vec<(f32, f32)>),
@@ -91,7 +81,6 @@ pub enum Anchor {
 }
 
 impl Shapes {
-    /// Is there nothing to paint?
     pub fn is_empty(&self) -> bool {
         match self {
             Self::Circles(_, places) | Self::Diamonds(_, places) | Self::Crosses(_, places) => {
@@ -106,7 +95,6 @@ impl Shapes {
     }
 }
 
-/// A layer.
 pub fn layer(color: Color, alpha: f32, ink: Ink, shapes: Shapes) -> Layer {
     Layer { color, alpha, ink, shapes }
 }

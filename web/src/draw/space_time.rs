@@ -8,12 +8,10 @@ use super::scene::{Hit, MESSAGE_REACH_PX};
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes, head, layer};
 use crate::format::moment;
 
-/// The diagram on a canvas.
 #[derive(Clone, Debug, Default)]
 pub struct Diagram {
     /// The lanes, from the top.
     pub lanes: Vec<Lane>,
-    /// The messages between them.
     pub messages: Vec<Message>,
     /// What happened to nodes: the lane, when, and as what it is drawn.
     pub signs: Vec<(usize, u64, State, News)>,
@@ -31,13 +29,11 @@ pub struct Diagram {
     pub window_us: u64,
     /// How moments are named.
     pub clock: Clock,
-    /// The canvas's size.
     pub size: (f32, f32),
     /// What is free above the lanes, for words that stand elsewhere.
     pub top: f32,
 }
 
-/// A node's lane.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Lane {
     /// The node's name, as short as it is to be.
@@ -51,22 +47,18 @@ pub struct Lane {
 /// What a node was for a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Up.
     Up,
     /// Up, with the news.
     Fresh,
     /// Up, and nobody told whether it has the news.
     Untold,
-    /// Down.
     Down,
-    /// Gone.
     Left,
 }
 
 /// A message, as far as its ends are known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// Names it within the diagram.
     pub id: u64,
     /// The lanes of sender and receiver.
     pub lanes: (usize, usize),
@@ -76,7 +68,6 @@ pub struct Message {
     pub came_us: Option<u64>,
     /// Can it carry news?
     pub is_payload: bool,
-    /// Did it never arrive?
     pub is_lost: bool,
 }
 

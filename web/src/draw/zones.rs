@@ -33,9 +33,7 @@ pub struct Outlier {
 /// Where the zones lie.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Discs {
-    /// Their middles.
     pub centers: Vec<Point>,
-    /// The radius of each.
     pub radius: f32,
     /// Lines of words, each around its place.
     pub words: Vec<(Point, String)>,

@@ -37,12 +37,10 @@ const SIDE: &str = ".place-root > .place-root:not([hidden]) .lab-side";
 /// The branch that is looked at, in the place in sight.
 const BRANCH: &str = ".place-root > .place-root:not([hidden]) .branches [aria-pressed=true]";
 
-/// Props of [`Lab`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LabProps {
     /// Is it the place in sight? Otherwise it keeps its state and does nothing.
     pub active: bool,
-    /// Is the page dark?
     pub is_dark: bool,
     /// What another place handed over last, with its number. Each counts once, whatever is open.
     #[prop_or_default]
@@ -73,16 +71,12 @@ pub enum Handed {
 /// How long a place is out of sight before it gives back memory, in milliseconds: a guess, longer than a look elsewhere.
 const REST_AFTER_MS: u32 = 300_000;
 
-/// What can happen to the Lab.
 #[derive(Debug)]
 pub enum Msg {
-    /// The user did something.
     Act(Action),
     /// The display is about to repaint.
     Frame(f64),
-    /// The worker reported.
     Report(Vec<u8>),
-    /// The worker failed.
     Failed(String),
     /// Start the worker again.
     Again,
@@ -102,7 +96,6 @@ pub enum Msg {
     Share(ShareMsg),
 }
 
-/// The Lab.
 #[derive(Debug)]
 pub struct Lab {
     /// Shared with the key listener, which must know at once whether a key is its own.

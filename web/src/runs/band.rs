@@ -9,7 +9,6 @@ use rumormill_core::sort::{sort, sort_by};
 pub struct Band {
     /// Microseconds since the write, and the coverage that 5, 50 and 95 of 100 runs do not exceed.
     pub points: Vec<(u64, [f32; 3])>,
-    /// How many runs there are.
     pub runs: u32,
     /// How many of them reached everyone.
     pub reached: u32,

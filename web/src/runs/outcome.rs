@@ -6,7 +6,6 @@ use crate::lab::wire::series::Series;
 /// How the write of one run spread.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
-    /// The seed.
     pub seed: u64,
     /// Microseconds since the write, and the part of the nodes that have it from then on; the first step is at 0.
     pub steps: Vec<(u64, f32)>,
@@ -14,7 +13,6 @@ pub struct Outcome {
     pub took_us: Option<u64>,
     /// Nodes that are up and did not get it.
     pub missed: u32,
-    /// Nodes that are up.
     pub up: u32,
     /// Bytes of all messages from the write until the last node got it.
     pub bytes: u64,

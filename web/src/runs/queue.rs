@@ -54,7 +54,6 @@ impl Queue {
         (done, self.plans.len() as u64 * self.seeds)
     }
 
-    /// Is there nothing more to run?
     pub fn is_done(&self) -> bool {
         let (done, all) = self.progress();
         done >= all

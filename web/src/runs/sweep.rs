@@ -16,29 +16,24 @@ const WORKERS_MAX: usize = 4;
 /// The band is shown anew after so many runs.
 const BAND_EVERY: u64 = 5;
 
-/// Props of [`Sweep`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SweepProps {
     /// The setup in sight.
     pub plan: Option<Plan>,
     /// Does the run in sight play? On two cores or fewer the sweep then waits.
     pub playing: bool,
-    /// Hears of every new band.
     pub on_band: Callback<Option<Rc<Band>>>,
     /// Wants to see the run of this seed.
     pub on_open: Callback<u64>,
 }
 
-/// What can happen to the sweep.
 #[derive(Debug)]
 pub enum Msg {
     /// Begin, go on, or stop.
     Toggle,
-    /// A worker said something.
     Heard(Heard),
 }
 
-/// The sweep.
 #[derive(Debug)]
 pub struct Sweep {
     workers: Workers,

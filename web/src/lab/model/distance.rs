@@ -40,7 +40,6 @@ impl View {
         set.last().unwrap_or_default()
     }
 
-    /// How many zones there are.
     pub fn zone_count(&self) -> usize {
         zone_of(self.nodes().saturating_sub(1), self.zone_sizes().0) + 1
     }

@@ -59,7 +59,6 @@ impl View {
         if self.view_kind == ViewKind::Tree && !self.has_tree() { ViewKind::Way } else { self.view_kind }
     }
 
-    /// The strategy in force.
     pub fn strategy(&self) -> Option<Strategy> {
         self.scenario.as_ref().map(|scenario| scenario.tuning.strategy)
     }

@@ -12,26 +12,21 @@ use yew::prelude::*;
 /// What a mouse or a finger does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pointer {
-    /// It is pressed.
     Down,
     /// It moves, pressed or not.
     Moved,
     /// It is released, or leaves the picture.
     Up,
-    /// It was pressed and released.
     Click,
 }
 
-/// Props of [`PicturePanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PicturePanelProps {
-    /// The view.
     pub view_kind: ViewKind,
     /// Which signs of paths stand in the picture.
     pub signs: PathSigns,
     /// Are there nodes of which it is not known what they have?
     pub has_unknown: bool,
-    /// How many nodes there are.
     pub nodes: u32,
     /// What stands in the left corner: what is looked at.
     pub source: Html,
@@ -49,11 +44,9 @@ pub struct PicturePanelProps {
     pub front: NodeRef,
     /// The table, if it is in sight.
     pub table: Html,
-    /// The pointer did something at a place.
     pub on_pointer: Callback<(Pointer, Point)>,
 }
 
-/// The picture.
 #[component]
 pub fn PicturePanel(props: &PicturePanelProps) -> Html {
     let is_table = props.view_kind == ViewKind::Table;

@@ -10,10 +10,8 @@ use crate::lab::wire::protocol::Sample;
 use crate::lab::wire::series::Series;
 use crate::runs::Band;
 
-/// What the chart shows.
 #[derive(Clone, Copy, Debug)]
 pub struct Chart<'a> {
-    /// The run's data.
     pub series: &'a Series,
     /// The names of all nodes, cut where they are long.
     pub names: &'a [String],
@@ -29,9 +27,7 @@ pub struct Chart<'a> {
     pub theory: Option<&'a [(u64, f32)]>,
     /// Where the coverage of most runs of this setup lies, from the write on.
     pub band: Option<&'a Band>,
-    /// The canvas's width.
     pub width: f32,
-    /// The canvas's height.
     pub height: f32,
 }
 

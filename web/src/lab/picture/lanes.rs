@@ -6,7 +6,6 @@ use crate::draw::space_time::{Diagram, Lane, Message, Phase};
 use crate::lab::wire::protocol::{Flight, Frame, Mark, Operation};
 use rumormill_core::Status;
 
-/// What the diagram is of.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
     /// The nodes that have a lane, from the top.
@@ -15,7 +14,6 @@ pub struct Subject<'a> {
     pub names: &'a [String],
     /// When each of the lanes' nodes learned the write.
     pub learned: &'a [Option<u64>],
-    /// The cluster.
     pub frame: &'a Frame,
     /// What was done to it.
     pub operations: &'a [(u64, Operation)],

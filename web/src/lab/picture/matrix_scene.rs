@@ -11,7 +11,6 @@ use rumormill_core::Status;
 /// A matrix on a canvas.
 #[derive(Clone, Copy, Debug)]
 pub struct Board<'a> {
-    /// The cells.
     pub matrix: &'a Matrix,
     /// The names of all nodes, cut where they are long.
     pub names: &'a [String],
@@ -19,9 +18,7 @@ pub struct Board<'a> {
     pub writes: Option<&'a [WriteLine]>,
     /// The nodes as they are.
     pub marks: &'a [Mark],
-    /// The selected node.
     pub selected: Option<u32>,
-    /// The canvas's size.
     pub size: (f32, f32),
 }
 
@@ -31,12 +28,10 @@ const TOP: f32 = 72.0;
 const EDGE: f32 = 14.0;
 /// Room below, for the legend.
 const FOOT: f32 = 34.0;
-/// The largest a cell is.
 const CELL_MAX: f32 = 28.0;
 /// The same where the columns are writes, which have long names.
 const WRITE_CELL_WIDE: f32 = 74.0;
 
-/// Where cells are.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Cells {
     left: f32,

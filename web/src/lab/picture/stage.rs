@@ -13,7 +13,6 @@ use crate::lab::wire::protocol::{Frame, Matrix, Operation, Shown};
 use crate::runs::Band;
 use yew::NodeRef;
 
-/// Canvases, and what they show.
 #[derive(Debug, Default)]
 pub struct Stage {
     /// Edges, names and cuts.
@@ -50,11 +49,9 @@ type ChartKey = (u32, u64, usize, u64, u64, bool, u32);
 pub struct Light<'a> {
     /// The moment that is shown.
     pub shown_us: u64,
-    /// Is the page dark?
     pub is_dark: bool,
     /// Does nothing travel?
     pub still: bool,
-    /// What theory expects.
     pub theory: Option<&'a TheoryLine>,
     /// Where most runs of this setup lie.
     pub band: Option<&'a Band>,

@@ -58,7 +58,6 @@ pub(in crate::lab) fn landed(sim: &Sim, look: &Look) -> Vec<Flight> {
     sim.landed().filter(is_shown).map(flight).collect()
 }
 
-/// What the view asks for.
 pub(in crate::lab) fn shown(sim: &Sim, look: &Look) -> Shown {
     let watch = watch(sim, look);
     let learned = |node: u32| watch.and_then(|watch| watch.learned(node));

@@ -47,7 +47,6 @@ struct Entry {
 #[derive(Clone, Debug)]
 struct Line {
     name: String,
-    /// The branch it comes from.
     parent: Option<usize>,
     /// Up to here both are the same.
     from: Moment,
@@ -161,7 +160,6 @@ impl Timeline {
         self.current as u32
     }
 
-    /// All branches.
     pub(in crate::lab) fn branches(&self) -> Vec<Branch> {
         let branch = |line: &Line| Branch {
             name: line.name.clone(),

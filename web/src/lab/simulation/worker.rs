@@ -16,7 +16,6 @@ const TICK_MS: f64 = 12.0;
 /// A jump to another time may take longer than a tick: nothing moves meanwhile, and it shall be there at once.
 const SEEK_MS: f64 = 40.0;
 
-/// The worker's whole state.
 pub struct Machine {
     clock: Box<dyn Fn() -> f64>,
     /// What the copies of a run may take.
@@ -47,7 +46,6 @@ impl Machine {
         crate::lab::wire::protocol::answer(bytes, |command| self.obey(command))
     }
 
-    /// Obeys a command.
     pub fn obey(&mut self, command: Command) -> Report {
         let started_ms = (self.clock)();
         match command {

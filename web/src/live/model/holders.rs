@@ -30,7 +30,6 @@ struct Told {
 /// A key, and what was told of it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sought {
-    /// The key.
     pub key: String,
     told: Map<NodeId, Told>,
     /// On the page's clock: what stood there went, or everything was told anew. Entries tell of other changes.

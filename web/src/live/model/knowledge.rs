@@ -22,7 +22,6 @@ pub enum Health {
     Silent,
     /// Started, not yet in.
     Joining,
-    /// Takes part.
     Alive,
     /// Said goodbye.
     Left,
@@ -41,7 +40,6 @@ impl Health {
         }
     }
 
-    /// The health in one lower-case word.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Down => "down",
@@ -84,7 +82,6 @@ impl Knowledge {
         matches!(self, Self::Behind(_) | Self::Ahead(_) | Self::Differs)
     }
 
-    /// In words.
     pub fn words(self) -> String {
         let writes = |count: u64| if count == 1 { "1 write".to_owned() } else { format!("{count} writes") };
         match self {
@@ -102,21 +99,16 @@ impl Knowledge {
 /// One row of the members' table; one point of the ring.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MemberRow {
-    /// Its name.
     pub id: NodeId,
     /// Is it the observed node?
     pub is_self: bool,
-    /// How it does.
     pub health: Health,
-    /// Where it can be dialled.
     pub address: Option<String>,
     /// Which life of it.
     pub incarnation: u64,
-    /// Is there a link to it?
     pub is_linked: bool,
     /// For how long it has owed an answer, in milliseconds.
     pub unanswered_ms: Option<u64>,
-    /// What it knows.
     pub knowledge: Knowledge,
     /// How many members it holds active, and how many it knows.
     pub sees: Option<(u32, u32)>,
@@ -156,7 +148,6 @@ pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
     rows
 }
 
-/// One member's row.
 pub fn row(member: &SeenMember, view: &View, now_ms: u64) -> MemberRow {
     let seen = &member.view;
     let clock_us = view.node_clock_us(now_ms);
@@ -191,10 +182,7 @@ pub enum Spread {
     /// Nobody has spoken yet.
     Unknown,
     /// Every active member has seen what the observed node has seen.
-    Converged {
-        /// How many they are.
-        of: usize,
-    },
+    Converged { of: usize },
     /// Some have not, or have not said so.
     Spreading {
         /// How many have, the observed node included.
@@ -204,7 +192,6 @@ pub enum Spread {
     },
 }
 
-/// How far the newest write has come.
 pub fn spread(rows: &[MemberRow]) -> Spread {
     // Nobody can say what a suspected one holds.
     let active = rows.iter().filter(|row| row.health.is_active() && row.health != Health::Suspect);

@@ -67,12 +67,10 @@ pub(in crate::live) enum Sign {
     Alive,
 }
 
-/// All of it.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(in crate::live) struct Lanes {
     /// Who has a lane, from the top.
     pub members: Vec<NodeId>,
-    /// The messages.
     pub talks: Vec<Talk>,
     /// What else happened: lane, time, what.
     pub signs: Vec<(usize, u64, Sign)>,

@@ -20,7 +20,6 @@ pub enum Arrival {
     Waiting,
     /// It said that it has not got it.
     Lacking,
-    /// It had it.
     At {
         /// Microseconds after the write.
         after_us: u64,

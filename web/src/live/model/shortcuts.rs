@@ -11,16 +11,13 @@ pub const SEARCH_ID: &str = "live-event-words";
 /// The `id` of the field that the writing key leads to.
 pub const WRITE_ID: &str = "live-write-key";
 
-/// What a key press asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Intent {
-    /// The help.
     Help,
     /// The focus in the search field of the events.
     Search,
     /// The focus in the form that writes.
     Write,
-    /// The members shown so.
     Show(ViewKind),
     /// Another moment.
     Turn(Turn),

@@ -12,10 +12,8 @@ use rumormill_core::{NodeId, Status};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// Props of [`BeliefsMatrix`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct BeliefsProps {
-    /// What is known.
     pub model: Model,
     /// Counts the changes of the members and of what others say.
     pub revision: (u64, u64),
@@ -32,7 +30,6 @@ const COLUMNS_MAX: usize = 48;
 /// So many columns of short names fit side by side on a phone; above more of them names stand upright too.
 const COLUMNS_FLAT_MAX: usize = 8;
 
-/// The matrix.
 #[component]
 pub(in crate::live) fn BeliefsMatrix(props: &BeliefsProps) -> Html {
     let view = props.model.view.borrow();

@@ -12,7 +12,6 @@ use yew::prelude::*;
 
 const MINUTE_US: u64 = 60_000_000;
 
-/// Props of [`DayBar`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct DayProps {
     pub model: Model,

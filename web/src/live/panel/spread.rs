@@ -38,12 +38,10 @@ const LATENCY_LIKE: f64 = 0.25;
 /// Most members whose lack of the write is explained; of more it is said how many there are.
 const LACKING_SHOWN_MAX: usize = 6;
 
-/// Props of [`SpreadPanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct SpreadProps {
     /// Is it in sight?
     pub active: bool,
-    /// What is known.
     pub model: Model,
     /// Counts the changes of what others say.
     pub revision: u64,
@@ -51,14 +49,11 @@ pub(in crate::live) struct SpreadProps {
     pub actions: Html,
 }
 
-/// What can happen to the panel.
 #[derive(Debug)]
 pub(in crate::live) enum Msg {
-    /// A worker said something.
     Heard(Heard),
 }
 
-/// The panel.
 #[derive(Debug)]
 pub(in crate::live) struct SpreadPanel {
     workers: Workers,

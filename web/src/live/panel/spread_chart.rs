@@ -7,7 +7,6 @@ use crate::runs::Band;
 /// A prediction longer than so many times what was measured is cut off, so that the measured curve can be seen.
 const BEYOND_MEASURED: u64 = 6;
 
-/// The chart's paths.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::live) struct Paths {
     /// Microseconds at the right edge.

@@ -27,16 +27,13 @@ const UNITS: [Unit; 2] = [
     },
 ];
 
-/// Props of [`TrafficPanel`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct TrafficProps {
-    /// What is known.
     pub model: Model,
     /// Counts the changes of the node's figures.
     pub revision: u64,
     /// Is the place in sight?
     pub active: bool,
-    /// Is the page dark?
     pub is_dark: bool,
     /// Controls at the right end of the heading.
     pub actions: Html,

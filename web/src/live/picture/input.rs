@@ -42,7 +42,6 @@ fn departure_ms(at_ms: f64, is_received: bool) -> f64 {
     at_ms + BEHIND_MS - if is_received { TRAVEL_MS } else { 0.0 }
 }
 
-/// Does what travels move on the screen?
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Motion {
     Moving,
