@@ -5,7 +5,7 @@ use super::matching::Way;
 use super::recording::Recording;
 use super::why;
 use crate::draw::nodes::News;
-use crate::lab::simulation::look::{lines, most_suspected};
+use crate::lab::simulation::look::{FLIGHTS_MAX, STATUSES, lines, most_suspected};
 use crate::lab::wire::insight::{Opinion, counted};
 use crate::lab::wire::paths::{Few, PATHS_MAX, Trouble};
 use crate::lab::wire::protocol::Record;
@@ -16,9 +16,6 @@ use crate::lab::wire::protocol::{
 };
 use rumormill_core::store::Kind;
 use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
-
-/// Most messages drawn at once, as in the Lab.
-const FLIGHTS_MAX: usize = 4_000;
 
 impl Recording {
     /// Everything that a look asks for.
@@ -261,8 +258,6 @@ impl Recording {
     fn inside(&self, node: u32) -> Inside {
         let now = &self.cluster.nodes[node as usize];
         let beliefs: Vec<Option<Status>> = self.beliefs(node).collect();
-        let statuses =
-            [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
         let count = |status| beliefs.iter().filter(|belief| **belief == Some(status)).count() as u32;
         let member = |(of, status): (u32, Status)| MemberLine {
             node: Some(of),
@@ -289,7 +284,7 @@ impl Recording {
             entries: now.keys.iter().map(entry).collect(),
             entries_unseen: 0,
             members: unwell.chain(well).take(MEMBERS_SHOWN_MAX).map(member).collect(),
-            believed: statuses.map(count),
+            believed: STATUSES.map(count),
             beliefs,
             limiter: LimiterConfig::Unlimited,
             tokens: None,

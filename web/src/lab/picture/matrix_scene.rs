@@ -4,7 +4,7 @@
 use crate::draw::layout::Point;
 use crate::draw::names::widest_px;
 use crate::draw::nodes::{News, Node, State, nodes};
-use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer};
+use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use crate::lab::wire::protocol::{Known, Mark, Matrix, WriteLine};
 use rumormill_core::Status;
 
@@ -104,14 +104,14 @@ impl Board<'_> {
             (Point::new(corner.x - 8.0, corner.y + cells.high / 2.0), self.name(row))
         };
         let names = (0..cells.rows).step_by(every).map(name).collect();
-        layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(Anchor::End, names))
+        words(Anchor::End, names)
     }
 
     fn headings(&self, cells: &Cells) -> Layer {
         let wide = if self.writes.is_none() { (widest_px(self.names) + 6.0).max(26.0) } else { 26.0 };
         let every = (wide / cells.wide).ceil().max(1.0) as usize;
         let blocks = cells.rows.div_ceil(cells.rows_per_block.max(1));
-        let mut words = Vec::new();
+        let mut labels = Vec::new();
         for block in 0..blocks {
             for column in (0..cells.columns).step_by(every) {
                 let center = cells.center(block * cells.rows_per_block, column);
@@ -121,10 +121,10 @@ impl Board<'_> {
                     Some(Some(write)) => ["#", &write.number.to_string()].concat(),
                     Some(None) => continue,
                 };
-                words.push((Point::new(center.x, TOP - 20.0), text));
+                labels.push((Point::new(center.x, TOP - 20.0), text));
             }
         }
-        layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(Anchor::Middle, words))
+        words(Anchor::Middle, labels)
     }
 
     /// Under the columns' names, how the members really are: so one sees which beliefs are wrong.

@@ -22,7 +22,11 @@ const HIGHLIGHTS_MAX: usize = 200;
 const PLAIN_MAX: usize = 150;
 
 /// Most messages drawn at once; more would be a fog.
-const FLIGHTS_MAX: usize = 4_000;
+pub(crate) const FLIGHTS_MAX: usize = 4_000;
+
+/// The order of [`Inside::believed`].
+pub(crate) const STATUSES: [Status; 6] =
+    [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
 
 /// Everything that a look asks for.
 pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
@@ -262,8 +266,6 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
 
 fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Inside {
     let (sent, received) = (engine.stats().sent_total(), engine.stats().received_total());
-    let statuses =
-        [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
     let count = |status| engine.members().iter().filter(|member| member.status == status).count() as u32;
     let store = engine.state();
     Inside {
@@ -272,7 +274,7 @@ fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Inside {
         entries: store.iter().take(ENTRIES_SHOWN_MAX).map(entry).collect(),
         entries_unseen: store.len().saturating_sub(ENTRIES_SHOWN_MAX) as u32,
         members: members(sim, engine, now),
-        believed: statuses.map(count),
+        believed: STATUSES.map(count),
         beliefs: sim.iter().map(|view| engine.members().status(view.id)).collect(),
         limiter: engine.config().tuning.limiter,
         tokens: engine.tokens(now),
