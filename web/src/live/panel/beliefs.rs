@@ -5,6 +5,7 @@ use crate::format::{age, counted};
 use crate::live::model::around::{Belief, asked, unasked};
 use crate::live::model::knowledge::Health;
 use crate::live::model::state::View;
+use crate::live::model::way::listed;
 use crate::live::picture::legend::{health_mark, mark_of, of_members};
 use crate::live::session::Model;
 use rumormill_core::ordered::{Map, Set};
@@ -174,15 +175,6 @@ fn verdict(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], known: &[NodeId]
         some => format!("{} do not answer.", listed(some)),
     };
     format!("{answering} {silent}").trim().to_owned()
-}
-
-/// `a`, `a and b`, `a, b and c`.
-fn listed(names: &[&str]) -> String {
-    match names {
-        [] => String::new(),
-        [one] => (*one).to_owned(),
-        [before @ .., last] => format!("{} and {last}", before.join(", ")),
-    }
 }
 
 #[cfg(test)]
