@@ -105,7 +105,7 @@ pub struct Lab {
     pub(super) meter: Meter,
     pub(super) stage: Stage,
     pub(super) background: Option<Background>,
-    /// Did the last report have no texts?
+    /// Did the last report have no texts, or those of other lanes?
     pub(super) lacks_text: bool,
     /// Commands that the worker has not answered.
     pub(super) waiting: u32,

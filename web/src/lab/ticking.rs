@@ -124,7 +124,10 @@ impl Lab {
         self.meter.tick(f64::from(frame.took_us) / 1_000.0);
         let was = (view.spread.up, view.spread.has_cuts(), view.run);
         self.lacks_text = frame.text.is_none();
+        let lanes = view.glance().view;
         let mut news = view.take(&mut frame);
+        // The selected node's peers come with a report, which was made for the lanes before.
+        self.lacks_text |= view.glance().view != lanes;
         // A step that is over says so at once.
         news |= view.goal_us.is_none() && !view.playing;
         if (view.spread.up, view.spread.has_cuts(), view.run) != was || news {
