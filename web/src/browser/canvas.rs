@@ -15,19 +15,8 @@ use yew::NodeRef;
 pub struct Canvas {
     element: HtmlCanvasElement,
     context: CanvasRenderingContext2d,
-    scale: f64,
+    size: (f32, f32),
     dashed: bool,
-}
-
-/// Where words stand about their place.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Align {
-    /// To its right.
-    Left,
-    /// Around it.
-    Center,
-    /// To its left.
-    Right,
 }
 
 impl Canvas {
@@ -35,30 +24,30 @@ impl Canvas {
     pub fn attach(node: &NodeRef) -> Option<Self> {
         let element = node.cast::<HtmlCanvasElement>()?;
         let context = element.get_context("2d").ok()??.dyn_into().ok()?;
-        let mut canvas = Self { element, context, scale: 1.0, dashed: false };
+        let mut canvas = Self { element, context, size: (1.0, 1.0), dashed: false };
         canvas.fit();
         Some(canvas)
     }
 
     /// Fits the bitmap to the element's size and the screen's resolution, and clears it.
     pub fn fit(&mut self) {
-        self.scale = window().device_pixel_ratio().clamp(1.0, 3.0);
+        let scale = window().device_pixel_ratio().clamp(1.0, 3.0);
+        self.size = (self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32);
         let (width, height) = self.size();
-        self.element.set_width((f64::from(width) * self.scale).round() as u32);
-        self.element.set_height((f64::from(height) * self.scale).round() as u32);
+        self.element.set_width((f64::from(width) * scale).round() as u32);
+        self.element.set_height((f64::from(height) * scale).round() as u32);
         // The font is part of what a new size resets.
-        let _ = self.context.set_transform(self.scale, 0.0, 0.0, self.scale, 0.0, 0.0);
+        let _ = self.context.set_transform(scale, 0.0, 0.0, scale, 0.0, 0.0);
         self.dashed = false;
     }
 
-    /// Is the element still part of the page?
     pub fn is_on_page(&self) -> bool {
         self.element.is_connected()
     }
 
-    /// The element's size.
+    /// As it was last fitted: asking the element would make the browser lay out the page.
     pub fn size(&self) -> (f32, f32) {
-        (self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32)
+        self.size
     }
 
     /// Makes everything transparent.
@@ -72,47 +61,30 @@ impl Canvas {
         self.context.begin_path();
     }
 
-    /// Adds a circle to the path.
     pub fn circle(&self, x: f32, y: f32, radius: f32) {
-        self.context.move_to(f64::from(x + radius), f64::from(y));
+        self.move_to(x + radius, y);
         // Fails only for a negative radius.
-        let _ = self.context.arc(
-            f64::from(x),
-            f64::from(y),
-            f64::from(radius.max(0.0)),
-            0.0,
-            std::f64::consts::TAU,
-        );
+        let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), 0.0, std::f64::consts::TAU);
     }
 
     /// Adds an arc to the path, clockwise.
     pub fn arc(&self, x: f32, y: f32, radius: f32, start: f32, end: f32) {
         self.move_to(x + radius * start.cos(), y + radius * start.sin());
-        let _ = self.context.arc(
-            f64::from(x),
-            f64::from(y),
-            f64::from(radius.max(0.0)),
-            f64::from(start),
-            f64::from(end),
-        );
+        let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), start.into(), end.into());
     }
 
-    /// Adds a rectangle to the path.
     pub fn rect(&self, x: f32, y: f32, width: f32, height: f32) {
         self.context.rect(f64::from(x), f64::from(y), f64::from(width), f64::from(height));
     }
 
-    /// Goes on at another place.
     pub fn move_to(&self, x: f32, y: f32) {
         self.context.move_to(f64::from(x), f64::from(y));
     }
 
-    /// Adds a line to the path.
     pub fn line_to(&self, x: f32, y: f32) {
         self.context.line_to(f64::from(x), f64::from(y));
     }
 
-    /// Fills the path.
     pub fn fill(&self, color: &str, alpha: f32) {
         self.context.set_global_alpha(f64::from(alpha));
         self.context.set_fill_style_str(color);
@@ -133,18 +105,16 @@ impl Canvas {
         self.context.stroke();
     }
 
-    /// Writes words, vertically centred on their place.
-    pub fn words(&self, text: &str, (x, y): (f32, f32), align: Align, px: u32, color: &str) {
+    /// Writes words, vertically centred on their places. `align` is a value of CSS's `text-align`.
+    pub fn words<'a>(&self, words: impl Iterator<Item = (f32, f32, &'a str)>, align: &str, color: &str) {
         self.context.set_global_alpha(1.0);
         self.context.set_fill_style_str(color);
-        self.context.set_font(&format!("{px}px system-ui, sans-serif"));
+        self.context.set_font("11px system-ui, sans-serif");
         self.context.set_text_baseline("middle");
-        self.context.set_text_align(match align {
-            Align::Left => "left",
-            Align::Center => "center",
-            Align::Right => "right",
-        });
-        let _ = self.context.fill_text(text, f64::from(x), f64::from(y));
+        self.context.set_text_align(align);
+        for (x, y, text) in words {
+            let _ = self.context.fill_text(text, x.into(), y.into());
+        }
     }
 }
 

@@ -8,17 +8,13 @@ use super::layout::Point;
 pub enum Color {
     /// What lies under all: it hides lines that pass behind a node.
     Ground,
-    /// Edges of the tree.
     Line,
-    /// Names.
     Muted,
-    /// Up.
     Alive,
     /// Believed to be something else than it is.
     Suspect,
     /// Down, lost, cut.
     Down,
-    /// Left.
     Left,
     /// Has, or carries, the latest write.
     Fresh,
@@ -35,20 +31,15 @@ pub enum Color {
 /// Shapes of one look, painted together.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Layer {
-    /// Its colour.
     pub color: Color,
-    /// How opaque it is.
     pub alpha: f32,
-    /// How its shapes are painted.
     pub ink: Ink,
-    /// The shapes.
     pub shapes: Shapes,
 }
 
 /// How shapes are painted.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Ink {
-    /// Filled.
     Fill,
     /// Outlined, so wide.
     Stroke(f32),
@@ -65,7 +56,6 @@ pub enum Shapes {
     Diamonds(f32, Vec<Point>),
     /// Diagonal crosses of one half width.
     Crosses(f32, Vec<Point>),
-    /// Straight lines.
     Lines(Vec<(Point, Point)>),
     /// Arcs around a centre: radius, then start and end angle of each.
     Arcs(Point, f32, Vec<(f32, f32)>),
@@ -91,7 +81,6 @@ pub enum Anchor {
 }
 
 impl Shapes {
-    /// Is there nothing to paint?
     pub fn is_empty(&self) -> bool {
         match self {
             Self::Circles(_, places) | Self::Diamonds(_, places) | Self::Crosses(_, places) => {
@@ -106,9 +95,18 @@ impl Shapes {
     }
 }
 
-/// A layer.
 pub fn layer(color: Color, alpha: f32, ink: Ink, shapes: Shapes) -> Layer {
     Layer { color, alpha, ink, shapes }
+}
+
+pub fn words(anchor: Anchor, words: Vec<(Point, String)>) -> Layer {
+    layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(anchor, words))
+}
+
+/// A line from node to node, but for the room that the nodes take.
+pub fn trimmed((from, to): (Point, Point), room: f32) -> (Point, Point) {
+    let trim = (room / from.distance(to).max(1.0)).min(0.45);
+    (from.toward(to, trim), to.toward(from, trim))
 }
 
 /// Circles that are open, and as large as full ones of that radius.

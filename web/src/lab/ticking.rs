@@ -1,5 +1,5 @@
 //! What goes on in the Lab from one repaint of the display to the next: asking the worker for the time that is due, taking
-//! in what it reports, painting. It decides nothing: what a report means is told in `intake`, what is painted in `scene`.
+//! in what it reports, painting. It decides nothing: what a report means is told in `intake`, what is painted in `picture`.
 
 use super::model::pace::legible_speed;
 use super::model::state::View;
@@ -21,7 +21,7 @@ impl Lab {
         let view = Rc::clone(&self.view);
         let mut stage = std::mem::take(&mut self.stage);
         stage.paint(&view.borrow(), &self.frame, &self.light(ctx, &view.borrow()));
-        view.borrow_mut().stride = stage.stride();
+        view.borrow_mut().stride = stage.figure.layout.stride();
         self.stage = stage;
         self.meter.work(now_ms() - started_ms);
         self.meter.frame(at_ms);
@@ -124,7 +124,10 @@ impl Lab {
         self.meter.tick(f64::from(frame.took_us) / 1_000.0);
         let was = (view.spread.up, view.spread.has_cuts(), view.run);
         self.lacks_text = frame.text.is_none();
+        let lanes = view.glance().view;
         let mut news = view.take(&mut frame);
+        // The selected node's peers come with a report, which was made for the lanes before.
+        self.lacks_text |= view.glance().view != lanes;
         // A step that is over says so at once.
         news |= view.goal_us.is_none() && !view.playing;
         if (view.spread.up, view.spread.has_cuts(), view.run) != was || news {

@@ -1,22 +1,20 @@
 //! The matrix of beliefs: a row for each member that is asked, a column for each member that anyone knows; a mark says
 //! for what the one holds the other. Where rows differ, the members do not agree, and that is said in words.
 
-use crate::draw::nodes::News;
 use crate::format::{age, counted};
 use crate::live::model::around::{Belief, asked, unasked};
 use crate::live::model::knowledge::Health;
 use crate::live::model::state::View;
-use crate::live::picture::legend::{has_mark, health_mark, mark_of};
+use crate::live::model::way::listed;
+use crate::live::picture::legend::{health_mark, mark_of, of_members};
 use crate::live::session::Model;
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{NodeId, Status};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// Props of [`BeliefsMatrix`].
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct BeliefsProps {
-    /// What is known.
     pub model: Model,
     /// Counts the changes of the members and of what others say.
     pub revision: (u64, u64),
@@ -33,7 +31,6 @@ const COLUMNS_MAX: usize = 48;
 /// So many columns of short names fit side by side on a phone; above more of them names stand upright too.
 const COLUMNS_FLAT_MAX: usize = 8;
 
-/// The matrix.
 #[component]
 pub(in crate::live) fn BeliefsMatrix(props: &BeliefsProps) -> Html {
     let view = props.model.view.borrow();
@@ -140,9 +137,6 @@ fn cell(status: Option<Status>, of: &NodeId) -> Html {
     }
 }
 
-/// The order of the marks in the legend.
-const MARKS: [Health; 5] = [Health::Alive, Health::Joining, Health::Suspect, Health::Down, Health::Left];
-
 /// The marks that are in sight, in words.
 fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], is_sought: bool) -> Html {
     let held: Set<Health> = rows
@@ -150,16 +144,7 @@ fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], is_sought: bool) 
         .filter_map(|id| beliefs.get(*id))
         .flat_map(|belief| belief.of.values().map(|status| Health::of(*status, None)))
         .collect();
-    html! {
-        <ul class="live-legend" aria-label="Legend">
-            { for MARKS.into_iter().filter(|health| held.contains(health)).map(|health| html! {
-                <li key={health.as_str()}>{ health_mark(health) }</li>
-            }) }
-            if is_sought {
-                { for [News::Has, News::Lacks, News::Unknown].map(|has| html! { <li>{ has_mark(has) }</li> }) }
-            }
-        </ul>
-    }
+    of_members(&|health| held.contains(&health), is_sought, &[])
 }
 
 /// Whether all who answer agree, and if not, about whom; and who does not answer. What those without a row said, or
@@ -190,15 +175,6 @@ fn verdict(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], known: &[NodeId]
         some => format!("{} do not answer.", listed(some)),
     };
     format!("{answering} {silent}").trim().to_owned()
-}
-
-/// `a`, `a and b`, `a, b and c`.
-fn listed(names: &[&str]) -> String {
-    match names {
-        [] => String::new(),
-        [one] => (*one).to_owned(),
-        [before @ .., last] => format!("{} and {last}", before.join(", ")),
-    }
 }
 
 #[cfg(test)]
