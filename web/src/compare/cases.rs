@@ -7,13 +7,15 @@ use crate::runs::Plan;
 use crate::share::packed::{pack, unpack};
 use rumormill_core::{Mode, Strategy};
 
-/// When the write is made, in microseconds: links are up by then.
-const WRITE_US: u64 = 500_000;
+/// When the writes before the one that counts are made, in microseconds. A cluster in its first second is no measure:
+/// random gossip has no links yet, Plumtree no tree, and hybrid has not seen whether rumors get lost.
+const WARM_UP_US: [u64; 3] = [500_000, 2_500_000, 4_500_000];
 
-/// Plumtree's first writes go along all links, which prunes them to a tree. So many come before the one that counts, so far
-/// apart in microseconds.
-const GROWING_WRITES: u64 = 3;
-const GROWING_US: u64 = 2_000_000;
+/// When the write is made that counts, in microseconds.
+const WRITE_US: u64 = 6_500_000;
+
+/// From when on the Lab plays a case: just before its first fault.
+pub const SHOWN_FROM_US: u64 = WRITE_US - 500_000;
 
 /// How long a cut lasts after the write, in microseconds.
 const CUT_US: u64 = 4_000_000;
@@ -76,7 +78,7 @@ impl Case {
     }
 
     /// What is done when, to a cluster of so many nodes. Node 0 writes, and its last write counts.
-    pub fn script(self, nodes: u32, strategy: Strategy) -> Vec<(u64, Operation)> {
+    pub fn script(self, nodes: u32) -> Vec<(u64, Operation)> {
         let mut script = match self {
             Self::Crashes => {
                 // Of a few nodes the last one.
@@ -91,11 +93,7 @@ impl Case {
         };
         let write = |key: &str| Operation::Write { node: 0, key: key.into(), value: "true".into() };
         script.push((WRITE_US, write("rumor")));
-        let before = if strategy == Strategy::Plumtree { GROWING_WRITES } else { 0 };
-        script.iter_mut().for_each(|(at_us, _)| *at_us += before * GROWING_US);
-        script.extend(
-            (0..before).map(|turn| (WRITE_US + turn * GROWING_US, write(&format!("warm-up/{turn}")))),
-        );
+        script.extend((0..).zip(WARM_UP_US).map(|(turn, at_us)| (at_us, write(&format!("warm-up/{turn}")))));
         script
     }
 }
@@ -109,7 +107,7 @@ pub fn plans(setup: &Setup) -> Result<Vec<Plan>, Errors> {
     for strategy in STRATEGIES {
         for case in Case::ALL {
             let scenario = case.setup(setup, strategy).scenario()?;
-            plans.push(Plan::whole(&scenario, case.script(scenario.nodes, strategy)));
+            plans.push(Plan::whole(&scenario, case.script(scenario.nodes)));
         }
     }
     Ok(plans)
@@ -132,28 +130,47 @@ pub fn read(query: &str) -> (Setup, bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::wire::setup::Field;
+    use crate::compare::answer::cells;
+    use crate::runs::queue::{Queue, tests::work};
 
     #[test]
-    fn every_case_has_one_write_however_small_the_cluster() {
+    fn every_case_ends_with_the_same_write_however_small_the_cluster() {
         for case in Case::ALL {
             for nodes in [1, 2, 100] {
-                let script = case.script(nodes, Strategy::Hybrid);
+                let script = case.script(nodes);
                 let writes =
                     script.iter().filter(|(_, operation)| matches!(operation, Operation::Write { .. }));
-                assert_eq!(writes.map(|(at_us, _)| *at_us).collect::<Vec<_>>(), [WRITE_US]);
+                assert_eq!(writes.map(|(at_us, _)| *at_us).max(), Some(WRITE_US));
             }
         }
-        assert_eq!(
-            [1, 2, 5, 100].map(|nodes| Case::Crashes.script(nodes, Strategy::Hybrid).len()),
-            [1, 2, 2, 11]
-        );
+        assert_eq!([1, 2, 5, 100].map(|nodes| Case::Crashes.script(nodes).len()), [4, 5, 5, 14]);
         let lossy = Setup::default().with(Field::Loss, "20");
         assert_eq!(
             [Setup::default(), lossy.clone()].map(|it| Case::Loss.title(&it)),
             ["10 % get lost", "20 % get lost"]
         );
         assert_eq!(Case::Calm.setup(&lossy, Strategy::Tree).text(Field::Loss), "0");
+    }
+
+    #[test]
+    fn hybrid_is_within_a_tenth_of_the_fastest_and_sends_the_least_of_those_that_repair() {
+        let mut queue = Queue::default();
+        queue.aim_at(plans(&Setup::default()).expect("a valid setup"), 10);
+        work(&mut queue, 1);
+        let cells: Vec<_> = cells(&queue).into_iter().map(|cell| cell.expect("it has run")).collect();
+        for (strategy, row) in STRATEGIES.into_iter().zip(cells.chunks(Case::ALL.len())) {
+            for ((case, hybrid), other) in Case::ALL.into_iter().zip(&cells).zip(row) {
+                let took_us = hybrid.took_us.expect("hybrid reaches all");
+                assert!(
+                    other.took_us.is_none_or(|other| took_us * 10 <= other * 11),
+                    "{case:?}: {strategy} is faster"
+                );
+                assert!(
+                    !strategy.repairs() || hybrid.bytes <= other.bytes,
+                    "{case:?}: {strategy} sends less"
+                );
+            }
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The page: the answer, the cluster that it is for, and a table with a curve in each cell. A cell is played in the Lab.
 
 use super::answer::{Cell, Cells, answer, cells};
-use super::cases::{Case, STRATEGIES, plans, read, write};
+use super::cases::{Case, SHOWN_FROM_US, STRATEGIES, plans, read, write};
 use crate::browser::page;
 use crate::draw::chart::{Plot, svg};
 use crate::format::{bytes, nodes, span};
@@ -105,10 +105,16 @@ impl Component for Compare {
             Msg::Again => self.failed = None,
             Msg::Play(strategy, case, seed) => {
                 let setup = case.setup(&self.setup, strategy).with(Field::Seed, seed.to_string());
-                let script = case.script(setup.scenario().map_or(0, |scenario| scenario.nodes), strategy);
+                let script = case.script(setup.scenario().map_or(0, |scenario| scenario.nodes));
                 let name =
                     format!("{}: {}", title(strategy.as_str()), case.title(&self.setup).to_lowercase());
-                ctx.props().on_play.emit(Rc::new(Handover { name, setup, script, model_of: None }));
+                ctx.props().on_play.emit(Rc::new(Handover {
+                    name,
+                    setup,
+                    script,
+                    from_us: SHOWN_FROM_US,
+                    model_of: None,
+                }));
                 return false;
             }
         }

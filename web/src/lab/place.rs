@@ -462,12 +462,12 @@ impl Lab {
             _ => {}
         }
         // What was just chosen is to be seen, unless somebody wishes for stillness.
-        let is_to_be_played = match &action {
-            Action::Preset(_) | Action::StartOver => true,
-            Action::TakeOver(handover) => handover.model_of.is_none(),
-            _ => false,
+        let plays_from_us = match &action {
+            _ if self.still => None,
+            Action::Preset(_) | Action::StartOver => Some(0),
+            Action::TakeOver(handover) if handover.model_of.is_none() => Some(handover.from_us),
+            _ => None,
         };
-        let plays = is_to_be_played && !self.still;
         let is_embedded_link = matches!(action, Action::OpenLink(Ok(_))) && page::is_embedded();
         let commands = match action {
             Action::DropNext => {
@@ -480,8 +480,8 @@ impl Lab {
             let mut view = self.view.borrow_mut();
             view.link_note.take_if(|note| matches!(note, LinkNote::Opened(_)));
             view.play_link();
-        } else if plays {
-            self.view.borrow_mut().playing = true;
+        } else if let Some(from_us) = plays_from_us {
+            self.view.borrow_mut().play_from(from_us);
         }
         self.send(commands);
         // A jump does not wait for the display.

@@ -424,7 +424,13 @@ impl View {
 
     /// Plays the first preset by itself, from just before its write until all have it.
     pub fn begin_show(&mut self) {
-        (self.playing, self.is_show, self.goal_us) = (true, true, Some(SHOW_FROM_US));
+        self.play_from(SHOW_FROM_US);
+        self.is_show = true;
+    }
+
+    /// Plays a run that has just begun, and skips what comes before this moment.
+    pub fn play_from(&mut self, from_us: u64) {
+        (self.playing, self.goal_us) = (self.has_run(), (from_us > 0).then_some(from_us));
     }
 
     /// Plays the run that a link has just opened from its start to the link's moment, in place of going there at once.

@@ -77,7 +77,7 @@ pub(in crate::live) fn handover(view: &View) -> Option<Handover> {
         counted(entries, "entry", "entries"),
     );
     let name = "As a live cluster".to_owned();
-    Some(Handover { name, setup, script: operations, model_of: Some(words) })
+    Some(Handover { name, setup, script: operations, from_us: 0, model_of: Some(words) })
 }
 
 /// Which simulated node stands for which member.
