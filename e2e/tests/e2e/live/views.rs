@@ -40,10 +40,12 @@ async fn every_view_shows_who_has_what_stands_under_a_key_and_has_no_barrier() {
     browser.text("[data-testid=live-caption]", |text| text == "4 of 4 have color").await;
     have(&browser, "yes", 4).await;
     // Of a member that does not answer it is not known, whatever it had.
-    kill(&cluster, 3).await;
+    let frozen = page::Stopped::new(&page::pid(&cluster, 3).await);
     set_in_page(&browser, "color", "red").await;
     have(&browser, "unknown", 1).await;
     have(&browser, "yes", 3).await;
+    drop(frozen);
+    kill(&cluster, 3).await;
     has_members(&browser, "down", 1).await;
     click(&browser, "live-member-n2").await;
     check(&browser, "live-table").await;
