@@ -260,7 +260,7 @@ pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
             in_field: is("input:not([type=range]), select, textarea, [contenteditable]"),
             on_button: is("button, a, summary"),
             target_id: target.as_ref().map(Element::id).unwrap_or_default(),
-            in_dialog: is("dialog"),
+            in_dialog: select("dialog[open]").is_some(),
         };
         if pressed(key) {
             event.prevent_default();
@@ -273,7 +273,7 @@ pub fn to_top() {
     window().scroll_to_with_x_and_y(0.0, 0.0);
 }
 
-/// Scrolls the page so far that the element that `css` selects begins no lower than its middle, if it is in sight at all.
+/// Scrolls the page so far that the element that `css` selects begins in its upper half, if it is shown at all.
 pub fn lift(css: &str) {
     let element = select(css);
     let (Some(element), Some(height)) = (element, window().inner_height().ok().and_then(|h| h.as_f64()))
@@ -281,9 +281,9 @@ pub fn lift(css: &str) {
         return;
     };
     let place = element.get_bounding_client_rect();
-    let below = place.top() - height / 2.0;
-    if place.height() > 0.0 && below > 0.0 {
-        window().scroll_by_with_x_and_y(0.0, below);
+    let outside = place.top() - place.top().clamp(0.0, height / 2.0);
+    if place.height() > 0.0 {
+        window().scroll_by_with_x_and_y(0.0, outside);
     }
 }
 

@@ -12,6 +12,7 @@ use crate::{
     browser::page,
     ui::{Notice, Tone},
 };
+use rumormill_core::NodeId;
 use yew::prelude::*;
 
 impl Live {
@@ -45,6 +46,12 @@ impl Live {
         html! { <>{ trouble }{ cluster }{ moved }{ unmade }</> }
     }
 
+    /// The members and where the page reaches them: where it did before, or else where other nodes do.
+    pub(super) fn reachable(&self, view: &View) -> Vec<(NodeId, AttrValue)> {
+        let members = status::reachable_members(view).into_iter();
+        members.map(|(id, at)| (id, self.reached.get(&at).cloned().unwrap_or(at))).collect()
+    }
+
     /// Goes back to the node that was observed when the chosen one cannot be.
     pub(super) fn go_back(&mut self, ctx: &Context<Self>) {
         let connection = self.session.connection();
@@ -54,7 +61,8 @@ impl Live {
         } else if let Some((why, Some(chosen))) = trouble
             && let Some(before) = self.back_to.take()
         {
-            let words = format!("{} You see the cluster as before.", why.explain(&chosen, &page::origin()));
+            let words = format!("You see the cluster as before. {}", why.explain(&chosen, &page::origin()));
+            self.reached.retain(|_, at| *at != chosen);
             self.unmade = Some(("No view from there", words.into()));
             self.look_through(&before, ctx);
         }
@@ -67,8 +75,10 @@ impl Live {
         let view = self.session.model().view.borrow();
         let Some(observed) = view.node().filter(|_| status::is_wanted(connection.phase())) else { return };
         if connection.is_live() && late_ms.is_none() {
-            if self.reached.as_ref().is_none_or(|(id, _)| id != observed) {
-                self.reached = connection.address().map(|address| (observed.clone(), address.label()));
+            let own = status::reachable_members(&view).into_iter().find(|(id, _)| id == observed);
+            if let Some(((_, own), address)) = own.zip(connection.address().map(NodeAddress::label)) {
+                self.reached.retain(|_, at| *at != address);
+                self.reached.insert(own, address.into());
             }
             if let Some(lost) = self.fallback.on_word(observed) {
                 (self.moved_from, self.is_dirty) = (Some((lost, view.told_at().0)), true);
@@ -78,13 +88,10 @@ impl Live {
             self.moved_from.take_if(|(lost, since_us)| reported_us(lost) > Some(*since_us));
             return;
         }
-        let members = status::reachable_members(&view);
+        let members = self.reachable(&view);
         let ids = members.iter().map(|(id, _)| id);
         let next = self.fallback.on_silence(observed, ids, late_ms.unwrap_or_default(), now_ms);
-        let address = next.map(|next| match &self.reached {
-            Some((id, at)) if id == next => at.clone(),
-            _ => members.iter().find(|(id, _)| id == next).map(|(_, at)| at.to_string()).unwrap_or_default(),
-        });
+        let address = members.iter().find(|(id, _)| Some(id) == next).map(|(_, at)| at.clone());
         drop(view);
         if let Some(address) = address.filter(|_| self.time == Time::Following) {
             self.look_through(&address, ctx);

@@ -35,7 +35,7 @@ use crate::{
     ui::Announcer,
 };
 use rumormill_api::Command;
-use rumormill_core::NodeId;
+use rumormill_core::{NodeId, ordered};
 use serde_json::{Map, Value};
 use std::{collections::VecDeque, rc::Rc};
 use web_sys::File;
@@ -246,11 +246,11 @@ pub struct Live {
     /// The address that was observed until the user chose another member: if that one does not let the page in, it goes
     /// back.
     pub(super) back_to: Option<String>,
-    /// Who spoke last, and where: a tunnel leads to it by another address than its own.
-    pub(super) reached: Option<(NodeId, String)>,
+    /// Where the page has reached nodes, by their own addresses: a tunnel leads to them by another one.
+    pub(super) reached: ordered::Map<AttrValue, AttrValue>,
     /// Does the focus go to the picture once there is one? The field in which it was goes away then.
     is_dialling: bool,
-    /// Was a member chosen, so that its card has to come in sight?
+    /// Was a member or a panel chosen, so that it has to come in sight?
     is_pointed: bool,
     /// Is the address of another node wanted, though one is connected?
     pub(super) is_elsewhere: bool,
@@ -304,7 +304,7 @@ impl Component for Live {
             fallback: Fallback::default(),
             moved_from: None,
             back_to: None,
-            reached: None,
+            reached: ordered::Map::new(),
             is_dialling: false,
             is_pointed: false,
             is_elsewhere: false,
@@ -397,7 +397,7 @@ impl Component for Live {
                 self.show_picture();
                 self.tell(ctx, true);
             }
-            Msg::Beside(what) => self.beside = what,
+            Msg::Beside(what) => (self.beside, self.is_pointed) = (what, true),
             Msg::Wide => self.is_wide = !self.is_wide,
             Msg::Hours(hours) => self.hours = hours,
             Msg::Steps => self.steps = !self.steps,

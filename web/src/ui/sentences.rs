@@ -3,7 +3,6 @@
 use crate::format::seconds;
 use rumormill_core::event::{Event, Fate, TraceEvent, TraceRecord};
 use rumormill_core::ordered::Map;
-use rumormill_core::store::Kind;
 use rumormill_core::{NodeId, Status};
 use serde::{Deserialize, Serialize};
 
@@ -108,8 +107,8 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     }
     let words = |(line, others): (&Line, u32)| match others {
         0 => line.clone(),
-        1 => Line { text: format!("{}, and one more", line.text), ..line.clone() },
-        _ => Line { text: format!("{}, and {others} more", line.text), ..line.clone() },
+        1 => Line { text: format!("{} · one more like it", line.text), ..line.clone() },
+        _ => Line { text: format!("{} · {others} more like it", line.text), ..line.clone() },
     };
     kept.into_iter().rev().take(count).map(words).collect()
 }
@@ -279,13 +278,10 @@ fn node_event(who: &str, event: &Event) -> String {
             format!("{}, incarnation {}", member(who, id, *status, *was), incarnation.0)
         }
         Event::Member { id, status, was, .. } => member(who, id, *status, *was),
-        Event::Changed { key, kind, from } => {
-            let what = if *kind == Kind::Counter { "counter" } else { "value" };
-            match from {
-                Some(from) => format!("{who} learned the {what} of “{key}” from {from}"),
-                None => format!("{who} changed the {what} of “{key}”"),
-            }
+        Event::Changed { key, from: Some(from), .. } => {
+            format!("{who} learned of a change to “{key}” from {from}")
         }
+        Event::Changed { key, from: None, .. } => format!("{who} changed “{key}”"),
         Event::NameTaken { kept: true, .. } => {
             format!("{who} found its name in use by a later node, and keeps it")
         }
@@ -363,6 +359,7 @@ fn few(nodes: &[NodeId]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rumormill_core::Kind;
     use rumormill_core::store::Key;
     use rumormill_core::{Cause, Instant, MessageKind};
 
@@ -392,7 +389,7 @@ mod tests {
         assert_eq!(check(lost, Topic::Loss, "n1 → n2: delta lost, at the cut").other, Some(id("n2")));
         let key = Key::new("color").expect("a valid key");
         let learned = Event::Changed { key, kind: Kind::Register, from: Some(id("n2")) };
-        check(TraceEvent::Node(learned), Topic::Change, "n1 learned the value of “color” from n2");
+        check(TraceEvent::Node(learned), Topic::Change, "n1 learned of a change to “color” from n2");
         let down = Event::Member {
             id: id("n9"),
             incarnation: Default::default(),
@@ -455,6 +452,6 @@ mod tests {
             line(20, "n1", "misses n4"),
         ];
         let told: Vec<String> = gathered(lines.iter(), 9).into_iter().map(|line| line.text).collect();
-        assert_eq!(told, ["n1 misses n4", "n3 crashed", "n1 misses n4, and 2 more"]);
+        assert_eq!(told, ["n1 misses n4", "n3 crashed", "n1 misses n4 · 2 more like it"]);
     }
 }

@@ -94,7 +94,7 @@ pub fn explained(strategy: Strategy) -> &'static str {
             "News goes at once to one's children in the tree. States are compared only where a link broke."
         }
         Strategy::Hybrid => {
-            "News goes at once to each node once: each message says up to whom its receiver tells others. And a random push-pull each interval for repair."
+            "The writer tells a few nodes, and each of them tells its share of the rest. Random comparisons repair what was lost."
         }
         Strategy::Plumtree => {
             "News floods the first time; links that bring it twice fall silent, until only a tree is left."

@@ -37,7 +37,7 @@ async fn every_view_shows_who_has_what_stands_under_a_key_and_has_no_barrier() {
     set_in_page(&browser, "color", "teal").await;
     browser.text("[data-testid=live-value-color]", |text| text == "teal").await;
     click(&browser, "live-who-color").await;
-    browser.text("[data-testid=live-caption]", |text| text == "4 of 4 have color").await;
+    browser.text("[data-testid=live-caption]", |text| text == "4 of 4 have “color”").await;
     have(&browser, "yes", 4).await;
     // Of a member that does not answer it is not known, whatever it had.
     let frozen = page::Stopped::new(&page::pid(&cluster, 3).await);

@@ -101,7 +101,7 @@ fn trouble(detail: &Detail) -> Html {
 fn knowledge(view: &View, detail: &Detail) -> Html {
     html! {
         <div class="knowledge">
-            <p class="field-hint" data-testid="node-news">{ news(detail, view.written_us(), view.replay.is_some()) }</p>
+            <p class="field-hint" data-testid="node-news">{ news(detail, view) }</p>
             if let Some(why) = &detail.why {
                 <p class="why" data-testid="why"><b>{ "Why not yet? " }</b>{ &why.because }</p>
                 <p class="why" data-testid="why-next"><b>{ "What brings it: " }</b>{ &why.next }</p>
@@ -152,13 +152,18 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
 
 /// How it learned of the write. Of a node without records a recording tells only what others had from it, and of a write
 /// without one only who had it when.
-fn news(detail: &Detail, since_us: Option<u64>, recorded: bool) -> String {
+fn news(detail: &Detail, view: &View) -> String {
+    let (since_us, recorded) = (view.written_us(), view.replay.is_some());
+    let is_unknown = view
+        .selected
+        .and_then(|node| view.marks.get(node as usize))
+        .is_some_and(|mark| mark.news == News::Unknown);
     let is_told = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {
         (Some((_, 0)), Some(_)) if !is_told => "The first that is known to have had the write.".to_owned(),
         (Some((_, 0)), Some(_)) => "The write was made here.".to_owned(),
         (Some((at_us, _)), Some(_)) if recorded => format!("Has the write since {}.", seconds(at_us)),
-        (None, Some(_)) if !is_told => "Not known to have the write.".to_owned(),
+        (None, Some(_)) if !is_told || is_unknown => "Not known to have the write.".to_owned(),
         (Some((at_us, hops)), Some(since)) => {
             format!("Learned the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
         }

@@ -25,7 +25,7 @@ pub const NODE_FIELDS: &[RowField<Row>] = &[
         _ => "–".into(),
     }),
     Field::new("keys", |row| row.told.then(|| row.keys.to_string())).count("Keys"),
-    Field::new("members_active", |row| row.told.then(|| row.active.to_string())).count("Sees alive"),
+    Field::new("members_active", |row| row.told.then(|| row.active.to_string())).count("Sees active"),
     Field::new("links", |row| row.told.then(|| row.links.to_string())).count("Links"),
     Field::new("sent", |row| row.told.then(|| row.sent.to_string())).count("Sent"),
     Field::new("throttled", |row| row.told.then(|| row.throttled.to_string())).count("Delayed"),

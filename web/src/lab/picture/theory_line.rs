@@ -1,7 +1,7 @@
 //! The curve that theory expects for a strategy, beside the measured one, with its formula and its assumptions. The
 //! formulas are the simulator's; the way between start and end is the mean of the same models.
 
-use crate::format::group;
+use crate::format::{counted, group};
 use rumormill_core::broadcast::sender;
 use rumormill_core::{Mode, Strategy, Tuning};
 use rumormill_sim::{Network, theory};
@@ -55,7 +55,11 @@ fn ranges(nodes: u32, network: &Network, mut caveats: Vec<&'static str>) -> Theo
     caveats.push(OF_EACH_HOP);
     TheoryLine {
         points: (0..=most).map(|hop| (u64::from(hop) * latency_us, reached(hop))).collect(),
-        summary: format!("Hybrid: {most} hops, {} with state", group(u64::from(nodes) - 1)),
+        summary: format!(
+            "Hybrid: {}, {} with state",
+            counted(most as usize, "hop", "hops"),
+            group(u64::from(nodes) - 1)
+        ),
         formula: "Each message says up to which node its receiver has to tell others. So each of n nodes is told once, within ⌈log₁₀ n⌉ hops.",
         caveats,
     }
@@ -83,7 +87,8 @@ fn tree(
     Some(TheoryLine {
         points,
         summary: format!(
-            "Tree: {hops} hops, ≤ {} with state",
+            "Tree: {}, ≤ {} with state",
+            counted(hops as usize, "hop", "hops"),
             group(theory::tree_messages(nodes, tuning.arity))
         ),
         formula: "Every node hands news to its k children, so n nodes are reached within ⌈log n / log k⌉ hops.",

@@ -1,5 +1,6 @@
 //! The data of the charts: points of a run at a resolution that the screen can show, and what was done when. Pure.
 
+use crate::lab::wire::operation::is_write;
 use crate::lab::wire::protocol::{Operation, Sample};
 
 /// Most points kept. Beyond, every other one goes: twice what a wide screen has pixels.
@@ -25,22 +26,31 @@ impl Series {
 
     /// Adds what came.
     pub fn extend(&mut self, samples: &[Sample], operations: &[(u64, Operation)]) {
-        self.samples.extend_from_slice(samples);
-        if self.samples.len() > SAMPLES_MAX {
-            let mut at = 0;
-            // The newest stays, so that what is shown ends now.
-            let last = self.samples.len() - 1;
-            let (keeps_steps, mut informed) = (self.keeps_steps, 0);
-            self.samples.retain(|sample| {
-                at += 1;
-                let is_step = std::mem::replace(&mut informed, sample.informed) != sample.informed;
-                at % 2 == 1 || at == last + 1 || (keeps_steps && is_step)
-            });
-        }
         if !operations.is_empty() {
             self.operations.extend_from_slice(operations);
             self.forget_operations();
         }
+        self.samples.extend_from_slice(samples);
+        if self.samples.len() > SAMPLES_MAX {
+            self.thin();
+        }
+    }
+
+    /// Drops every other point. The newest stays, so that what is shown ends now; and so do those between which the cost
+    /// of a write is counted.
+    fn thin(&mut self) {
+        let mut writes = self.operations.iter().filter(|(_, operation)| is_write(operation)).peekable();
+        let (count, mut at, mut informed, mut written_us) = (self.samples.len(), 0, 0, None);
+        self.samples.retain(|sample| {
+            at += 1;
+            let is_step = std::mem::replace(&mut informed, sample.informed) != sample.informed;
+            let mut is_bound =
+                written_us.take_if(|us| *us < sample.at_us && sample.informed == sample.up).is_some();
+            while let Some((us, _)) = writes.next_if(|(us, _)| *us <= sample.at_us) {
+                (written_us, is_bound) = (Some(*us), true);
+            }
+            at % 2 == 1 || at == count || is_bound || (self.keeps_steps && is_step)
+        });
     }
 
     /// Forgets the oldest operations that are too many. What is in force follows from all that was ever set, so those operations
@@ -113,6 +123,17 @@ mod tests {
         assert!(series.samples().is_sorted_by_key(|sample| sample.at_us));
         assert_eq!(series.samples()[0].at_us, 0);
         assert_eq!(series.samples().last().map(|sample| sample.at_us), Some(99_999_000));
+    }
+
+    #[test]
+    fn what_a_write_cost_stays_exact_in_a_long_run() {
+        let write = Operation::Write { node: 0, key: "k".into(), value: "v".into() };
+        let mut series = Series::default();
+        series.extend(&[], &[(101_000, write)]);
+        for at in 0..50_000 {
+            series.extend(&[Sample { informed: if at < 112 { 1 } else { 9 }, up: 9, ..sample(at, at) }], &[]);
+        }
+        assert_eq!(series.around(101_000, 112_000).map(|(a, b)| b.messages - a.messages), Some(11));
     }
 
     #[test]

@@ -320,10 +320,11 @@ impl Around {
                     self.services = Some(Rc::new(list.services));
                 }
             }
-            Question::Incidents(source, _) => {
+            Question::Incidents(source, member) => {
                 let told = &mut self.remembered.incidents[source as usize];
                 if let Ok(IncidentList { incidents }) = read(value) {
                     *told = Some(shared(told.as_ref(), incidents));
+                    self.remembered.witnesses[source as usize] = Some(member);
                 }
             }
             Question::Minutes(source, _) => {

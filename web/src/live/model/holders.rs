@@ -106,9 +106,9 @@ impl Sought {
                 0 => String::new(),
                 _ => format!("; {yes} still {} what stood there", verb(yes, "reads", "read")),
             };
-            format!("{no} of {all} {} nothing under {key}{still}", verb(no, "reads", "read"))
+            format!("{no} of {all} {} nothing under “{key}”{still}", verb(no, "reads", "read"))
         } else {
-            format!("{yes} of {all} {} {key}", verb(yes, "has", "have"))
+            format!("{yes} of {all} {} “{key}”", verb(yes, "has", "have"))
         };
         let unknown = of(News::Unknown).count();
         if unknown > 0 {
@@ -189,7 +189,7 @@ mod tests {
         assert_eq!(["c", "d"].map(|name| has(&sought, name)), [News::Has, News::Unknown], "d told too early");
         sought.take(id("d"), Ok(Versions::new()), 3_000);
         assert_eq!(has(&sought, "d"), News::Lacks);
-        assert_eq!(sought.words(&view), "3 of 4 have k");
+        assert_eq!(sought.words(&view), "3 of 4 have “k”");
     }
 
     fn without(view: &mut View, now_ms: u64) {
@@ -219,7 +219,7 @@ mod tests {
         let mut view = view();
         let mut sought = Sought::new("k".to_owned());
         let is = |sought: &Sought, view: &View, expected: &str| assert_eq!(sought.words(view), expected);
-        let unknown = "2 of 4 have k; of 2 members it is not known: ";
+        let unknown = "2 of 4 have “k”; of 2 members it is not known: ";
         is(&sought, &view, &format!("{unknown}c has not told yet, d has not told yet"));
         sought.take(id("c"), read("v0"), 1_500);
         sought.take(id("d"), Err("d did not answer within 3 s".to_owned()), 4_000);
@@ -227,7 +227,7 @@ mod tests {
         let members = ["e", "f"].map(|name| MemberView { address: None, ..member(name, Status::Alive) });
         view.apply(update(4, status("a", 5), members.to_vec()), 4_500);
         sought.take(id("c"), read("v1"), 5_000);
-        let expected = "3 of 6 have k; of 3 members it is not known: d did not answer within 3 s, e has no address \
+        let expected = "3 of 6 have “k”; of 3 members it is not known: d did not answer within 3 s, e has no address \
             to be asked at, and 1 more";
         is(&sought, &view, expected);
         view.around.is_versions_refused = true;
@@ -244,10 +244,10 @@ mod tests {
             ["a", "b", "c", "d"].map(|of| sought.has(view, &view.members[&id(of)]))
         };
         assert_eq!(all(&sought, &view), [News::Lacks; 4]);
-        assert_eq!(sought.words(&view), "4 of 4 read nothing under gone");
+        assert_eq!(sought.words(&view), "4 of 4 read nothing under “gone”");
         sought.take(id("d"), read("v1"), 3_000);
         assert_eq!(all(&sought, &view), [News::Lacks, News::Lacks, News::Lacks, News::Has]);
-        assert_eq!(sought.words(&view), "3 of 4 read nothing under gone; 1 still reads what stood there");
+        assert_eq!(sought.words(&view), "3 of 4 read nothing under “gone”; 1 still reads what stood there");
         view.apply(update(3, status("a", 6), vec![]), 3_500);
         assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Unknown, "its store is another now");
     }

@@ -25,6 +25,8 @@ pub enum Source {
 pub struct Remembered {
     /// Incidents; none from a node that has not told, or is too old to.
     pub incidents: [Option<Rc<Vec<IncidentView>>>; 2],
+    /// Who told them.
+    pub witnesses: [Option<NodeId>; 2],
     /// Minutes, oldest first.
     pub minutes: [Rc<Vec<MinuteView>>; 2],
     /// What happened at the observed node before the page watched, oldest first; none before it told.
@@ -66,6 +68,12 @@ impl Remembered {
             .find(|it| it.node == *id && it.service.is_none() && it.until_us.is_none())
     }
 
+    /// An incident in a sentence, without the time at which it began.
+    pub fn sentence(&self, incident: &IncidentView, now_us: u64) -> String {
+        let is_own = self.incidents[0].iter().flat_map(|own| own.iter()).any(|own| is_same(own, incident));
+        sentence(incident, self.witnesses[usize::from(!is_own)].as_ref(), now_us)
+    }
+
     /// The minutes of the observed node, and before them those of the other one.
     pub fn minutes(&self) -> impl Iterator<Item = &MinuteView> + Clone {
         let first_us = self.minutes[0].first().map_or(u64::MAX, |first| first.until_us);
@@ -87,17 +95,24 @@ pub fn is_open(incident: &IncidentView) -> bool {
     incident.until_us.is_none() && incident.state != "left"
 }
 
-/// An incident in a sentence, without the time at which it began.
-pub fn sentence(incident: &IncidentView, now_us: u64) -> String {
+fn sentence(incident: &IncidentView, witness: Option<&NodeId>, now_us: u64) -> String {
     let IncidentView { node, service, state, reason, since_us, began_earlier, until_us, then } = incident;
     let who = service.as_ref().map_or_else(|| node.to_string(), |service| format!("{service} on {node}"));
-    let lasted = age(until_us.unwrap_or(now_us).saturating_sub(*since_us) / 1_000);
+    let lasted = match until_us.unwrap_or(now_us).saturating_sub(*since_us) / 1_000 {
+        0..100 => "a moment".to_owned(),
+        ms => age(ms),
+    };
+    let witness = witness.map_or("a member", NodeId::as_str);
     let lasted = if *began_earlier { format!("at least {lasted}") } else { lasted };
     let why = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
     let state = if state == "suspect" { "suspected" } else { state };
     match (state, then.as_deref()) {
         ("left", None) => format!("{who} left {lasted} ago"),
         ("left", Some(_)) => format!("{who} left, and came back after {lasted}"),
+        // It was never restarted, and others may have reached it all the time.
+        ("down", Some("alive")) => {
+            format!("{witness} could not reach {who} for {lasted}{why}: a cut or a freeze")
+        }
         (_, None) => format!("{who} has been {state} for {lasted}{why}"),
         (_, Some("left")) => format!("{who} was {state} for {lasted}{why}, then given up"),
         (_, Some(then)) => format!("{who} was {state} for {lasted}{why}, then {then}"),
@@ -123,6 +138,21 @@ mod tests {
     }
 
     #[test]
+    fn after_a_cut_each_side_says_whom_it_could_not_reach() {
+        let cut = |node| {
+            Some(Rc::new(vec![IncidentView { then: Some("alive".into()), ..down(node, 10, Some(30), "") }]))
+        };
+        let witnesses = ["a", "b"].map(|name| Some(id(name)));
+        let remembered = Remembered { incidents: ["b", "a"].map(cut), witnesses, ..Remembered::default() };
+        let said: Vec<_> = remembered.incidents().iter().map(|it| remembered.sentence(it, 0)).collect();
+        assert_eq!(
+            said,
+            ["a could not reach b", "b could not reach a"]
+                .map(|it| format!("{it} for 20 s: a cut or a freeze"))
+        );
+    }
+
+    #[test]
     fn the_oldest_member_tells_what_was_before_the_observed_one_started() {
         let own = vec![
             IncidentView { began_earlier: true, ..down("c", 100, None, "") },
@@ -130,7 +160,7 @@ mod tests {
         ];
         let mut remembered = Remembered { incidents: [Some(Rc::new(own)), None], ..Remembered::default() };
         let said = |remembered: &Remembered| {
-            remembered.incidents().iter().map(|it| sentence(it, 130_000_000)).collect::<Vec<_>>()
+            remembered.incidents().iter().map(|it| remembered.sentence(it, 130_000_000)).collect::<Vec<_>>()
         };
         assert_eq!(said(&remembered)[0], "c has been down for at least 30 s");
         let oldest = vec![

@@ -1,5 +1,5 @@
-//! The dialog that changes how members gossip while they run: what is typed becomes the fields that changed and no
-//! others. What each node answers is shown.
+//! The dialog that changes how members gossip while they run: one node is sent the fields that changed, all members
+//! are sent all that the form shows. What each node answers is shown.
 
 use crate::lab::wire::setup::{Edit, Field, Setup};
 use crate::live::panel::write_form::receipt;
@@ -13,15 +13,25 @@ use yew::prelude::*;
 /// What the dialog's fields hold.
 #[derive(Debug, Clone)]
 struct Draft {
+    /// What the node had when the form was filled.
+    tuning: Tuning,
     setup: Setup,
     /// The log's filter, if the node lets it be changed.
     log: Option<String>,
+    /// A member that does not let it be changed refuses all that comes with it.
+    is_log_edited: bool,
     everywhere: bool,
 }
 
 impl Draft {
     fn new(tuning: &Tuning, log: Option<&str>) -> Self {
-        Self { setup: Setup::default().with_tuning(tuning), log: log.map(str::to_owned), everywhere: false }
+        Self {
+            tuning: *tuning,
+            is_log_edited: false,
+            setup: Setup::default().with_tuning(tuning),
+            log: log.map(str::to_owned),
+            everywhere: false,
+        }
     }
 
     /// Whoever comes back to the node's own kind of limiter finds its numbers again.
@@ -35,10 +45,14 @@ impl Draft {
 
     /// The fields that are to be changed, or what is wrong with one of them.
     fn changes(&self, before: &Self) -> Result<Map<String, Value>, String> {
-        let changed = self.values().into_iter().zip(before.values()).filter(|(now, before)| now != before);
+        let in_force = serde_json::to_value(before.tuning).expect("a tuning is plain data");
         let mut changes = Map::new();
-        for ((name, value), _) in changed {
-            changes.insert(name.to_owned(), value?);
+        for ((name, value), (_, old)) in self.values().into_iter().zip(before.values()) {
+            if value != old || (name == "log" && self.is_log_edited && self.everywhere) {
+                changes.insert(name.to_owned(), value?);
+            } else if let Some(value) = in_force.get(name).filter(|_| self.everywhere) {
+                changes.insert(name.to_owned(), value.clone());
+            }
         }
         if changes.is_empty() { Err("Nothing is changed yet.".to_owned()) } else { Ok(changes) }
     }
@@ -99,7 +113,7 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
         set_error.set(None);
         match message {
             Msg::Edit(edit) => now.edit(edit, &before),
-            Msg::Log(log) => now.log = Some(log),
+            Msg::Log(log) => (now.log, now.is_log_edited) = (Some(log), true),
             Msg::Everywhere(everywhere) => now.everywhere = everywhere,
             Msg::Apply => match now.changes(&before) {
                 Ok(changes) => on_tune.emit((members[..count].to_vec(), changes)),
@@ -109,8 +123,10 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
         draft.change(|draft| *draft = Some(now));
     });
     let form = Form { prefix: "live-config-", setup: &now.setup, on: on.reform(Msg::Edit) };
-    let scope =
-        format!("For all {} members that can be asked, not only {}", props.members.len(), status.node);
+    let scope = format!(
+        "Give these settings to all {} members that can be asked (the log only if you edit it)",
+        props.members.len()
+    );
     html! {
         <Dialog title={format!("Configuration of {}", status.node)} testid="live-configure" onclose={props.onclose.clone()}>
             { form.strategy() }
@@ -179,6 +195,17 @@ mod tests {
         assert!(changes(&[typed(Field::Fanout, "many")]).is_err_and(|why| why.contains("many")));
         let [info, debug] = ["info", "debug"].map(|log| Draft::new(&Tuning::default(), Some(log)));
         assert_eq!(debug.changes(&info).map(Value::Object), Ok(json!({ "log": "debug" })));
+    }
+
+    #[test]
+    fn all_members_get_all_that_the_form_shows() {
+        let tuning = Tuning { fanout: 3, limiter: LimiterConfig::RIAK, ..Tuning::default() };
+        let before = Draft::new(&tuning, Some("info"));
+        let sent = Draft { everywhere: true, ..before.clone() }.changes(&before).expect("others may differ");
+        assert_eq!(
+            (&sent["fanout"], &sent["limiter"], sent.get("log")),
+            (&json!(3), &json!(tuning.limiter), None)
+        );
     }
 
     #[test]

@@ -1,10 +1,10 @@
-//! The bar of time for hours: how many members were up in each minute that nodes remember, and where incidents began. Of those
+//! The bar of time for hours: how many members were up at the end of each minute that nodes remember, and where incidents began. Of those
 //! minutes only counts are known, so the slider tells them and leaves the rest of the page as it is.
 
 use crate::format::{bytes, counted};
 use crate::live::course::{self, curve};
 use crate::live::model::time::percent;
-use crate::live::model::{remembered, words};
+use crate::live::model::words;
 use crate::live::session::Model;
 use crate::ui::time_bar::{mark, slider};
 use rumormill_api::MinuteView;
@@ -40,11 +40,13 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
     let incidents = view.around.remembered.incidents();
     // A step of the slider may be several minutes under a finger.
     let reach_us = MINUTE_US.max(steps * MINUTE_US / 200);
-    if let Some(incident) = incidents.iter().find(|incident| incident.since_us.abs_diff(at_us) <= reach_us) {
+    let near = incidents.iter().filter(|incident| incident.since_us.abs_diff(at_us) <= reach_us);
+    if let Some(nearest) = near.clone().min_by_key(|incident| incident.since_us.abs_diff(at_us)) {
         said += &format!(
-            " Near it, at {}: {}.",
-            words::when(incident.since_us, now_us),
-            remembered::sentence(incident, now_us)
+            " {} near it, the nearest at {}: {}.",
+            counted(near.count(), "incident", "incidents"),
+            words::when(nearest.since_us, now_us),
+            view.around.remembered.sentence(nearest, now_us)
         );
     }
     let marks = incidents
@@ -64,7 +66,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
 
 fn sentence(minute: &MinuteView, now_us: u64) -> String {
     format!(
-        "The minute until {}: {} up, {}, {} sent, {}.",
+        "The minute until {}: {} up at its end, {}, {} sent, {}.",
         words::when(minute.until_us, now_us),
         counted(minute.members_active as usize, "member", "members"),
         counted(minute.writes as usize, "write", "writes"),

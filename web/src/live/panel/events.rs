@@ -100,7 +100,7 @@ fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };
     let all = remembered.incidents();
     let lines = all.iter().zip(0..).filter_map(|(incident, key)| {
-        let (time, text) = (words::when(incident.since_us, now_us), remembered::sentence(incident, now_us));
+        let (time, text) = (words::when(incident.since_us, now_us), remembered.sentence(incident, now_us));
         let kind = if remembered::is_open(incident) { "ongoing" } else { "over" };
         filter.finds(&text).then(|| row(key, kind, time, text, None))
     });

@@ -65,7 +65,7 @@ fn row(service: &ServiceView) -> Html {
     }
 }
 
-/// Down, then degraded, then up; each by node and name.
+/// Down, then degraded, then up; each by name and node.
 fn sorted(services: &[ServiceView]) -> Vec<&ServiceView> {
     let rank = |health: Health| match health {
         Health::Down => 0,
@@ -73,7 +73,7 @@ fn sorted(services: &[ServiceView]) -> Vec<&ServiceView> {
         Health::Up => 2,
     };
     let mut sorted: Vec<_> = services.iter().collect();
-    sort_by(&mut sorted, |a, b| rank(a.health).cmp(&rank(b.health)));
+    sort_by(&mut sorted, |a, b| (rank(a.health), &a.name).cmp(&(rank(b.health), &b.name)));
     sorted
 }
 

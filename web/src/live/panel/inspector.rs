@@ -115,7 +115,7 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
     let mut add = |name: &'static str, value: String| facts.push((name, value));
     if row.health.is_active() {
         add("Knows", row.knowledge.words());
-        add("Sees alive", sees(row));
+        add("Sees active", sees(row));
     }
     if let Some(age_ms) = row.report_age_ms {
         add("Last report", format!("{} ago", age(age_ms)));

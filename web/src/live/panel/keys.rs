@@ -149,7 +149,7 @@ fn entry_row(
         <key={format!("{} {}", seen.kind, seen.key)}>
             <tr class={classes!("entry", is_fresh.then_some("is-fresh"))} data-testid="live-entry" data-key={seen.key.clone()}>
                 <td class="mono" onclick={&toggle}>{ one_line(&shown_key(&seen.key)) }</td>
-                <td class="sub">{ type_word(seen) }</td>
+                <td class="sub">{ type_word(seen) }{ left_ms.map(|_| ", expires") }</td>
                 <td class="mono">
                     <button type="button" class="text-button entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
                         data-testid={format!("live-value-{}", seen.key)}>{ in_order(seen, &line) }</button>

@@ -24,7 +24,7 @@ pub(crate) const MEMBER_FIELDS: &[RowField<MemberRow>] = &[
     Field::new("unanswered_ms", |row| Some(row.unanswered_ms?.to_string())),
     Field::new("knows", |row| Some(row.knowledge.words())).shown("Knows", knows),
     Field::new("holds_active", |row| Some(row.sees?.0.to_string()))
-        .shown("Sees alive", |row| sees(row).into()),
+        .shown("Sees active", |row| sees(row).into()),
     Field::new("holds_known", |row| Some(row.sees?.1.to_string())),
     Field::new("report_age_ms", |row| Some(row.report_age_ms?.to_string()))
         .shown("Last report", |row| row.report_age_ms.map_or("–".to_owned(), |ms| age(ms) + " ago").into()),
@@ -61,6 +61,9 @@ pub(in crate::live) fn MembersTable(props: &MembersProps) -> Html {
     match props.back.clone() {
         Some(back) => html! {
             <Panel title="Members" testid="live-member-list" class="live-member-list" scrolls=true actions={html! { <>{ search }{ back }</> }}>
+                if let Some(sought) = &view.around.sought {
+                    <p class="field-hint">{ sought.words(&view) }</p>
+                }
                 { table }
             </Panel>
         },

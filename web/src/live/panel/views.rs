@@ -7,7 +7,6 @@ use crate::live::model::state::{Revisions, View};
 use crate::live::panel::beliefs::BeliefsMatrix;
 use crate::live::panel::connect_bar::seen_from;
 use crate::live::panel::members::MembersTable;
-use crate::live::panel::status;
 use crate::live::picture::{input::tree_of_strategy, view::PictureView};
 use crate::live::place::{Live, Msg};
 use crate::live::session::Model;
@@ -62,7 +61,7 @@ impl Live {
             <section class={classes!("panel", "lab-picture", "live-picture", scrolls)} id={PICTURE_ID} tabindex="-1" aria-label="Members"
                 data-testid="live-members">
                 <header class="picture-head">
-                    { seen_from(status::reachable_members(&view), seen_through, link.callback(Msg::ConnectTo),
+                    { seen_from(self.reachable(&view), seen_through, link.callback(Msg::ConnectTo),
                         link.callback(|()| Msg::Elsewhere)) }
                     <div class="view-options" data-testid="live-options">
                         { self.by_key(ctx, model) }
@@ -100,7 +99,7 @@ impl Live {
             ctx.link().callback(|value: String| Msg::Seek(value.strip_prefix('=').map(str::to_owned)));
         let value = |key: &str| ["=", key].concat();
         let keys = key_choices(&view, self.sought.as_deref()).into_iter().map(|key| (value(&key), key));
-        let choices = [(String::new(), "the latest write".to_owned())].into_iter().chain(keys).collect();
+        let choices = [(String::new(), "the last write seen".to_owned())].into_iter().chain(keys).collect();
         who_has("live-by-key", self.sought.as_deref().map(value), choices, onchange)
     }
 

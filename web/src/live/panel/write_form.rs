@@ -20,6 +20,9 @@ pub(in crate::live) const CONTENT_ID: &str = "live-write-content";
 /// How many of the latest requests are shown.
 const FATES_MAX: usize = 3;
 
+/// Up to this length key and value stand side by side.
+const SHORT_BYTES_MAX: usize = 20;
+
 /// A year, as nodes allow.
 const TTL_S_MAX: u64 = 365 * 24 * 3_600;
 
@@ -44,7 +47,9 @@ pub(in crate::live) struct Draft {
     content: String,
     /// What stood there when somebody began to edit it, or wrote it from here.
     stood: Option<Value>,
-    /// Empty for a value that stays; none where the key did not expire either.
+    /// How long that had left.
+    stood_ms: Option<u64>,
+    /// Empty for a value that stays; none for one that expires when the present one does.
     ttl_s: Option<String>,
 }
 
@@ -56,7 +61,7 @@ impl Draft {
             return Self { verb: Verb::Insert, key, ..Self::default() };
         }
         let (content, stood) = (typed(&entry.value), Some(entry.value.clone()));
-        Self { verb: Verb::Set, key, content, stood, ttl_s: left_s(entry, now_us) }
+        Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ttl_s: None }
     }
 
     fn has_lines(&self) -> bool {
@@ -68,14 +73,17 @@ impl Draft {
         if view.register(&self.key).is_some() { &self.key } else { self.key.trim() }.to_owned()
     }
 
-    /// How long the value has left that this would replace, if it expires.
-    fn left_s(&self, view: &View, now_ms: u64) -> Option<String> {
-        let entry = view.entries.get(&(self.meant_key(view), Kind::Register))?;
-        left_s(&entry.view, view.node_clock_us(now_ms)).filter(|_| self.verb == Verb::Set)
+    /// How long the value has left that this would replace. One that expired while it was edited must not stay for ever.
+    fn left_ms(&self, view: &View, now_ms: u64) -> Option<u64> {
+        let entry = view.entries.get(&(self.meant_key(view), Kind::Register));
+        entry
+            .map_or(self.stood_ms, |entry| left_ms(&entry.view, view.node_clock_us(now_ms)))
+            .filter(|_| self.verb == Verb::Set)
     }
 
-    fn ttl_ms(&self) -> Result<Option<u64>, String> {
-        match self.ttl_s.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(str::parse) {
+    fn ttl_ms(&self, view: &View, now_ms: u64) -> Result<Option<u64>, String> {
+        let Some(text) = &self.ttl_s else { return Ok(self.left_ms(view, now_ms)) };
+        match Some(text.trim()).filter(|text| !text.is_empty()).map(str::parse) {
             None => Ok(None),
             Some(Ok(seconds @ 1..=TTL_S_MAX)) => Ok(Some(seconds * 1_000)),
             Some(_) => Err("A value expires in whole seconds, from 1 up to a year.".to_owned()),
@@ -105,6 +113,15 @@ impl Draft {
                     ));
                 }
                 let value = value_from(content);
+                let was_json = now.is_some_and(|now| now.is_object() || now.is_array());
+                if was_json
+                    && is_like_json(content)
+                    && let Err(why) = serde_json::from_str::<Value>(content)
+                {
+                    return Err(format!(
+                        "This is not valid JSON: {why}. To store a text, write it as a JSON text in quotes."
+                    ));
+                }
                 *stood = stood.is_some().then(|| value.clone());
                 Ok(Command::Set { key, value })
             }
@@ -118,8 +135,12 @@ impl Draft {
     }
 }
 
-fn left_s(entry: &EntryView, now_us: u64) -> Option<String> {
-    Some(entry.expires_us?.saturating_sub(now_us).div_ceil(1_000_000).max(1).to_string())
+fn left_ms(entry: &EntryView, now_us: u64) -> Option<u64> {
+    Some((entry.expires_us?.saturating_sub(now_us) / 1_000).max(1))
+}
+
+fn is_like_json(text: &str) -> bool {
+    text.trim_start().starts_with(['{', '['])
 }
 
 /// What the form holds, and why it was not sent.
@@ -132,18 +153,17 @@ pub(super) fn write_form(
     on_ask: &Callback<Write>,
 ) -> Html {
     let edited = |edit: fn(&mut Draft, String)| {
-        let (state, model) = (state.clone(), model.clone());
+        let state = state.clone();
         Callback::from(move |text| {
             state.change(|(draft, error)| {
                 edit(draft, text);
-                draft.ttl_s =
-                    draft.ttl_s.take().or_else(|| draft.left_s(&model.view.borrow(), model.now_ms()));
                 *error = None;
             })
         })
     };
     let typed = |edit| edited(edit).reform(|event: InputEvent| element::value(&event));
-    let on_key = typed(|draft, key| (draft.key, draft.stood, draft.ttl_s) = (key, None, None));
+    let on_key =
+        typed(|draft, key| (draft.key, draft.stood, draft.stood_ms, draft.ttl_s) = (key, None, None, None));
     let on_kind = edited(|draft, word| {
         let (verb, content) = match word.as_str() {
             "add" => (Verb::Add, "1"),
@@ -158,13 +178,17 @@ pub(super) fn write_form(
         Callback::from(move |event: SubmitEvent| {
             event.prevent_default();
             let mut draft = state.get().0.clone();
-            let write = draft.ttl_ms().and_then(|ttl_ms| Ok((draft.ask(&model.view.borrow())?, ttl_ms)));
+            let write = draft
+                .ttl_ms(&model.view.borrow(), model.now_ms())
+                .and_then(|ttl_ms| Ok((draft.ask(&model.view.borrow())?, ttl_ms)));
             let error = write.map(|write| on_ask.emit(write)).err();
             state.change(|state| *state = (draft, error));
         })
     };
     let ((draft, error), view) = (state.get().clone(), model.view.borrow());
     let has_lines = draft.has_lines();
+    let is_long = has_lines || draft.key.len().max(draft.content.len()) > SHORT_BYTES_MAX;
+    let left_s = draft.left_ms(&view, model.now_ms()).map(|ms| ms.div_ceil(1_000).to_string());
     let onkeydown = Callback::from(move |event: KeyboardEvent| element::submit_by_enter(&event, has_lines));
     let (kind, content_label, placeholder, verb) = match draft.verb {
         Verb::Set => ("set", "Value", "value", "Set"),
@@ -176,19 +200,19 @@ pub(super) fn write_form(
             <Segmented label="What to write" name="live-write" value={kind} wide=true onchange={on_kind}
                 choices={vec![Choice::new("set", "Set a key"), Choice::new("add", "Count"),
                     Choice::new("insert", "Put into a set")]} />
-            <div class="write-fields">
+            <div class={classes!("write-fields", is_long.then_some("is-long"))}>
                 <input class="input mono" type="text" id={WRITE_ID} aria-label="Key" placeholder="key" value={draft.key.clone()}
                     oninput={on_key} autocomplete="off" autocapitalize="off" spellcheck="false"
                     data-testid="live-key" aria-describedby="live-write-help" />
-                <textarea class="input mono" id={CONTENT_ID} rows="1" aria-label={content_label} {placeholder} value={draft.content.clone()}
+                <textarea class="input mono" id={CONTENT_ID} rows="1" dir={if is_like_json(&draft.content) { "ltr" } else { "auto" }} aria-label={content_label} {placeholder} value={draft.content.clone()}
                     oninput={typed(|draft, text| draft.content = text)} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false"
                     inputmode={if kind == "add" { "numeric" } else { "text" }}
                     data-testid="live-content" aria-describedby="live-write-help" />
                 <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!can_write}
                     testid="live-write-send" />
             </div>
-            if draft.ttl_s.is_some() || draft.left_s(&view, model.now_ms()).is_some() {
-                <TextField label="Expires in" id="live-ttl" unit="s" is_number=true value={draft.ttl_s.clone().unwrap_or_default()}
+            if let Some(value) = draft.ttl_s.clone().or(left_s) {
+                <TextField label="Expires in" id="live-ttl" unit="s" is_number=true {value}
                     hint="Leave it empty for a value that stays." oninput={edited(|draft, text| draft.ttl_s = Some(text))} />
             }
             if let Some(words) = error {
@@ -293,15 +317,31 @@ mod tests {
         Draft { verb, key: key.to_owned(), content: content.to_owned(), ..Draft::default() }
     }
 
+    fn holding(entry: EntryView) -> View {
+        let mut view = View::default();
+        let (status, entries) = (Box::new(status("a", 1)), vec![entry]);
+        view.apply(ServerMessage::Update { at_us: 0, status, members: vec![], entries, gone: vec![] }, 0);
+        view
+    }
+
     #[test]
-    fn editing_a_key_begins_with_the_time_that_it_has_left() {
+    fn an_edited_value_expires_when_the_old_one_would_have() {
         let lease = EntryView { expires_us: Some(90_000_000), ..entry("lease", 1) };
-        assert_eq!(Draft::editing(&lease, 30_500_000).ttl_ms(), Ok(Some(60_000)));
-        assert_eq!(Draft::editing(&lease, 99_000_000).ttl_ms(), Ok(Some(1_000)), "never for ever");
-        assert_eq!(Draft::editing(&entry("k", 1), 0).ttl_ms(), Ok(None));
-        let typed = |text: &str| Draft { ttl_s: Some(text.to_owned()), ..Draft::default() }.ttl_ms();
+        let (draft, view) = (Draft::editing(&lease, 0), holding(lease));
+        assert_eq!(draft.ttl_ms(&view, 15_000), Ok(Some(75_000)));
+        assert_eq!(draft.ttl_ms(&View::default(), 99_000), Ok(Some(90_000)), "never for ever");
+        assert_eq!(Draft::editing(&entry("k", 1), 0).ttl_ms(&view, 0), Ok(None));
+        let typed = |text: &str| Draft { ttl_s: Some(text.to_owned()), ..draft.clone() }.ttl_ms(&view, 0);
         assert_eq!(typed(" "), Ok(None));
         assert!(["0", "-1", "soon", "18446744073709551615"].into_iter().all(|text| typed(text).is_err()));
+    }
+
+    #[test]
+    fn a_slip_does_not_turn_json_into_a_text() {
+        let view = holding(EntryView { value: json!({"id": 1}), ..entry("k", 0) });
+        assert!(draft(Verb::Set, "k", r#"{"id":1,}"#).ask(&view).is_err_and(|why| why.contains("column 9")));
+        assert!(draft(Verb::Set, "k", "plain").ask(&view).is_ok());
+        assert!(draft(Verb::Set, "other", "[draft] title").ask(&view).is_ok());
     }
 
     #[test]
@@ -331,13 +371,7 @@ mod tests {
 
     #[test]
     fn what_somebody_else_has_written_meanwhile_is_told_before_it_is_replaced() {
-        let reads = |text: &str| {
-            let mut view = View::default();
-            let entries = vec![EntryView { value: json!(text), ..entry("color ", 0) }];
-            let (status, members) = (Box::new(status("a", 1)), vec![]);
-            view.apply(ServerMessage::Update { at_us: 1, status, members, entries, gone: vec![] }, 1);
-            view
-        };
+        let reads = |text: &str| holding(EntryView { value: json!(text), ..entry("color ", 0) });
         let view = reads("green");
         let mut draft = Draft { stood: Some(json!("blue")), ..draft(Verb::Set, "color ", "red") };
         let told = draft.ask(&view).expect_err("it reads green now");
