@@ -298,6 +298,7 @@ impl<S: State> Engine<S> {
         for told in told {
             if told.member.id == self.config.id {
                 denied |= self.on_own_record(told.member.clone());
+                self.answer_accusation(&told.member, from);
             } else {
                 fresh.extend(self.on_told(told, from));
             }

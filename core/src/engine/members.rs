@@ -221,6 +221,16 @@ impl<S: State> Engine<S> {
         }
     }
 
+    /// Where records do not spread at once, a denial may reach a peer only after its time for the suspicion is over. So
+    /// whoever tells this node of a suspicion gets the denial as an answer.
+    pub(super) fn answer_accusation(&mut self, record: &Member, from: &NodeId) {
+        let is_denied =
+            record.status == Status::Suspect && self.membership.own().incarnation > record.incarnation;
+        if is_denied && self.life == Life::Running && !self.config.tuning.strategy.is_eager() {
+            self.outbox(from).members.insert(record.id.clone(), Cause::Correction);
+        }
+    }
+
     /// The node at the other end of a link has this node's name: this very
     /// node, or another one, which is alive.
     pub(super) fn on_own_name_met(&mut self, greeting: Member, features: u64) -> Refusal {

@@ -2,7 +2,7 @@ use crate::support::start;
 use rumormill_sim::{Scenario, Sim, check, check_until_settled, swarm};
 
 /// Scenarios that once violated a property, by what was wrong.
-const REGRESSIONS: [&str; 33] = [
+const REGRESSIONS: [&str; 34] = [
     // Two replicas that had each forgotten deletes told each other to start over, and both dropped what the other had.
     include_str!("regressions/both-outdated.json"),
     include_str!("regressions/both-outdated-with-an-end.json"),
@@ -64,6 +64,8 @@ const REGRESSIONS: [&str; 33] = [
     include_str!("regressions/came-back-with-contacts-only.json"),
     // A node that had met nobody yet saved no contacts in the place of those that it had found.
     include_str!("regressions/restarted-twice-before-it-met-anyone.json"),
+    // With random gossip a node was told twice that it was suspected, and did not answer that it had denied it.
+    include_str!("regressions/denied-without-telling-the-accuser.json"),
 ];
 
 #[test]
