@@ -173,7 +173,7 @@ async fn tell_left_behind(node: &NodeHandle, args: &RunArgs, settings: &Settings
     {
         warn!(
             keys,
-            "nobody else is known to have these keys, and this node has no data folder: they may be lost"
+            "nobody else is known to have these keys, and this node has no data folder: they may be lost. If other nodes stay, a longer leave_timeout_ms gives them time to take over"
         );
     }
 }
