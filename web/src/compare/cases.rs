@@ -37,7 +37,7 @@ pub enum Case {
     Calm,
     /// Messages get lost: as many as the setup says, or one in ten.
     Loss,
-    /// Every tenth node crashes just before the write, so nobody knows of it yet.
+    /// One node in ten crashes just before the write, so nobody knows of it yet.
     Crashes,
     /// The network is in two halves from just before the write until four seconds after it.
     Cut,
@@ -82,8 +82,14 @@ impl Case {
         let mut script = match self {
             Self::Crashes => {
                 // Of a few nodes the last one.
-                let first = 5.min(nodes.saturating_sub(1)).max(1);
-                (first..nodes).step_by(10).map(|node| (WRITE_US - 10_000, Operation::Crash(node))).collect()
+                let first = 8.min(nodes.saturating_sub(1)).max(1);
+                // Every tenth by name would be leaves only, or forwarders only, of hybrid's tree. So the last digit moves on.
+                let moved = |node: u32| (node / 10 * 10 + (node + node / 10) % 10).min(nodes - 1);
+                (first..nodes)
+                    .step_by(10)
+                    .map(moved)
+                    .map(|node| (WRITE_US - 10_000, Operation::Crash(node)))
+                    .collect()
             }
             Self::Cut if nodes > 1 => vec![
                 (WRITE_US - 100_000, Operation::Cut((nodes / 2..nodes).collect())),
