@@ -28,6 +28,8 @@ pub(super) struct Cast {
     pub(super) names: Vec<NodeId>,
     /// When the first record of each is, if it has any: of what happened there before, nobody tells.
     pub(super) first_us: Vec<Option<u64>>,
+    /// From when to when each run of each node has records.
+    pub(super) runs_us: Vec<Vec<(u64, u64)>>,
     /// Did it come while the others were already there? Only told of live nodes.
     pub(super) joins_later: Vec<bool>,
     /// Do all know each other from the start?
@@ -425,7 +427,10 @@ impl Cluster {
         node.told_active -= u32::from(before.is_some_and(|before| before.is_active()));
         // Of a node without records of its own there is only what others say, and nobody tells of their own end.
         let state = &mut self.nodes[of as usize].state;
-        if !self.cast.tells_lives && status == Status::Down && *state == NodeState::Alive {
+        // One whose run goes on afterwards was only cut off, or frozen.
+        let goes_on =
+            self.cast.runs_us[of as usize].iter().any(|(from_us, to_us)| (*from_us..*to_us).contains(&at_us));
+        if !self.cast.tells_lives && !goes_on && status == Status::Down && *state == NodeState::Alive {
             *state = NodeState::Down;
         }
         if !self.cast.tells_of(of, at_us) {

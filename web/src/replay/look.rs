@@ -210,7 +210,7 @@ impl Recording {
             matrix.cells.extend(writes.iter().rev().map(|write| match self.cluster.news(write, node) {
                 _ if !self.cluster.nodes[node as usize].state.is_up() => Known::Nobody,
                 News::Has => Known::Yes,
-                News::Unknown => Known::Nobody,
+                News::Unknown => Known::Untold,
                 News::Lacks => Known::No,
             }));
         }

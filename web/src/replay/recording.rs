@@ -344,10 +344,14 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
         }
     }
     let names: Vec<NodeId> = named.into_keys().collect();
-    let mut first_us = vec![None; names.len()];
+    let mut runs_us: Vec<Vec<(u64, u64)>> = vec![Vec::new(); names.len()];
     for record in records {
         if let Some(node) = record.node.as_ref().and_then(|node| names.binary_search(node).ok()) {
-            first_us[node].get_or_insert(record.at.as_micros());
+            let at_us = record.at.as_micros();
+            match runs_us[node].last_mut() {
+                Some((_, to_us)) if !matches!(record.event, TraceEvent::Started { .. }) => *to_us = at_us,
+                _ => runs_us[node].push((at_us, at_us)),
+            }
         }
     }
     // What a node serves has no header.
@@ -355,7 +359,8 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
     Cast {
         joins_later: names.iter().map(|id| !tells_lives && newcomers.contains(id)).collect(),
         names,
-        first_us,
+        first_us: runs_us.iter().map(|runs| Some(runs.first()?.0)).collect(),
+        runs_us,
         known: header.is_some_and(|header| header.known),
         tells_lives,
         tells_writes,

@@ -573,3 +573,17 @@ fn who_is_late_for_old_writes_does_not_make_new_ones_of_them() {
     let (here, there) = have_latest(&mut recording, &sim);
     assert_eq!(here[..4], there[..4]);
 }
+
+#[test]
+fn a_live_node_that_goes_on_without_a_restart_was_not_down() {
+    let round = r#"{"node":{"round":{"number":1}}}"#;
+    let down = r#"{"node":{"member":{"id":"b","incarnation":1,"status":"down","was":"suspect"}}}"#;
+    for (then, state) in [(round, NodeState::Alive), (r#"{"started":{"generation":2}}"#, NodeState::Down)] {
+        let lines = [(0, "b", round), (10, "a", down), (30, "b", then)]
+            .map(|(at, node, event)| format!(r#"{{"at":{at},"node":"{node}","event":{event}}}"#));
+        let header = r#"{"rumormill_trace":1,"of":"a test","known":false,"live":true}"#;
+        let mut recording = opened(&format!("{header}\n{}", lines.join("\n")));
+        recording.seek(20);
+        assert_eq!(recording.frame(&Look::default()).marks[1].state, state);
+    }
+}

@@ -89,6 +89,11 @@ impl View {
         news
     }
 
+    /// Does the recording leave open whether a node has the write?
+    pub fn is_untold(&self, node: u32) -> bool {
+        self.marks.get(node as usize).is_some_and(|mark| mark.news == News::Unknown)
+    }
+
     fn is_inspected(&self, line: &MessageLine) -> bool {
         self.message.is_some_and(|asked| match asked {
             MessageRef::Id(id) => id == line.flight.id,

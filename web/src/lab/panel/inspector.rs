@@ -154,16 +154,14 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
 /// without one only who had it when.
 fn news(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
-    let is_unknown = view
-        .selected
-        .and_then(|node| view.marks.get(node as usize))
-        .is_some_and(|mark| mark.news == News::Unknown);
     let is_told = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {
         (Some((_, 0)), Some(_)) if !is_told => "The first that is known to have had the write.".to_owned(),
         (Some((_, 0)), Some(_)) => "The write was made here.".to_owned(),
         (Some((at_us, _)), Some(_)) if recorded => format!("Has the write since {}.", seconds(at_us)),
-        (None, Some(_)) if !is_told || is_unknown => "Not known to have the write.".to_owned(),
+        (None, Some(_)) if !is_told || view.is_untold(detail.node) => {
+            "Not known to have the write.".to_owned()
+        }
         (Some((at_us, hops)), Some(since)) => {
             format!("Learned the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
         }

@@ -57,6 +57,9 @@ pub fn node_table(view: &View, on: &Callback<Action>) -> Html {
                         onclick={turn(view.page + 1)} />
                 </div>
             }
+            if view.replay.is_some() {
+                <p class="field-hint">{ "Counts are of what was recorded: keys that changed, also deleted ones, and messages that were traced." }</p>
+            }
             <div class="table-frame" tabindex="0" role="region" aria-label="All nodes">
                 <Table caption="All nodes, as they are" testid="node-table" {columns}>
                     { for view.rows.iter().map(|row| {

@@ -153,6 +153,7 @@ impl Board<'_> {
             let (state, news) = match known {
                 Known::Nobody => continue,
                 Known::No => (State::Unknown, News::Lacks),
+                Known::Untold => (State::Alive, News::Unknown),
                 Known::Yes => (State::Alive, News::Has),
                 Known::Status(status) => (Some(*status).into(), News::Lacks),
             };

@@ -238,6 +238,8 @@ pub enum Known {
     No,
     /// It has the write.
     Yes,
+    /// A recording does not tell whether it has the write.
+    Untold,
     /// It holds the member for this.
     Status(Status),
 }

@@ -268,7 +268,12 @@ impl Lanes {
             }
             Some((Health::Left, _)) | None => vec![(0, Phase::Left)],
             Some((_, Some(News::Has))) => {
-                vec![(0, Phase::Up), (self.learned_us[lane].unwrap_or(0), Phase::Fresh)]
+                // Of a member that tells no events it is only known that it has the change by now.
+                match (self.learned_us[lane], self.learned_us.iter().flatten().min()) {
+                    (Some(at_us), _) => vec![(0, Phase::Up), (at_us, Phase::Fresh)],
+                    (None, Some(first_us)) => vec![(0, Phase::Up), (*first_us, Phase::Untold)],
+                    (None, None) => vec![(0, Phase::Fresh)],
+                }
             }
             Some((_, Some(News::Unknown))) => vec![(0, Phase::Untold)],
             Some(_) => vec![(0, Phase::Up)],
@@ -453,6 +458,9 @@ mod tests {
             lanes.signs,
             [(2, 3 * S, Sign::Down), (1, 4 * S, Sign::Changed), (1, 5 * S, Sign::Changed)]
         );
+        let row = crate::live::model::knowledge::row(&view.members[&id("a")], &view, 0);
+        let phases = lanes.phases(0, Some(&MemberRow { has: Some(News::Has), ..row }));
+        assert_eq!(phases, [(0, Phase::Up), (4 * S, Phase::Untold)], "nobody told since when it has it");
         assert_eq!((lanes.learned_us, lanes.breaks_us), (vec![None, Some(4 * S), None], vec![5 * S]));
         assert_eq!((lanes.since_us, Lanes::new(&view, None, 9 * S).signs.len()), (Some(3 * S), 0));
     }

@@ -156,7 +156,7 @@ fn fate(member: &NodeId, outcome: Option<&Result<(), String>>) -> Html {
         Some(Ok(())) => ("done", "changed".to_owned()),
         Some(Err(why)) => ("refused", format!("refused: {why}")),
     };
-    receipt("live-config-fate", member.as_str().into(), state, words)
+    receipt("live-config-fate", member.as_str().into(), state, words.into())
 }
 
 #[cfg(test)]

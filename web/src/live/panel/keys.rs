@@ -6,7 +6,7 @@ use crate::lab::model::story;
 use crate::live::model::requests::{shown, shown_key};
 use crate::live::model::state::{SeenEntry, View};
 use crate::live::model::words;
-use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, write_form};
+use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, in_order, write_form};
 use crate::live::session::Model;
 use crate::{
     browser::page,
@@ -152,7 +152,7 @@ fn entry_row(
                 <td class="sub">{ type_word(seen) }{ left_ms.map(|_| ", expires") }</td>
                 <td class="mono">
                     <button type="button" class="text-button entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
-                        data-testid={format!("live-value-{}", seen.key)}>{ in_order(seen, &line) }</button>
+                        data-testid={format!("live-value-{}", seen.key)}>{ in_order(&seen.value, &line) }</button>
                 </td>
                 <td class="sub num"><div class="one-line">{ &written }</div></td>
                 <td class="cell-act">
@@ -175,17 +175,6 @@ fn entry_row(
             }
         </>
     }
-}
-
-/// A value's text. In JSON each text keeps its own direction of writing, or it would take quotes and numbers along.
-fn in_order(seen: &EntryView, text: &str) -> Html {
-    if seen.value.is_string() || text.is_ascii() {
-        return text.into();
-    }
-    text.split('"')
-        .enumerate()
-        .map(|(at, part)| html! { <>{ (at > 0).then_some("\"") }<bdi>{ part }</bdi></> })
-        .collect()
 }
 
 /// What kind of value stands under a key.
@@ -223,7 +212,7 @@ fn is_sure(key: &str, props: &KeysProps, doomed: &Chosen) -> Html {
 /// All of a value. The values of a conflict have each the way to keep it alone, the elements of a set each the way out.
 fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     let is_conflict = is_conflict(seen);
-    let whole = html! { <p class="entry-value mono" dir="auto">{ in_order(seen, &text) }</p> };
+    let whole = html! { <p class="entry-value mono" dir="auto">{ in_order(&seen.value, &text) }</p> };
     let Some(values) = seen.value.as_array().filter(|_| is_conflict || seen.kind == Kind::Set) else {
         return whole;
     };

@@ -189,7 +189,7 @@ impl SpreadPanel {
                             <i class="key key-doubt"></i>{ "as far as clocks can tell " }
                         }
                         <i class="key key-band"></i>{ "where 90 of 100 simulated runs lie" }
-                        if done < all && self.failed.is_none() { { format!(": {done} of {all}") } }
+                        if done < all && self.failed.is_none() { { format!(" ({done} of {all} computed)") } }
                     </p>
                     if let Some(why) = &self.failed {
                         <p class="field-error" role="alert">{ format!("Nothing can be predicted: {why}") }</p>

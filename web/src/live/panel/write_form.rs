@@ -258,11 +258,26 @@ fn type_words(value: &Value) -> &'static str {
     }
 }
 
+/// A value's text. In JSON each text keeps its own direction of writing, or it would take quotes and numbers along.
+pub(super) fn in_order(value: &Value, text: &str) -> Html {
+    if value.is_string() || text.is_ascii() {
+        return text.into();
+    }
+    text.split('"')
+        .enumerate()
+        .map(|(at, part)| html! { <>{ (at > 0).then_some("\"") }<bdi>{ part }</bdi></> })
+        .collect()
+}
+
+fn isolated(value: &Value) -> Html {
+    html! { <bdi>{ in_order(value, &shown(value)) }</bdi> }
+}
+
 fn fate(asked: &Asked) -> Html {
     // Each keeps its own direction of writing.
-    let of = |what: &Value, link: &str, key: &str| html! { <><bdi>{ shown(what) }</bdi>{ link }<bdi>{ shown_key(key) }</bdi></> };
+    let of = |what: &Value, link: &str, key: &str| html! { <>{ isolated(what) }{ link }<bdi>{ shown_key(key) }</bdi></> };
     let is = |key: &str, value: &Value, more: &str| {
-        html! { <><bdi>{ shown_key(key) }</bdi>{ " = " }<bdi>{ shown(value) }</bdi>{ more.to_owned() }</> }
+        html! { <><bdi>{ shown_key(key) }</bdi>{ " = " }{ isolated(value) }{ more.to_owned() }</> }
     };
     let what = match &asked.ask {
         Command::Set { key, value } => is(key, value, ""),
@@ -280,7 +295,8 @@ fn fate(asked: &Asked) -> Html {
     let (state, words) = match &asked.fate {
         Fate::Pending => ("pending", "asked, no answer yet".to_owned()),
         Fate::Done { entry, took_ms } => {
-            ("done", format!("done in {took_ms} ms: reads \u{2068}{}\u{2069}", shown(&entry.value)))
+            let words = html! { <>{ format!("done in {took_ms} ms: reads ") }{ isolated(&entry.value) }</> };
+            return receipt("live-fate", what, "done", words);
         }
         Fate::Gone { changed: true, took_ms } => {
             ("done", format!("done in {took_ms} ms: nothing stands there"))
@@ -293,11 +309,11 @@ fn fate(asked: &Asked) -> Html {
             ("unknown", "connection lost before the answer: it may or may not be written".to_owned())
         }
     };
-    receipt("live-fate", what, state, words)
+    receipt("live-fate", what, state, words.into())
 }
 
 /// What was asked of a node, and what came of it.
-pub(super) fn receipt(testid: &'static str, what: Html, state: &'static str, words: String) -> Html {
+pub(super) fn receipt(testid: &'static str, what: Html, state: &'static str, words: Html) -> Html {
     html! {
         <li class={classes!("fate", format!("fate-{state}"))} data-testid={testid} data-fate={state}>
             <span class="mono fate-what">{ what }</span>
