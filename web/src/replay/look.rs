@@ -152,7 +152,8 @@ impl Recording {
             suspected_by,
             told: self.tells(node),
             keys: now.keys.len() as u32,
-            active: self.cluster.active(node),
+            // The first node of a cluster has no record of its own joining.
+            active: self.cluster.active(node) + u32::from(self.cluster.belief(node, node).is_none()),
             links: now.links.len() as u32,
             sent: now.messages[0],
             throttled: now.throttled,
