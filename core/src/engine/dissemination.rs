@@ -231,6 +231,7 @@ impl<S: State> Engine<S> {
         self.broadcast.zones.follow(self.membership.list());
         self.broadcast.recent.on_rumor(&news.writes);
         if self.tells_ranges() && self.broadcast.recent.is_lossy(now) {
+            // Too many to name are left to the rounds: a node so busy differs from every peer that it would ask.
             self.broadcast.recent.announce(&news.writes, now);
         }
         let targets = match self.config.tuning.strategy {

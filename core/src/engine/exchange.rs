@@ -77,7 +77,7 @@ impl<S: State> Engine<S> {
             Message::Summary { store, members, mode } => {
                 let ours = self.state.version().hash;
                 if store == Some(ours) && !self.links.is_guest(from) {
-                    self.on_in_sync();
+                    self.on_in_sync(from);
                     self.on_taken(from, now);
                 }
                 match store {
@@ -96,7 +96,7 @@ impl<S: State> Engine<S> {
             Message::InSync if self.links.is_guest(from) => {}
             Message::InSync => {
                 self.repairs.on_nothing(from);
-                self.on_in_sync();
+                self.on_in_sync(from);
             }
             Message::Deferred => self.repairs.on_nothing(from),
             Message::Digest { digest, mode } => self.on_digest(from, digest, mode, now),
@@ -106,9 +106,8 @@ impl<S: State> Engine<S> {
             Message::Rumor { delta } => {
                 let merged = self.merge(delta, from, now)?;
                 let is_new = merged.news.is_some();
-                self.broadcast.recent.on_rumor(merged.news.as_ref().map_or(&[], |news| &news.writes));
-                self.on_rumored(from, is_new, now);
                 self.on_news(merged.news, until, Some(from), now);
+                self.on_rumored(from, is_new, now);
                 self.tell_changes(merged.changes, Some(from));
                 return Ok(is_new);
             }
@@ -174,9 +173,14 @@ impl<S: State> Engine<S> {
     }
 
     /// A peer's state is the same.
-    fn on_in_sync(&mut self) {
+    fn on_in_sync(&mut self, from: &NodeId) {
         self.state.on_compared(None);
-        self.repairs.has_caught_up = true;
+        self.repairs.has_caught_up |= self.keeps_up(from);
+    }
+
+    /// Does the peer fetch what it lacks? One that leaves does not, so its state says nothing of the cluster's.
+    fn keeps_up(&self, peer: &NodeId) -> bool {
+        !matches!(self.membership.list().status(peer), Some(Status::Leaving | Status::Left))
     }
 
     /// A peer's state has another hash.
@@ -243,19 +247,21 @@ impl<S: State> Engine<S> {
         theirs: Option<S::Digest>,
         now: Instant,
     ) -> Result<bool, Refusal> {
-        // Who could not tell what this node lacks says so by its own digest.
-        let mut pulls = delta.is_none();
+        let is_page = delta.is_some();
         let is_outdated = delta.as_ref().is_some_and(|delta| self.state.is_outdated(delta));
         let merged = delta.map_or(Ok(Merged::default()), |delta| self.merge(delta, from, now))?;
         self.on_repaired(&merged.repaired, from, now);
         // If every page asked for the next, two questions under way would stay two, and each round would add one.
         let asks_more = merged.more.is_some() && !is_outdated;
-        pulls |= asks_more;
+        // Who could not tell what this node lacks says so by its own digest.
+        let pulls = asks_more || !is_page;
         if is_outdated {
             self.repairs.put_off(from, None);
         } else {
             self.repairs.on_page(from, merged.more, now);
-            self.repairs.has_caught_up |= !pulls && !self.links.is_guest(from);
+            if is_page && !self.links.is_guest(from) {
+                self.repairs.on_covered(from, self.keeps_up(from), !asks_more);
+            }
         }
         let is_new = merged.news.is_some() || !merged.repaired.is_empty();
         self.on_news(merged.news, None, Some(from), now);

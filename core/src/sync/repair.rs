@@ -20,8 +20,10 @@ pub(crate) struct Repairs {
     under_way: Option<Repair>,
     /// Whose state differed meanwhile, and its hash, if that is known.
     put_off: BTreeMap<NodeId, Option<StateHash>>,
-    /// Has this node had all that some peer had, at one time?
+    /// Has this node had all that some peer had, at one time? Only a peer counts that keeps up itself.
     pub(crate) has_caught_up: bool,
+    /// Has a peer that does not keep up given a page since the first one?
+    may_have_gaps: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -76,7 +78,7 @@ impl Repairs {
             return Vec::new();
         }
         let put_off = core::mem::take(&mut self.put_off).into_iter();
-        put_off.filter(|(_, hash)| *hash != Some(ours)).map(|(peer, _)| peer).collect()
+        put_off.filter(|(_, hash)| !self.has_caught_up || *hash != Some(ours)).map(|(peer, _)| peer).collect()
     }
 
     /// A page came from a peer, and how much is to come after it; none if that was all.
@@ -87,6 +89,17 @@ impl Repairs {
                     Some(Repair { peer: peer.clone(), progress: more, until: now + PAGE_TIMEOUT });
             }
             None => self.on_peer_lost(peer),
+        }
+    }
+
+    /// A member has given all that it has of some keys; the last page ends the pass over all of them.
+    pub(crate) fn on_covered(&mut self, peer: &NodeId, keeps_up: bool, is_last: bool) {
+        self.may_have_gaps |= !keeps_up;
+        if is_last {
+            self.has_caught_up |= !core::mem::take(&mut self.may_have_gaps);
+            if keeps_up && !self.has_caught_up {
+                self.put_off(peer, None);
+            }
         }
     }
 
@@ -122,5 +135,17 @@ mod tests {
         assert!(repairs.progress().is_some(), "the last page of another one ends nothing");
         repairs.on_page(&a, None, at(2));
         assert!(repairs.progress().is_none());
+    }
+
+    #[test]
+    fn a_pass_that_began_with_a_leaving_peer_is_made_again() {
+        let (leaves, stays) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));
+        let mut repairs = Repairs::default();
+        repairs.on_covered(&leaves, false, false);
+        repairs.on_covered(&stays, true, true);
+        assert!(!repairs.has_caught_up);
+        assert_eq!(repairs.take_put_off(StateHash(0), Instant::ZERO), core::slice::from_ref(&stays));
+        repairs.on_covered(&stays, true, true);
+        assert!(repairs.has_caught_up);
     }
 }

@@ -3,7 +3,7 @@
 use crate::mad::Mad;
 use crate::net::{Net, address, config, id};
 use rumormill_core::config::LimiterConfig;
-use rumormill_core::engine::HANDOVER_MAX;
+use rumormill_core::engine::{ALONE_MIN, HANDOVER_MAX, Readiness};
 use rumormill_core::store::{Key, Limits, Value};
 use rumormill_core::wire::Message;
 use rumormill_core::{Duration, EngineConfig, Generation, NodeId, State, Status, Store, Tuning};
@@ -72,6 +72,22 @@ fn whoever_leaves_last_hands_over_to_one_that_left_before() {
     restart(&mut net, "a", &[], 2, Tuning::default());
     assert_eq!(stop(&mut net, "b"), 0);
     assert_eq!(net.engine("a").state().len(), 100);
+}
+
+#[test]
+fn the_state_of_a_leaving_node_makes_nobody_ready() {
+    let mut net = Net::joined(&["a", "b"], Tuning::default());
+    fill(&mut net, "a", 10);
+    net.cut(&["a"], &["b", "c"]);
+    fill(&mut net, "a", 20);
+    net.command("b", |engine, now| engine.leave(now)).expect("it runs");
+    restart(&mut net, "c", &["b"], 1, Tuning::default());
+    net.run_until("b has handed over", |net| net.engine("c").state().len() == 10);
+    let is_ready = |net: &Net| Readiness::default().check(net.engine("c"), ALONE_MIN).is_ok();
+    assert!(!is_ready(&net));
+    net.cuts.clear();
+    net.run_until("c is ready", is_ready);
+    assert_eq!(net.engine("c").state().len(), 20);
 }
 
 #[test]
