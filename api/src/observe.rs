@@ -158,6 +158,8 @@ pub enum PeerQuery {
     Incidents,
     /// Its last day, as `GET minutes` has it.
     Minutes,
+    /// Its setting `zone_tag`. Only the observed node answers this.
+    ZoneTag,
 }
 
 /// What a member remembers, and how it stands now: what [`PeerQuery::Past`] shows.

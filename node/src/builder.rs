@@ -387,7 +387,8 @@ impl NodeBuilder {
         }
         let mut engine = Engine::new(config, store, seed, clock.now())?;
         engine.set_tags(self.tags, clock.now())?;
-        engine.set_zone_tag(self.zone_tag.as_deref().unwrap_or(DEFAULT_ZONE_TAG));
+        let zone_tag = self.zone_tag.unwrap_or_else(|| DEFAULT_ZONE_TAG.into());
+        engine.set_zone_tag(&zone_tag);
         engine.rejoin(contacts, clock.now());
         let mut events = Events::new(&engine, traces_always, clock.now());
         events.note(TraceEvent::Started { generation }, clock.now());
@@ -417,6 +418,7 @@ impl NodeBuilder {
             id,
             address,
             local,
+            zone_tag,
             caller,
             acceptor: acceptor.clone(),
             page: self.page,

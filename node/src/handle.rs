@@ -121,6 +121,7 @@ pub(crate) struct Inner {
     pub(crate) id: NodeId,
     pub(crate) address: Address,
     pub(crate) local: SocketAddr,
+    pub(crate) zone_tag: String,
     pub(crate) caller: StoreCaller,
     pub(crate) acceptor: crate::driver::Acceptor,
     /// The folder of its page, if that is not built in.
@@ -139,6 +140,10 @@ pub(crate) struct Inner {
 impl NodeHandle {
     pub(crate) fn new(inner: Inner) -> Self {
         Self(Arc::new(inner))
+    }
+
+    pub(crate) fn zone_tag(&self) -> &str {
+        &self.0.zone_tag
     }
 
     /// The node's name.

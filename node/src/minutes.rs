@@ -2,7 +2,7 @@
 //! counts, and a bounded number of them.
 
 use rumormill_api::MinuteView;
-use rumormill_core::{Duration, Engine, Instant, State as _, Store};
+use rumormill_core::{CloseCode, Duration, Engine, Instant, State as _, Store};
 use std::collections::VecDeque;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -33,13 +33,15 @@ struct Counts {
 impl Counts {
     fn of(engine: &Engine<Store>) -> Self {
         let stats = engine.stats();
+        let given_up =
+            [CloseCode::Silent, CloseCode::Stalled, CloseCode::Timeout].map(|code| stats.closed(code));
         Self {
             writes: engine.state().version().writes,
             sent: stats.sent_total().bytes,
             received: stats.received_total().bytes,
             throttled: stats.throttled,
             probes_failed: stats.probes_failed,
-            links_broken: stats.broken_links,
+            links_broken: stats.broken_links + given_up.iter().sum::<u64>(),
         }
     }
 }

@@ -66,6 +66,7 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
         PeerQuery::Minutes => json(&MinuteList {
             minutes: node.call(|driver| driver.listener.minutes.all()).await.map_err(stopped)?,
         }),
+        PeerQuery::ZoneTag => node.zone_tag().into(),
         PeerQuery::Config => {
             Value::Object(config::configuration(node).await.map_err(|failure| failure.detail())?)
         }
@@ -103,6 +104,7 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
         PeerQuery::Services => Ok(json(&in_time(at, client.get::<ServiceList>("services")).await?)),
         PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
         PeerQuery::Minutes => Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?)),
+        PeerQuery::ZoneTag => Err("only the observed node tells its zone tag".to_owned()),
         PeerQuery::Config => Ok(Value::Object(in_time(at, client.get("config")).await?)),
         PeerQuery::Trace { after_us } => {
             Ok(json(&newest(trace_of(&client, at, after_us).await?, after_us, is_no_talk)))

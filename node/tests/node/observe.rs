@@ -120,11 +120,13 @@ async fn an_observer_sees_everything_then_what_changes() {
 
 #[tokio::test]
 async fn an_observer_sees_and_configures_other_members_through_its_node() {
-    let nodes = cluster(3, |builder| builder).await;
+    let nodes = cluster(3, |builder| builder.zone_tag("region")).await;
     let mut observer = Observer::of(&nodes[0]).await;
     let (here, there) = (nodes[0].id().clone(), nodes[2].id().clone());
     nodes[2].publish(rumormill_core::Service::new("web")).await.expect("valid");
     nodes[2].set("seen", 1).await.expect("valid");
+    let tag = observer.ask(900, Command::Query { at: here.clone(), query: PeerQuery::ZoneTag }).await;
+    assert_eq!(tag, Reply::Shown(json!("region")));
     for (id, at) in [(1, &here), (101, &there)] {
         let look = |query| Command::Query { at: at.clone(), query };
         let shown = |outcome| match outcome {
