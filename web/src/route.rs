@@ -77,6 +77,17 @@ impl fmt::Display for Route {
     }
 }
 
+/// The first value of this name in a query, as it stands there.
+pub fn value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
+    query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
+}
+
+/// The parts of a query that have one of these names, and the others.
+pub fn partition<'a>(query: &'a str, names: &[&str]) -> (Vec<&'a str>, Vec<&'a str>) {
+    let pairs = query.split('&').filter(|pair| !pair.is_empty());
+    pairs.partition(|pair| names.iter().any(|name| value(pair, name).is_some()))
+}
+
 /// Percent-encodes what would end the value in a hash's query; `:` and `/` stay readable.
 pub fn encode(text: &str) -> String {
     let mut out = String::new();

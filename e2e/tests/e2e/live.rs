@@ -234,8 +234,8 @@ async fn the_observed_node_goes_away_and_the_page_goes_on_through_another() {
     is_seen_by(&browser, "n2").await;
     there_is(&browser, "[data-testid=live-spread-body][data-key=kept]").await;
     browser.screenshot("live-moved").await;
-    has_members(&browser, "down", 1).await;
     browser.click("[data-testid=live-moved-close]").await;
+    has_members(&browser, "down", 1).await;
 
     let _reborn = Running::node("n1", &address(&cluster, 0), &address(&cluster, 1));
     has_members(&browser, "alive", NODES.into()).await;

@@ -257,8 +257,8 @@ pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
             name: key_name(&keyboard.key(), &keyboard.code(), keyboard.shift_key()),
             with_modifier: !types && (keyboard.ctrl_key() || keyboard.alt_key() || keyboard.meta_key()),
             repeated: keyboard.repeat(),
-            in_field: is("input:not([type=range]), select, textarea, [contenteditable]"),
-            on_button: is("button, a, summary"),
+            in_field: is("input:not([type=range], [type=checkbox]), select, textarea, [contenteditable]"),
+            on_button: is("button, a, summary, [type=checkbox]"),
             target_id: target.as_ref().map(Element::id).unwrap_or_default(),
             in_dialog: select("dialog[open]").is_some(),
         };

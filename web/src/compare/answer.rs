@@ -73,7 +73,7 @@ pub fn answer(cells: &Cells) -> Option<String> {
         (Some((quick, row)), Some((cheap, _))) if quick == cheap => {
             let (took, cost) = (span(calm_us(row)), bytes(row[0].bytes));
             format!(
-                "Take {}: it is the quickest that also repairs, {took}, and sends the least, {cost}.",
+                "Take {}: of those that repair, it is the quickest, {took}, and sends the least, {cost}, when nothing goes wrong.",
                 called(quick)
             )
         }

@@ -127,7 +127,7 @@ pub fn write(setup: &Setup) -> String {
 
 /// The setup of a query, or the usual one; and whether there is one that was damaged on the way.
 pub fn read(query: &str) -> (Setup, bool) {
-    let packed = query.split('&').find_map(|pair| pair.strip_prefix("setup="));
+    let packed = crate::route::value(query, "setup");
     let setup = packed.and_then(|packed| unpack(packed, SETUP_BYTES_MAX));
     let is_damaged = packed.is_some() && setup.is_none();
     (setup.unwrap_or_default(), is_damaged)
@@ -146,7 +146,9 @@ mod tests {
                 let script = case.script(nodes);
                 let writes =
                     script.iter().filter(|(_, operation)| matches!(operation, Operation::Write { .. }));
-                assert_eq!(writes.map(|(at_us, _)| *at_us).max(), Some(WRITE_US));
+                let mut times: Vec<u64> = writes.map(|(at_us, _)| *at_us).collect();
+                rumormill_core::sort::sort(&mut times);
+                assert_eq!(times, [&WARM_UP_US[..], &[WRITE_US]].concat());
             }
         }
         assert_eq!([1, 2, 5, 100].map(|nodes| Case::Crashes.script(nodes).len()), [4, 5, 5, 14]);

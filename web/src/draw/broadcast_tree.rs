@@ -14,11 +14,11 @@ pub enum BroadcastTree {
 }
 
 impl BroadcastTree {
-    /// The strategy's, if it has one.
-    pub fn of(tuning: &Tuning) -> Option<Self> {
+    /// The strategy's, if it has one. Between zones the way depends on which links there are.
+    pub fn of(tuning: &Tuning, zones: usize) -> Option<Self> {
         match tuning.strategy {
             Strategy::Tree => Some(Self::Fixed((*tuning).into())),
-            Strategy::Hybrid => Some(Self::FromFirst),
+            Strategy::Hybrid => (zones <= 1).then_some(Self::FromFirst),
             Strategy::Random | Strategy::Plumtree => None,
         }
     }
@@ -71,7 +71,7 @@ mod tests {
     fn each_but_the_first_is_told_once_where_ranges_are_told() {
         let told: Vec<u32> = BroadcastTree::FromFirst.edges(120).into_iter().map(|(_, node)| node).collect();
         assert_eq!(told, (1..120).collect::<Vec<_>>());
-        let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() });
+        let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() }, 2);
         assert_eq!(tree.map(|tree| tree.edges(120).len()), Some(238), "two children each, with cycles");
     }
 }

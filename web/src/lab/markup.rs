@@ -246,11 +246,12 @@ fn status(view: &View) -> (Tone, String) {
     if view.replay.is_none() || up == 0 {
         return (standing.tone(), standing.words(&view.spread));
     }
+    let away = view.nodes().saturating_sub(up);
     let parted = if cut { "Partitioned, " } else { "" };
-    let tone = match (cut, since_us, informed == up) {
-        (true, ..) => Tone::Warn,
-        (_, None, _) => Tone::Still,
-        (_, _, true) => Tone::Good,
+    let tone = match (since_us, informed == up) {
+        _ if cut || away > 0 => Tone::Warn,
+        (None, _) => Tone::Still,
+        (_, true) => Tone::Good,
         _ => Tone::Busy,
     };
     let words = match since_us {
@@ -262,6 +263,7 @@ fn status(view: &View) -> (Tone, String) {
             format!("{parted}{} of {} {have} the latest", group(u64::from(informed)), group(u64::from(up)))
         }
     };
+    let words = if away > 0 { format!("{words}, {away} away") } else { words };
     match paths_cut {
         0 => (tone, words),
         count => (tone, format!("{words}, {}", paths_cut_words(count))),

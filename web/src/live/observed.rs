@@ -15,6 +15,9 @@ use crate::{
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
+/// How long the notice of another observed node lies over the picture, in microseconds.
+const MOVED_FOR_US: u64 = 15_000_000;
+
 impl Live {
     /// What is wrong with the connection, and what came of it.
     pub(super) fn notices(&self, ctx: &Context<Self>, view: &View, now_ms: u64) -> Html {
@@ -75,17 +78,19 @@ impl Live {
         let view = self.session.model().view.borrow();
         let Some(observed) = view.node().filter(|_| status::is_wanted(connection.phase())) else { return };
         if connection.is_live() && late_ms.is_none() {
-            let own = status::reachable_members(&view).into_iter().find(|(id, _)| id == observed);
-            if let Some(((_, own), address)) = own.zip(connection.address().map(NodeAddress::label)) {
+            let own = view.members.get(observed).and_then(|member| member.view.address.clone());
+            if let Some((own, address)) = own.zip(connection.address().map(NodeAddress::label)) {
                 self.reached.retain(|_, at| *at != address);
-                self.reached.insert(own, address.into());
+                self.reached.insert(own.into(), address.into());
             }
             if let Some(lost) = self.fallback.on_word(observed) {
                 (self.moved_from, self.is_dirty) = (Some((lost, view.told_at().0)), true);
             }
             // It is back once it has reported to this one.
             let reported_us = |id: &_| Some(view.members.get(id)?.view.report.as_ref()?.at_us);
-            self.moved_from.take_if(|(lost, since_us)| reported_us(lost) > Some(*since_us));
+            self.moved_from.take_if(|(lost, since_us)| {
+                reported_us(lost) > Some(*since_us) || view.told_at().0 > *since_us + MOVED_FOR_US
+            });
             return;
         }
         let members = self.reachable(&view);

@@ -5,9 +5,9 @@ use crate::lab::wire::operation::split;
 use crate::lab::wire::paths::{Path, cut_paths};
 use crate::lab::wire::protocol::{NodeState, Totals, WRITES_MAX};
 use rumormill_core::event::{Event, TraceEvent};
-use rumormill_core::ordered::{Map, Set};
+use rumormill_core::ordered::Map;
 use rumormill_core::store::{Key, Kind};
-use rumormill_core::{NodeId, Status, TraceRecord};
+use rumormill_core::{MessageKind, NodeId, Status, TraceRecord};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
@@ -26,8 +26,6 @@ const CATCHES_UP_US: u64 = 5_000_000;
 pub(super) struct Cast {
     /// All nodes that it names, in the order of their names.
     pub(super) names: Vec<NodeId>,
-    /// When the first record of each is, if it has any: of what happened there before, nobody tells.
-    pub(super) first_us: Vec<Option<u64>>,
     /// From when to when each run of each node has records.
     pub(super) runs_us: Vec<Vec<(u64, u64)>>,
     /// Did it come while the others were already there? Only told of live nodes.
@@ -45,8 +43,13 @@ impl Cast {
         self.names.binary_search(id).ok().map(|index| index as u32)
     }
 
+    /// When a node's first record is, if it has any: of what happened there before, nobody tells.
+    fn first_us(&self, node: u32) -> Option<u64> {
+        Some(self.runs_us[node as usize].first()?.0)
+    }
+
     pub(super) fn has_records(&self, node: u32) -> bool {
-        self.first_us[node as usize].is_some()
+        self.first_us(node).is_some()
     }
 
     /// Does it tell of a node by then? Of a live one only from its first record on.
@@ -56,12 +59,12 @@ impl Cast {
 
     /// Of how many?
     pub(super) fn recorded(&self) -> usize {
-        self.first_us.iter().flatten().count()
+        self.runs_us.iter().filter(|runs| !runs.is_empty()).count()
     }
 
     /// Is what happened at a node at this time among its records?
     fn is_recorded(&self, node: u32, at_us: u64) -> bool {
-        self.first_us[node as usize].is_some_and(|first_us| first_us <= at_us)
+        self.first_us(node).is_some_and(|first_us| first_us <= at_us)
     }
 }
 
@@ -100,7 +103,8 @@ pub(super) struct NodeNow {
     /// How late it handles what reaches it, and how far its clock is ahead.
     pub(super) slow_us: u64,
     pub(super) ahead_us: i64,
-    pub(super) links: Set<u32>,
+    /// How many links it has with each peer: two, where both have dialled.
+    pub(super) links: Map<u32, u32>,
     /// When a send to each of these was put off last.
     pub(super) denied: Map<u32, u64>,
     /// When each key last read differently here, and from whom that came.
@@ -135,7 +139,7 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub(super) fn new(cast: &Rc<Cast>) -> Self {
-        let node = |(first_us, joins_later): (&Option<u64>, &bool)| NodeNow {
+        let node = |(node, joins_later): (u32, &bool)| NodeNow {
             state: if *joins_later { NodeState::Absent } else { NodeState::Alive },
             generation: 0,
             rounds: 0,
@@ -144,15 +148,15 @@ impl Cluster {
             throttled: 0,
             slow_us: 0,
             ahead_us: 0,
-            links: Set::new(),
+            links: Map::new(),
             denied: Map::new(),
             keys: BTreeMap::new(),
-            knows_all: cast.known && first_us.is_some(),
+            knows_all: cast.known && cast.has_records(node),
             beliefs: Map::new(),
             told_active: 0,
         };
         Self {
-            nodes: cast.first_us.iter().zip(&cast.joins_later).map(node).collect(),
+            nodes: (0..).zip(&cast.joins_later).map(node).collect(),
             cast: Rc::clone(cast),
             groups: Vec::new(),
             cut_at_us: None,
@@ -170,13 +174,18 @@ impl Cluster {
     /// What one node believes of another; none if that was not told.
     pub(super) fn belief(&self, who: u32, of: u32) -> Option<Status> {
         let node = &self.nodes[who as usize];
-        node.beliefs.get(&of).copied().or_else(|| node.knows_all.then_some(Status::Alive))
+        // The first node of a cluster has no record of its own joining.
+        node.beliefs.get(&of).copied().or_else(|| (node.knows_all || who == of).then_some(Status::Alive))
     }
 
     /// How many nodes one of them believes to be active.
     pub(super) fn active(&self, who: u32) -> u32 {
         let node = &self.nodes[who as usize];
-        let untold = if node.knows_all { self.nodes.len() - node.beliefs.len() } else { 0 };
+        let untold = if node.knows_all {
+            self.nodes.len() - node.beliefs.len()
+        } else {
+            usize::from(!node.beliefs.contains_key(&who))
+        };
         node.told_active + untold as u32
     }
 
@@ -267,10 +276,13 @@ impl Cluster {
     pub(super) fn news(&self, write: &Written, node: u32) -> News {
         let is_up = self.nodes[node as usize].state.is_up();
         let is_told = (self.cast.tells_lives || write.is_recorded) && self.cast.tells_of(node, write.at_us);
+        // Where a later write came first, this one changes nothing and leaves no record.
+        let is_hidden =
+            || self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us);
         match write.learned.contains_key(&node) {
             _ if !is_up => News::Lacks,
             true => News::Has,
-            false if is_told => News::Lacks,
+            false if is_told && !is_hidden() => News::Lacks,
             false => News::Unknown,
         }
     }
@@ -382,7 +394,11 @@ impl Cluster {
                 self.totals.payload += u64::from(kind.is_payload());
                 self.totals.bytes += u64::from(*bytes);
             }
-            Event::Received { kind, bytes, .. } => {
+            Event::Received { from, kind, bytes, .. } => {
+                // The link may be older than the recording, or a dial that failed was taken for its end.
+                if let Some(from) = self.cast.index(from).filter(|_| *kind != MessageKind::Hello) {
+                    now.links.or_insert_with(from, || 1);
+                }
                 self.arrived += u64::from(kind.is_payload());
                 now.messages[1] += 1;
                 now.bytes[1] += u64::from(*bytes);
@@ -392,10 +408,16 @@ impl Cluster {
                 now.denied.extend(self.cast.index(to).map(|to| (to, at_us)));
                 self.totals.throttled += 1;
             }
-            Event::LinkUp { peer, .. } => now.links.extend(self.cast.index(peer)),
+            Event::LinkUp { peer, .. } => {
+                if let Some(peer) = self.cast.index(peer) {
+                    *now.links.or_default(peer) += 1;
+                }
+            }
             Event::LinkDown { peer, .. } => {
-                if let Some(peer) = peer.as_ref().and_then(|peer| self.cast.index(peer)) {
-                    now.links.remove(&peer);
+                if let Some(peer) = peer.as_ref().and_then(|peer| self.cast.index(peer))
+                    && let Some(count @ 2..) = now.links.remove(&peer)
+                {
+                    now.links.insert(peer, count - 1);
                 }
             }
             Event::Member { id, status, .. } => {
@@ -428,9 +450,10 @@ impl Cluster {
         // Of a node without records of its own there is only what others say, and nobody tells of their own end.
         let state = &mut self.nodes[of as usize].state;
         // One whose run goes on afterwards was only cut off, or frozen.
-        let goes_on =
-            self.cast.runs_us[of as usize].iter().any(|(from_us, to_us)| (*from_us..*to_us).contains(&at_us));
-        if !self.cast.tells_lives && !goes_on && status == Status::Down && *state == NodeState::Alive {
+        let goes_on = || {
+            self.cast.runs_us[of as usize].iter().any(|(from_us, to_us)| (*from_us..*to_us).contains(&at_us))
+        };
+        if !self.cast.tells_lives && status == Status::Down && *state == NodeState::Alive && !goes_on() {
             *state = NodeState::Down;
         }
         if !self.cast.tells_of(of, at_us) {
@@ -477,7 +500,7 @@ impl Cluster {
         self.writes = writes;
         // What follows looks at every node: a recording of ten thousand that tell everything must not wait for it.
         // And whoever has just joined fetches what the others have long had.
-        let began_us = self.cast.first_us[node as usize].filter(|_| self.cast.joins_later[node as usize]);
+        let began_us = self.cast.first_us(node).filter(|_| self.cast.joins_later[node as usize]);
         let catches_up =
             before_us.is_none() && began_us.is_some_and(|began_us| at_us < began_us + CATCHES_UP_US);
         if is_new || is_recorded || catches_up {

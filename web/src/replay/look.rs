@@ -152,8 +152,7 @@ impl Recording {
             suspected_by,
             told: self.tells(node),
             keys: now.keys.len() as u32,
-            // The first node of a cluster has no record of its own joining.
-            active: self.cluster.active(node) + u32::from(self.cluster.belief(node, node).is_none()),
+            active: self.cluster.active(node),
             links: now.links.len() as u32,
             sent: now.messages[0],
             throttled: now.throttled,
@@ -265,7 +264,7 @@ impl Recording {
             id: self.cast.names[of as usize].clone(),
             status,
             incarnation: Incarnation(0),
-            linked: now.links.contains(&of),
+            linked: now.links.contains_key(&of),
             silent_us: None,
         };
         let told = || (0..).zip(&beliefs).filter_map(|(of, status)| Some((of, (*status)?)));
@@ -291,7 +290,7 @@ impl Recording {
             tokens: None,
             throttled: now.throttled,
             owed: 0,
-            linked: now.links.iter().copied().collect(),
+            linked: now.links.keys().copied().collect(),
             links: now.links.len() as u32,
             rounds: now.rounds,
             timers: None,

@@ -73,6 +73,9 @@ pub fn recording(recorded: &Recorded, on_file: &Callback<Given>, ways: Html) -> 
                     <ul class="gaps">
                         <li>{ "Values: a recording names only keys. A node counts as having a write once that key has changed at the node." }</li>
                         <li>{ "Tokens, what a node still owes to others, and whom it would ask next: why a node lacks a write is said from what was sent, lost, put off or cut." }</li>
+                        if recorded.is_live {
+                            <li>{ "Exact times between nodes: each has its own clock." }</li>
+                        }
                         <li>{ "What would have happened otherwise: a recording can be looked at, not changed." }</li>
                     </ul>
                 </section>

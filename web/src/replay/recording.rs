@@ -63,6 +63,8 @@ pub struct Facts {
     pub round_us: u64,
     /// Do times count from its first record, because they were those of a clock?
     pub from_first: bool,
+    /// Is it of real nodes? They have a clock each, and trace messages only at times.
+    pub is_live: bool,
     /// What was not read or is not in it, and what that means; a sentence each.
     pub gaps: Vec<String>,
 }
@@ -132,6 +134,7 @@ impl Recording {
             span_us: records.last().map_or(0, |record| record.at.as_micros()),
             round_us: round_us(&records),
             from_first,
+            is_live: !cast.tells_lives,
             gaps: gaps(&read, &records, &cast, &ways, in_order, too_late),
         };
         let cluster = Cluster::new(&cast);
@@ -359,7 +362,6 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
     Cast {
         joins_later: names.iter().map(|id| !tells_lives && newcomers.contains(id)).collect(),
         names,
-        first_us: runs_us.iter().map(|runs| Some(runs.first()?.0)).collect(),
         runs_us,
         known: header.is_some_and(|header| header.known),
         tells_lives,

@@ -116,6 +116,21 @@ fn at_its_end_a_recording_shows_what_the_simulator_has() {
 }
 
 #[test]
+fn links_and_members_are_counted_as_the_engines_count_them_after_a_heal_and_a_restart() {
+    let mut scenario = Scenario { start: Start::Join, until_us: Duration::from_secs(90), ..eventful() };
+    let later = [(30, Act::Heal), (35, Act::Restart { node: 7, data: false, moved: false })];
+    scenario.acts.extend(later.map(|(s, act)| Timed { at_us: Duration::from_secs(s), act }));
+    let (text, sim) = traced(&scenario);
+    let mut recording = opened(&text);
+    recording.seek(u64::MAX);
+    for (view, row) in sim.iter().zip(recording.record().rows) {
+        let engine = view.engine.expect("it runs");
+        let linked = engine.linked_peers().len() as u32;
+        assert_eq!((row.links, row.active), (linked, engine.members().active_count()), "{}", view.id);
+    }
+}
+
+#[test]
 fn paths_that_are_cut_and_nodes_in_trouble_are_told_as_the_lab_tells_them() {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let acts = vec![
@@ -298,7 +313,10 @@ fn one_node_s_trace_shows_what_it_heard_and_says_what_it_cannot() {
     let frame = recording.frame(&look(Asked::Beliefs(0)));
     assert_eq!(frame.marks[0].state, NodeState::Down, "as the one that tells believes");
     let Shown::Beliefs(matrix) = frame.text.expect("asked for").shown else { panic!("asked for") };
-    assert_eq!(matrix.cells, [Known::Nobody, Known::Nobody, Known::Status(Status::Down), Known::No]);
+    assert_eq!(
+        matrix.cells,
+        [Known::Nobody, Known::Nobody, Known::Status(Status::Down), Known::Status(Status::Alive)]
+    );
 }
 
 #[test]
@@ -422,7 +440,7 @@ fn heavy_copies_are_thinned_and_every_moment_is_still_reached() {
     // Two hundred nodes learn of five hundred others each.
     let mut text = String::new();
     for at in 0..100_000u32 {
-        let (node, of) = (at % 200, at / 200);
+        let (node, of) = (at % 200, 200 + at / 200);
         text.push_str(&format!(
             "{{\"at\":{at},\"node\":\"n{node:05}\",\"event\":{{\"node\":{{\"member\":{{\"id\":\"n{of:05}\",\"incarnation\":1,\"status\":\"alive\",\"was\":null}}}}}}}}\n"
         ));
@@ -442,7 +460,7 @@ fn heavy_copies_are_thinned_and_every_moment_is_still_reached() {
     assert_eq!(recording.copies[0].0, 0, "the start stays");
     for to_us in [99_999, 54_321, 10_000, 0] {
         recording.seek(to_us);
-        let held: u32 = (0..200).map(|node| recording.cluster.active(node)).sum();
+        let held: u32 = (0..200).map(|node| recording.cluster.active(node) - 1).sum();
         assert_eq!(u64::from(held), to_us + 1, "at {to_us}");
     }
 }
@@ -585,5 +603,18 @@ fn a_live_node_that_goes_on_without_a_restart_was_not_down() {
         let mut recording = opened(&format!("{header}\n{}", lines.join("\n")));
         recording.seek(20);
         assert_eq!(recording.frame(&Look::default()).marks[1].state, state);
+    }
+}
+
+#[test]
+fn whether_a_write_came_after_a_later_one_is_not_known() {
+    let mut scenario = eventful();
+    let later = Act::Set { node: 8, key: "color".into(), value: "green".into() };
+    let acts = [(3, later), (4, Act::Heal)].map(|(s, act)| Timed { at_us: Duration::from_secs(s), act });
+    scenario.acts.extend(acts);
+    let mut recording = opened(&traced(&scenario).0);
+    for (at_us, news) in [(2_900_000, News::Lacks), (u64::MAX, News::Unknown)] {
+        recording.seek(at_us);
+        assert_eq!(recording.frame(&Look { write: Some(2), ..Look::default() }).marks[8].news, news);
     }
 }

@@ -22,7 +22,7 @@ pub fn told(inside: &Inside, members: Html) -> Html {
             </section>
             { members }
             <section aria-label="Counts">
-                <h3>{ "Counts so far" }</h3>
+                <h3>{ "Recorded so far" }</h3>
                 { fact_list("node-facts", facts(inside)) }
             </section>
         </>
@@ -40,7 +40,7 @@ fn key_row(entry: &EntryLine) -> Html {
 
 fn facts(inside: &Inside) -> Vec<Fact> {
     vec![
-        ("Denied sends", group(inside.throttled)),
+        ("Delayed sends", group(inside.throttled)),
         ("Links", group(u64::from(inside.links))),
         ("Rounds", group(inside.rounds)),
         ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),

@@ -8,6 +8,7 @@ use crate::format::seconds;
 use crate::lab::simulation::why::lost_how;
 use crate::lab::wire::insight::{Reason, Why};
 use crate::lab::wire::protocol::NodeState;
+use rumormill_core::Status;
 use rumormill_core::event::{Event, TraceEvent};
 
 /// How many records ahead the arrival is looked for: this is asked several times a second.
@@ -44,6 +45,14 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
         return (
             Reason::Forgotten,
             "Nobody who is running has it: it went with the nodes that stopped.".into(),
+        );
+    }
+    // Real nodes do not know of a cut, only that others are silent.
+    let is_silent = |holder| matches!(cluster.belief(node, holder), Some(Status::Suspect | Status::Down));
+    if !recording.cast.tells_lives && holders().all(is_silent) {
+        return (
+            Reason::Cut,
+            format!("{it} holds everyone who has it to be suspect or down: the network may be cut."),
         );
     }
     let had_it =
@@ -103,10 +112,10 @@ fn next(recording: &Recording, write: &Written, node: u32, reason: Reason) -> St
     });
     match arrival {
         Some((at_us, Some(from))) => {
-            format!("Its {} changes at {}: {from} sends it.", write.key.as_str(), seconds(at_us))
+            format!("The key “{}” changes at {}: {from} sends it.", write.key.as_str(), seconds(at_us))
         }
         Some((at_us, None)) => {
-            format!("Its {} changes at {}: it writes there itself.", write.key.as_str(), seconds(at_us))
+            format!("The key “{}” changes at {}: it writes there itself.", write.key.as_str(), seconds(at_us))
         }
         None if ahead.len() > AHEAD_MAX => format!("Nothing in the next {AHEAD_MAX} events."),
         None => "Nothing up to the end of the recording.".into(),

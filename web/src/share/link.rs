@@ -6,6 +6,7 @@ use crate::format::{group, seconds};
 use crate::lab::model::presets;
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::Setup;
+use crate::route;
 use rumormill_sim::scenario::ACTS_MAX;
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +29,7 @@ pub const AT_US_MAX: u64 = 3_600_000_000;
 const IN_FILE: &str = "#/lab?";
 
 /// What of the query is the link's.
-const NAMES: [&str; 4] = ["v=", "run=", "acts=", "t="];
+const NAMES: [&str; 4] = ["v", "run", "acts", "t"];
 
 /// How a run begins.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -91,14 +92,12 @@ pub fn write(shared: &Shared) -> Result<String, String> {
 
 /// The query without what is the link's.
 pub fn without(query: &str) -> String {
-    let is_other = |pair: &&str| !NAMES.iter().any(|name| pair.starts_with(name));
-    query.split('&').filter(is_other).collect::<Vec<_>>().join("&")
+    route::partition(query, &NAMES).1.join("&")
 }
 
 /// The part of a query that is the link's; empty if there is none.
 pub fn part(query: &str) -> String {
-    let is_own = |pair: &&str| NAMES.iter().any(|name| pair.starts_with(name));
-    query.split('&').filter(is_own).collect::<Vec<_>>().join("&")
+    route::partition(query, &NAMES).0.join("&")
 }
 
 /// The link to a run in a scenario file that the Lab saved, as the address's query: it stands in a comment before the
@@ -111,8 +110,8 @@ pub fn in_file(bytes: &[u8]) -> Option<&str> {
 
 /// Reads the run in a query; none if there is none. The error says what is wrong and what to do.
 pub fn read(query: &str) -> Option<Result<Opened, String>> {
-    let value = |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name));
-    let Some(run) = value("run=") else {
+    let value = |name: &str| route::value(query, name);
+    let Some(run) = value("run") else {
         let is_rest = !part(query).is_empty();
         return is_rest.then(|| {
             Err("The part that holds the cluster is missing: it was cut out on the way. Ask for the link again and copy \
@@ -120,7 +119,7 @@ pub fn read(query: &str) -> Option<Result<Opened, String>> {
                 .to_owned())
         });
     };
-    let version = value("v=").unwrap_or_default();
+    let version = value("v").unwrap_or_default();
     if version != VERSION.to_string() {
         let version = if version.is_empty() { "no version" } else { &format!("version {version}") };
         return Some(Err(format!(
@@ -128,7 +127,7 @@ pub fn read(query: &str) -> Option<Result<Opened, String>> {
              or open the link where it was made. What was here is still here."
         )));
     }
-    Some(opened(run, value("acts="), value("t=")))
+    Some(opened(run, value("acts"), value("t")))
 }
 
 fn opened(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, String> {

@@ -264,8 +264,10 @@ fn node_event(who: &str, event: &Event) -> String {
             let how = if *dialed { "opened a link to" } else { "took a link from" };
             format!("{who} {how} {peer}")
         }
-        Event::LinkDown { peer: Some(peer), reason, .. } => {
-            format!("{who} has no link with {peer}: {reason}")
+        Event::LinkDown { peer: Some(peer), code, reason } => {
+            // Two nodes may have two links, so the end of one says nothing of the other.
+            let how = if code.is_some() { "was closed" } else { "failed" };
+            format!("A link of {who} with {peer} {how}: {reason}")
         }
         // The engine puts the address of a seed that never said its name at the end of the reason.
         Event::LinkDown { reason, .. } => match reason.rsplit_once(", at ") {

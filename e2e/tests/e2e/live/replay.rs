@@ -28,7 +28,7 @@ async fn what_a_dead_node_wrote_is_not_forgotten_with_it_and_back_leads_to_live(
     browser.click("[data-testid=live-replay]").await;
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
     let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;
-    assert!(facts.contains("3 of 3 members remember it, seen through n1"), "{facts}");
+    assert!(facts.contains("from the memory of 3 members, seen through n1"), "{facts}");
     browser.text(&in_replay("recording-gaps"), |text| text.contains("made where nothing was recorded")).await;
     browser.text(&in_replay("status-chip"), |text| text == "No write is recorded so far").await;
     view(&browser, "table").await;

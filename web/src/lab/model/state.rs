@@ -395,9 +395,7 @@ impl View {
 
     /// The tree along which news is forwarded, if the strategy has one.
     pub fn tree(&self) -> Option<BroadcastTree> {
-        // Each zone has ranges of its own.
-        BroadcastTree::of(&self.scenario.as_ref()?.tuning)
-            .filter(|tree| *tree != BroadcastTree::FromFirst || self.zone_count() == 1)
+        BroadcastTree::of(&self.scenario.as_ref()?.tuning, self.zone_count())
     }
 
     /// The moment at the right end of the time bar.

@@ -1,6 +1,7 @@
 //! The view in the page's address. Pure.
 
 pub use crate::draw::views::ViewKind;
+use crate::route;
 
 /// What of the view stands in the query of the page's address. Other parts of the query are left as they are.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,9 +24,7 @@ const PARTS: [&str; 5] = ["view", "sel", "write", "beliefs", "story"];
 impl ViewQuery {
     /// Reads it; what cannot be read counts as not said.
     pub fn parse(query: &str) -> Self {
-        let value = |name: &str| {
-            query.split('&').find_map(|pair| pair.strip_prefix(name).and_then(|rest| rest.strip_prefix('=')))
-        };
+        let value = |name| route::value(query, name);
         Self {
             view_kind: value("view").and_then(ViewKind::parse),
             selected: value("sel").and_then(|node| node.parse().ok()),
@@ -40,11 +39,8 @@ impl ViewQuery {
         if let Some(step) = self.story {
             return format!("story={step}");
         }
-        let is_other = |pair: &&str| {
-            let name = pair.split_once('=').map_or(*pair, |(name, _)| name);
-            !pair.is_empty() && !PARTS.contains(&name)
-        };
-        let mut parts: Vec<String> = query.split('&').filter(is_other).map(str::to_owned).collect();
+        let mut parts: Vec<String> =
+            route::partition(query, &PARTS).1.into_iter().map(str::to_owned).collect();
         if let Some(view_kind) = self.view_kind.filter(|view_kind| *view_kind != ViewKind::Ring) {
             parts.push(["view=", view_kind.as_str()].concat());
         }

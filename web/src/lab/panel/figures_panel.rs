@@ -14,7 +14,9 @@ pub fn figures(view: &View, theory: Option<&TheoryLine>, sweep: Html, on: &Callb
         <Panel title="Figures" testid="figures" scrolls=true actions={back(on)}>
             <div class="stack">
                 { fact_list("totals", facts(&view.totals)) }
-                if let Some(sent) = view.of_change() {
+                if view.replay.as_ref().is_some_and(|recorded| recorded.is_live) {
+                    <p class="field-hint">{ "These are the messages that nodes traced, those for dashboards included. Real nodes do not trace all, and do not know which were lost." }</p>
+                } else if let Some(sent) = view.of_change() {
                     <section aria-label="The latest write">
                         <h3>{ if sent.is_whole { "Until all had the latest write" } else { "Since the latest write" } }</h3>
                         <p class="field-hint" data-testid="of-change">{ sent_words(&sent) }</p>
@@ -48,6 +50,6 @@ fn facts(totals: &Totals) -> Vec<Fact> {
         ("Bytes", bytes(totals.bytes)),
         // By the network, at a cut, at a node that is down, or with a link that was closed.
         ("Lost", group(totals.lost)),
-        ("Denied by limiters", group(totals.throttled)),
+        ("Delayed by limiters", group(totals.throttled)),
     ]
 }

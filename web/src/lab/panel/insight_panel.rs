@@ -15,7 +15,7 @@ pub(in crate::lab) fn timers(timers: &Timers) -> Html {
             <ul class="lines">
                 <li>{ "Its next round begins in " }<b class="num">{ seconds(timers.round_us) }</b></li>
                 if timers.patience > 1 {
-                    <li>{ format!("It takes itself for slow, and waits {} times as long for answers", timers.patience) }</li>
+                    <li>{ format!("It may be slow itself, so it waits {} times as long for answers", timers.patience) }</li>
                 }
                 { for timers.awaited.iter().map(awaited) }
                 { more(timers.awaited_unseen, "more owe it an answer") }
@@ -60,7 +60,7 @@ pub(in crate::lab) fn opinions(opinions: &[Opinion]) -> Html {
         <section aria-label="What the others believe of it" data-testid="opinions">
             <h3>{ "What the others believe of it" }</h3>
             <ul class="lines">
-                { for opinions.iter().map(|opinion| told(opinion, opinions.len() == 1)) }
+                { for opinions.iter().map(told) }
                 if opinions.is_empty() {
                     <li class="muted">{ "Nobody else is up, or tells" }</li>
                 }
@@ -70,11 +70,10 @@ pub(in crate::lab) fn opinions(opinions: &[Opinion]) -> Html {
 }
 
 /// How many hold it for something, and who they are, as far as there is room.
-fn told(opinion: &Opinion, is_all: bool) -> Html {
+fn told(opinion: &Opinion) -> Html {
     let unnamed = opinion.count.saturating_sub(opinion.who.len() as u32);
     let names = opinion.who.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
     let names = match unnamed {
-        _ if is_all => "everyone who is up".to_owned(),
         0 => names,
         more => format!("{names} and {more} more"),
     };

@@ -44,7 +44,7 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
                 if let (true, Some(inside)) = (recorded, &detail.inside) {
                     { told(inside, members(view, detail, inside, on)) }
                 } else if recorded {
-                    <Empty title="Not recorded">{ "The file has no events of this node: what is shown of it is what others heard and believed." }</Empty>
+                    <Empty title="Not recorded">{ "The file has no events of this node up to this moment: what is shown of it is what others heard and believed." }</Empty>
                 } else if let Some(inside) = &detail.inside {
                     { within(view, on, detail, inside) }
                 } else {
@@ -193,9 +193,6 @@ fn within(view: &View, on: &Callback<Action>, detail: &Detail, inside: &Inside) 
 fn members(view: &View, detail: &Detail, inside: &Inside, on: &Callback<Action>) -> Html {
     let total: u32 = inside.believed.iter().sum();
     let shown = inside.members.len();
-    if shown == 0 {
-        return html! { <p class="field-hint">{ "The recording does not tell what this node believes of others." }</p> };
-    }
     html! {
         <section aria-label="Members">
             <h3>{ "Members, as it believes" }
@@ -294,8 +291,8 @@ fn facts(inside: &Inside) -> Vec<Fact> {
     };
     vec![
         ("Tokens", tokens),
-        ("Denied sends", group(inside.throttled)),
-        ("Owes something to", owed),
+        ("Delayed sends", group(inside.throttled)),
+        ("Changes wait for", owed),
         ("Links", format!("{} open, {} in all", inside.linked.len(), inside.links)),
         ("Rounds", group(inside.rounds)),
         ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),

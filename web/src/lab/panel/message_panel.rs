@@ -37,7 +37,7 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
         <Panel key="message" title={format!("Message: {}", line.kind.as_str())} testid="message" actions={close} scrolls=true class="lab-node">
             <div class="stack">
                 { message_ends("", [flight.from, flight.to].map(|node| end(node.into()))) }
-                if is_under_way {
+                if is_under_way && view.replay.is_none() {
                     <div class="buttons">
                         <Button label="Drop it" icon={IconName::Close} kind={ButtonKind::Danger} shortcut="x" testid="message-drop"
                             title="It is lost on its way" onclick={on.reform(|()| Action::DropNext)} />

@@ -35,7 +35,7 @@ pub fn time_bar(
         scale: Html::from_iter([course(view, chart, theory, on), branches(view, on)]),
         play: (label, icon, ButtonKind::Primary),
         on_play: on.reform(|()| Action::PlayPause),
-        clock: html! { <><span class="sr-only">{ "Simulated time " }</span>{ seconds(view.now_us) }</> },
+        clock: html! { <><span class="sr-only">{ "Time " }</span>{ seconds(view.now_us) }</> },
         shows_steps: view.steps,
         on_show_steps: on.reform(|()| Action::Steps),
         can_go_back: view.now_us > 0,

@@ -92,6 +92,7 @@ enum Question {
     Incidents(Source, NodeId),
     Minutes(Source, NodeId),
     Earlier,
+    ZoneTag,
     RoundTrip(NodeId),
 }
 
@@ -113,6 +114,8 @@ pub struct Around {
     pub past: Option<Gathering>,
     /// How long a question of the observed node to a member and its answer took last, in microseconds.
     pub round_trips_us: Map<NodeId, u64>,
+    /// The tag by which the observed node tells zones apart.
+    pub zone_tag: Option<String>,
     /// What nodes remember.
     pub remembered: Remembered,
     /// The message that is looked at.
@@ -198,6 +201,7 @@ impl Around {
             .map(|member| (Source::Oldest, &member.id));
         let mut due =
             Vec::from_iter(self.remembered.events.is_none().then_some((Question::Earlier, PATIENCE_MS)));
+        due.push((Question::ZoneTag, MINUTES_MS));
         for (source, id) in oldest.into_iter().chain([(Source::Observed, own)]) {
             due.push((
                 Question::Incidents(source, id.clone()),
@@ -345,6 +349,7 @@ impl Around {
                 let records: Vec<TraceRecord> = read(value).unwrap_or_default();
                 self.remembered.events = Some(Rc::new((IDS_FROM..).zip(records).map(line).collect()));
             }
+            Question::ZoneTag => self.zone_tag = read(value).ok().or(self.zone_tag.take()),
             Question::Config => self.config = read(value).ok(),
             Question::Tune(member) => {
                 self.tuned.insert(member, Some(value.map(drop)));
@@ -398,6 +403,7 @@ impl Around {
             measured: self.measured.clone(),
             sought: self.sought.clone(),
             remembered: self.remembered.clone(),
+            zone_tag: self.zone_tag.clone(),
             talk_within_us: self.talk_within_us,
             is_versions_refused: self.is_versions_refused,
             ..Self::default()
@@ -447,6 +453,7 @@ impl Around {
             // No events, only the comparison of the two clocks.
             Question::RoundTrip(member) => (member.clone(), PeerQuery::Recent { after_us: u64::MAX }),
             Question::Earlier => (own.clone(), PeerQuery::Trace { after_us: 0 }),
+            Question::ZoneTag => (own.clone(), PeerQuery::ZoneTag),
             Question::Config => (own.clone(), PeerQuery::Config),
             Question::Services | Question::Tune(_) => (own.clone(), PeerQuery::Services),
         };

@@ -139,7 +139,7 @@ impl Sought {
         }
         match told.and_then(|told| told.error.as_deref()) {
             Some(why) if why.starts_with(id.as_str()) => why.to_owned(),
-            Some(why) => format!("of {id}: {why}"),
+            Some(why) => format!("{id} ({why})"),
             None if member.view.status == Status::Suspect => format!("{id} is suspected to be down"),
             None if told.is_some() => format!("{id} has not told since it changed"),
             None => format!("{id} has not told yet"),

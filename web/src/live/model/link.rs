@@ -2,7 +2,7 @@
 //! selected. Pure text in, pure text out.
 
 use crate::lab::model::view_kind::ViewKind;
-use crate::route::{decode, encode};
+use crate::route::{decode, encode, value};
 use rumormill_core::NodeId;
 
 /// What the address says.
@@ -25,11 +25,7 @@ impl Link {
 
     /// Reads it; what makes no sense is as if it were not there.
     pub fn parse(query: &str) -> Self {
-        let value = |name: &str| {
-            let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-            let value = pairs.filter(|(key, _)| *key == name).map(|(_, value)| decode(value)).next();
-            value.filter(|value| !value.is_empty())
-        };
+        let value = |name| value(query, name).filter(|value| !value.is_empty()).map(decode);
         let shown = value("view").and_then(|view| ViewKind::parse(&view));
         Self {
             node: value("node"),

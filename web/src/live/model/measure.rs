@@ -2,6 +2,7 @@
 //! asked and what came of it; it reads no clock and sends nothing.
 
 use crate::format::span;
+use crate::live::model::around::ASKED_MAX;
 use rumormill_api::ArrivalView;
 use rumormill_core::NodeId;
 use rumormill_core::ordered::Map;
@@ -25,10 +26,9 @@ pub enum Arrival {
         after_us: u64,
         /// By how much that may be wrong.
         within_us: u64,
-        /// From whom it had it, if not by a write of its own.
-        from: Option<NodeId>,
+        from: NodeId,
     },
-    /// It did not tell, and why.
+    /// Nobody can say, and why.
     Unknown(String),
 }
 
@@ -43,6 +43,8 @@ pub struct Measure {
     pub origin: NodeId,
     /// The other members that are asked.
     pub members: Map<NodeId, Arrival>,
+    /// Changes of the key that may be other writes: their senders are not known to have had this one.
+    unproven: Map<NodeId, Arrival>,
     /// Active members that are not asked: they have no address, or are too many.
     pub left_out: usize,
     /// The observed node's clock, not later than the write.
@@ -62,6 +64,7 @@ impl Measure {
             key,
             origin,
             members: Map::new(),
+            unproven: Map::new(),
             left_out: 0,
             not_before_us,
             wrote_us: None,
@@ -113,12 +116,34 @@ impl Measure {
             Ok(ArrivalView { at_us: Some(_), ahead_us: None, .. }) => {
                 Arrival::Unknown("it does not tell its time".to_owned())
             }
-            Ok(ArrivalView { at_us: Some(at_us), ahead_us: Some(ahead_us), within_us, from }) => {
-                let here_us = at_us.saturating_add_signed(ahead_us.saturating_neg());
-                Arrival::At { after_us: here_us.saturating_sub(wrote_us), within_us, from }
+            Ok(ArrivalView { from: None, .. }) => Arrival::Unknown("it wrote the key too".to_owned()),
+            Ok(ArrivalView { at_us: Some(at_us), ahead_us: Some(ahead_us), within_us, from: Some(from) }) => {
+                let after_us =
+                    at_us.saturating_add_signed(ahead_us.saturating_neg()).saturating_sub(wrote_us);
+                let why = format!("the change that it got from {from} may be another write");
+                self.unproven.insert(member.clone(), Arrival::At { after_us, within_us, from });
+                Arrival::Unknown(why)
             }
             Err(why) => Arrival::Unknown(why),
         };
+        while let Some((id, arrival)) = self.take_proven() {
+            self.members.insert(id, arrival);
+        }
+    }
+
+    fn take_proven(&mut self) -> Option<(NodeId, Arrival)> {
+        let is_proven = |arrival: &Arrival| matches!(arrival, Arrival::At { after_us, within_us, from } if self.had_it(from, after_us.saturating_add(*within_us)));
+        let id = self.unproven.iter().find(|(_, arrival)| is_proven(arrival))?.0.clone();
+        self.unproven.remove(&id).map(|arrival| (id, arrival))
+    }
+
+    /// Had a member the write so long after it? Where members are too many to ask, that is assumed of the rest.
+    fn had_it(&self, id: &NodeId, by_us: u64) -> bool {
+        match self.members.get(id) {
+            Some(Arrival::At { after_us, within_us, .. }) => after_us.saturating_sub(*within_us) <= by_us,
+            Some(_) => false,
+            None => *id == self.origin || self.members.len() + 1 >= ASKED_MAX,
+        }
     }
 
     /// How long ago the write was asked for, in milliseconds; no longer than members are asked.
@@ -229,6 +254,22 @@ mod tests {
         assert_eq!((measure.after(), measure.within_us()), (vec![0, 400], 40));
         assert_eq!(measure.curve(), [(0, 1.0 / 3.0), (0, 2.0 / 3.0), (400, 1.0)]);
         assert!(measure.is_over(1_100) && measure.due(1_400).is_empty());
+    }
+
+    #[test]
+    fn a_change_counts_as_the_write_only_if_its_sender_had_that() {
+        let from =
+            |at_us, from: Option<&str>| told(at_us, 0).map(|told| ArrivalView { from: from.map(id), ..told });
+        for (of_b, informed) in
+            [(from(5_400, Some("a")), 3), (from(5_400, None), 1), (from(9_000, Some("a")), 2)]
+        {
+            let mut measure = measure();
+            measure.take(&id("a"), told(5_000, 0));
+            measure.take(&id("c"), from(5_600, Some("b")));
+            assert_eq!(measure.informed(), (1, 3));
+            measure.take(&id("b"), of_b);
+            assert_eq!(measure.informed(), (informed, 3));
+        }
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! member's times are moved to the observed node's clock, and what held before the first thing that it remembers is
 //! told at the start. Pure.
 
+use crate::format::counted;
 use crate::replay::file::lines;
 use rumormill_api::PastView;
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
@@ -40,11 +41,6 @@ impl Gathering {
         now_ms.saturating_sub(self.since_ms) >= PATIENCE_MS || self.told.values().all(Option::is_some)
     }
 
-    /// How many were asked.
-    pub fn asked(&self) -> usize {
-        self.told.len()
-    }
-
     /// The recording as a trace file's lines, of a cluster seen through this node.
     ///
     /// # Errors
@@ -68,9 +64,8 @@ impl Gathering {
         let header = TraceHeader {
             rumormill_trace: TRACE_VERSION,
             of: format!(
-                "cluster {cluster}, as {} of {} members remember it, seen through {through}",
-                told.len(),
-                self.asked()
+                "cluster {cluster}, from the memory of {}, seen through {through}",
+                counted(told.len(), "member", "members")
             ),
             known: false,
             live: true,
@@ -79,9 +74,11 @@ impl Gathering {
     }
 }
 
-/// When that was on the observed node's clock.
+/// When that was on the observed node's clock. Clocks that are not shown to differ count as equal: a correction by the
+/// error of the reading would put arrivals before their writes.
 fn here(past: &PastView, record: &TraceRecord) -> Instant {
-    Instant::from_micros(past.here_us(record.at.as_micros()))
+    let differs = past.ahead_us.is_some_and(|ahead_us| ahead_us.unsigned_abs() > past.within_us);
+    if differs { Instant::from_micros(past.here_us(record.at.as_micros())) } else { record.at }
 }
 
 /// What held at a member before the first thing that it remembers: whom it believed to be what, and its links. Of what
@@ -92,7 +89,8 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
     if past.records.iter().any(|record| matches!(record.event, TraceEvent::Started { .. })) {
         return Vec::new();
     }
-    let (mut believed, mut linked) = (Set::new(), Set::new());
+    // How many links with each peer the records leave open.
+    let (mut believed, mut links) = (Set::new(), Map::<&NodeId, u32>::new());
     let mut events = Vec::new();
     for record in &past.records {
         match &record.event {
@@ -100,12 +98,12 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
                 let (id, incarnation) = (id.clone(), *incarnation);
                 events.extend(was.map(|status| Event::Member { id, incarnation, status, was: None }));
             }
-            TraceEvent::Node(Event::LinkUp { peer, .. }) => {
-                linked.insert(peer.clone());
-            }
+            TraceEvent::Node(Event::LinkUp { peer, .. }) => *links.or_default(peer) += 1,
             // One that nobody closed may never have been there.
             TraceEvent::Node(Event::LinkDown { peer: Some(peer), code, .. }) => {
-                let was_up = linked.insert(peer.clone()) && code.is_some();
+                let was_up = !links.contains_key(&peer) && code.is_some();
+                let open = links.or_default(peer);
+                *open = open.saturating_sub(1);
                 events.extend(was_up.then(|| Event::LinkUp { peer: peer.clone(), dialed: false }));
             }
             _ => {}
@@ -116,7 +114,7 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
             let (id, incarnation) = (view.id.clone(), view.incarnation);
             events.push(Event::Member { id, incarnation, status: view.status, was: None });
         }
-        if view.linked && !linked.contains(&view.id) {
+        if view.linked && links.get(&&view.id).is_none_or(|open| *open == 0) {
             events.push(Event::LinkUp { peer: view.id.clone(), dialed: false });
         }
     }
@@ -183,7 +181,7 @@ mod tests {
 
         let lines = gathering.recording("demo", &id("n1")).expect("two have told");
         assert!(
-            lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, as 2 of 3 members"),
+            lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, from the memory of 2 members"),
             "{lines}"
         );
         let told: Vec<(u64, TraceEvent)> =
@@ -200,6 +198,16 @@ mod tests {
         );
         assert!(told.contains(&(2_500, TraceEvent::Node(Event::Round { number: 7 }))), "{told:?}");
         assert!(told.is_sorted_by_key(|(at_us, _)| *at_us));
+    }
+
+    #[test]
+    fn a_link_that_outlasts_a_second_one_was_there_before_and_a_clock_within_its_error_stays() {
+        let up = Event::LinkUp { peer: id("n2"), dialed: false };
+        let down = Event::LinkDown { peer: Some(id("n2")), code: None, reason: Cow::Borrowed("gone") };
+        let records = vec![record("n1", 1_000, up), record("n1", 2_000, down)];
+        let members = vec![fixtures::member("n2", Status::Alive)];
+        let past = PastView { members, records, ahead_us: Some(500), within_us: 600 };
+        assert!(before(&id("n1"), &past).contains(&past.records[0]));
     }
 
     #[test]

@@ -8,7 +8,6 @@ use crate::live::model::requests::Requests;
 use rumormill_api::{EntryView, Gone, MemberView, Reply, ServerMessage, StatusView};
 use rumormill_core::ordered::Map;
 use rumormill_core::{Kind, NodeId, Status};
-use serde_json::Value;
 use std::{collections::BTreeMap, rc::Rc};
 
 /// The most records taken from one [`ServerMessage::Trace`] for the moving picture; the rest is only listed.
@@ -100,9 +99,10 @@ pub struct Flash {
 }
 
 impl View {
-    /// What can be read under a key that was set.
-    pub fn register(&self, key: &str) -> Option<&Value> {
-        self.entries.get(&(key.to_owned(), Kind::Register)).map(|entry| &entry.view.value)
+    /// The entry that a new value under this key would replace.
+    pub fn register(&self, key: &str) -> Option<&EntryView> {
+        let entry = |kind| Some(&self.entries.get(&(key.to_owned(), kind))?.view);
+        entry(Kind::Register).or_else(|| entry(Kind::MultiValue))
     }
 
     /// Takes in what the node says. `now_ms` is the page's clock.

@@ -18,7 +18,7 @@ pub(in crate::live) fn way(measure: &Measure) -> String {
     let mut parts = vec![format!("{} wrote it", holders.remove(0))];
     let mut tellers = VecDeque::from([&measure.origin]);
     let from = |id: &NodeId| match measure.members.get(id) {
-        Some(Arrival::At { from, .. }) => from.as_ref(),
+        Some(Arrival::At { from, .. }) => Some(from),
         _ => None,
     };
     while !holders.is_empty() {
@@ -29,10 +29,8 @@ pub(in crate::live) fn way(measure: &Measure) -> String {
         let (told, others): (Vec<_>, Vec<_>) = holders.into_iter().partition(|id| from(id) == teller);
         holders = others;
         let ids: Vec<&str> = told.iter().map(|id| id.as_str()).collect();
-        match teller {
-            _ if told.is_empty() => {}
-            Some(teller) => parts.push(format!("{} got it from {teller}", listed(&ids))),
-            None => parts.push(format!("{} wrote the key too", listed(&ids))),
+        if let Some(teller) = teller.filter(|_| !told.is_empty()) {
+            parts.push(format!("{} got it from {teller}", listed(&ids)));
         }
         tellers.extend(told);
     }
@@ -51,10 +49,10 @@ pub(in crate::live) fn listed(names: &[&str]) -> String {
 pub(in crate::live) fn of_member(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     match measure.members.get(id) {
         _ if *id == measure.origin => format!("{id} wrote it."),
-        Some(arrival @ Arrival::At { .. }) => {
+        Some(Arrival::At { after_us, within_us, from }) => {
             let chain = chain(measure, id);
             let by_way = if chain.len() > 2 { format!(" ({})", chain.join(" → ")) } else { String::new() };
-            format!("{id} {}{by_way}.", got(arrival))
+            format!("{id} got it from {from} {}{by_way}.", after(*after_us, *within_us))
         }
         _ => lacks(measure, view, id, now_ms),
     }
@@ -68,23 +66,11 @@ pub(in crate::live) fn lacking(measure: &Measure, view: &View, now_ms: u64) -> V
     lacking.map(|id| lacks(measure, view, id, now_ms)).collect()
 }
 
-fn got(arrival: &Arrival) -> String {
-    match arrival {
-        Arrival::At { after_us, within_us, from: Some(from) } => {
-            format!("got it from {from} {}", after(*after_us, *within_us))
-        }
-        Arrival::At { after_us, within_us, .. } => {
-            format!("wrote the key itself {}", after(*after_us, *within_us))
-        }
-        _ => "is not known to have it".to_owned(),
-    }
-}
-
 /// By way of whom it came to a member, the writer first; as far back as is known.
 fn chain<'a>(measure: &'a Measure, id: &'a NodeId) -> Vec<&'a str> {
     let mut chain = vec![id.as_str()];
     let mut last = id;
-    while let Some(Arrival::At { from: Some(from), .. }) = measure.members.get(last)
+    while let Some(Arrival::At { from, .. }) = measure.members.get(last)
         && !chain.contains(&from.as_str())
     {
         chain.push(from.as_str());
@@ -101,6 +87,15 @@ fn status(view: &View, id: &NodeId) -> Option<Status> {
 fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     let arrival = measure.members.get(id);
     let through = view.node().unwrap_or(&measure.origin);
+    // A write that loses against a later one changes nothing, and leaves no trace.
+    let report = view.members.get(id).and_then(|member| member.view.report.as_ref());
+    if let (Some(report), Some(own), Some(wrote_us), None) =
+        (report, &view.status, measure.wrote_us, measure.ended_ms)
+        && report.at_us > wrote_us
+        && report.store == own.store.hash
+    {
+        return format!("{id} is in sync with {through}; when the write came there is not known.");
+    }
     let state = match status(view, id) {
         Some(Status::Down) => Some(format!("{through} holds it to be down")),
         Some(Status::Suspect) => Some(format!("{through} suspects it, since it does not answer")),
@@ -113,7 +108,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
         Some(Arrival::Lacking) => {
             Some(format!("it was asked {} after the write", age(measure.age_ms(now_ms))))
         }
-        Some(Arrival::Unknown(why)) => Some(format!("it does not tell: {why}")),
+        Some(Arrival::Unknown(why)) => Some(why.clone()),
         Some(_) if measure.ended_ms.is_some() => {
             Some(format!("it was not asked before {through} was looked through"))
         }
@@ -227,21 +222,16 @@ mod tests {
 
     #[test]
     fn who_had_it_from_the_same_is_named_together_whatever_the_clocks_say() {
-        let members = ["b", "c", "d", "e", "f"].into_iter().map(id);
-        let mut measure = Measure::new(1, "k".to_owned(), id("a"), 900, 1_000).among(members, 0);
+        let members = ('b'..='y').map(|name| id(&name.to_string()));
+        let mut measure = Measure::new(1, "k".to_owned(), id("a"), 900, 1_000).among(members, 1);
         measure.take(&id("a"), Ok(ArrivalView { from: None, ..told(1_000, "a") }));
         for (name, at_us, from) in
-            [("b", 5_000, "a"), ("c", 2_000, "b"), ("d", 6_000, "a"), ("e", 7_000, "z")]
+            [("b", 5_000, "a"), ("c", 4_990, "b"), ("d", 6_000, "a"), ("e", 7_000, "z"), ("f", 6_990, "e")]
         {
             measure.take(&id(name), Ok(told(at_us, from)));
         }
-        measure.take(&id("f"), Ok(ArrivalView { from: None, ..told(8_000, "a") }));
-        let words =
-            "a wrote it; b and d got it from a; c got it from b; e got it from z; f wrote the key too.";
+        let words = "a wrote it; b and d got it from a; c got it from b; e got it from z; f got it from e.";
         assert_eq!(way(&measure), words);
-        measure.take(&id("b"), Ok(told(5_000, "e")));
-        let words = "a wrote it; d got it from a; e got it from z; b got it from e; c got it from b; f wrote the key too.";
-        assert_eq!(way(&measure), words, "e is told before b, whose clock is earlier");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::live::model::words;
 use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, in_order, write_form};
 use crate::live::session::Model;
 use crate::{
-    browser::page,
+    browser::{page, time::Timeout},
     ui::{Badge, Button, ButtonKind, Column, Empty, IconName, Panel, Tone, one_line, use_latest, use_list},
 };
 use rumormill_api::{Command, EntryView};
@@ -25,6 +25,9 @@ const LINE_MAX: usize = 400;
 
 /// How long a changed entry is marked, in milliseconds.
 const FRESH_FOR_MS: u64 = 2_000;
+
+/// How long a delete waits to be confirmed, in milliseconds.
+const CONFIRM_WITHIN_MS: u32 = 20_000;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct KeysProps {
@@ -53,6 +56,13 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let list = use_list("live-entries");
     let draft = use_latest(|| (Draft::default(), None));
     let doomed = use_state(|| None::<String>);
+    use_effect_with((*doomed).clone(), {
+        let keep = choose(&doomed, None);
+        move |key| {
+            let timer = key.is_some().then(|| Timeout::new(CONFIRM_WITHIN_MS, move || keep.emit(())));
+            move || drop(timer)
+        }
+    });
     let opened = use_state(|| None::<String>);
     let view = props.model.view.borrow();
     let on_draft = {
@@ -125,9 +135,8 @@ fn entry_row(
             let ask = Command::Increment { key: seen.key.clone(), by: 1 };
             button("Add 1 to", IconName::Plus, "add", props.on_ask.reform(move |()| (ask.clone(), None)))
         }
-        Kind::Register => button("Edit", IconName::Write, "edit", edit()),
+        Kind::Register | Kind::MultiValue => button("Edit", IconName::Write, "edit", edit()),
         Kind::Set => button("Put something into", IconName::Plus, "insert", edit()),
-        Kind::MultiValue => Html::default(),
     };
     let who = {
         let is_sought = props.sought.as_ref() == Some(&seen.key);

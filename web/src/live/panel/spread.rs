@@ -16,7 +16,7 @@ use crate::{
     format::span,
     lab::{
         wire::protocol::Operation,
-        wire::setup::{Field, Setup},
+        wire::setup::{Field, NODES_MAX, Setup},
     },
     runs::{
         Band, Heard, Plan, Workers,
@@ -134,9 +134,14 @@ impl SpreadPanel {
             return;
         }
         (self.of, self.tried) = (number, view.revisions.feed);
-        let Some(fitted) = what_if::fitted(&view).filter(|fitted| !is_known || fitted.trip.is_some()) else {
+        let Some(mut fitted) = what_if::fitted(&view).filter(|fitted| !is_known || fitted.trip.is_some())
+        else {
             return;
         };
+        if let Some(measure) = &view.around.measured {
+            let nodes = (measure.informed().1 + measure.left_out).min(NODES_MAX as usize);
+            fitted.setup = fitted.setup.with(Field::Nodes, nodes.to_string());
+        }
         let found_in = fitted.trip.map(|(_, trips)| trips);
         if let Some((_, trips)) = self.setup.as_mut().filter(|(setup, _)| is_like(setup, &fitted.setup)) {
             *trips = trips.or(found_in);
@@ -250,7 +255,7 @@ fn verdict(measure: &Measure, band: Option<&Band>, is_over: bool, is_guess: bool
     if informed < of {
         let going = match (measure.ended_ms.is_some(), is_over) {
             (true, _) => "and then another node was looked through",
-            (_, true) => "and the others did not tell",
+            (_, true) => "and of the others no time is known",
             (_, false) => "the others are asked every second",
         };
         return format!(": {informed} of {of} had it {after}, {going}.");
@@ -331,12 +336,11 @@ fn arrivals(measure: &Measure) -> Html {
     rumormill_core::sort::sort_by(&mut rows, |(_, a), (_, b)| rank(a).cmp(&rank(b)));
     let row = |(id, arrival): (&rumormill_core::NodeId, &Arrival)| {
         let (after, way) = match arrival {
-            Arrival::Waiting | Arrival::Lacking => ("not yet".to_owned(), String::new()),
-            Arrival::At { after_us, within_us, from } => (
-                format!("{} ± {}", span(*after_us), span(*within_us)),
-                from.as_ref().map_or_else(String::new, ToString::to_string),
-            ),
-            Arrival::Unknown(why) => ("not told".to_owned(), why.clone()),
+            Arrival::Waiting | Arrival::Lacking => ("no change seen".to_owned(), String::new()),
+            Arrival::At { after_us, within_us, from } => {
+                (format!("{} ± {}", span(*after_us), span(*within_us)), from.to_string())
+            }
+            Arrival::Unknown(why) => ("not known".to_owned(), why.clone()),
         };
         html! {
             <tr key={id.as_str().to_owned()} data-testid="live-arrival" data-member={id.as_str().to_owned()}>
@@ -361,7 +365,12 @@ mod tests {
     fn measure(after_us: &[u64]) -> Measure {
         let names = ["b", "c", "d"];
         let mut measure = Measure::new(1, "k".to_owned(), id("a"), 0, 0).among(names.into_iter().map(id), 0);
-        let told = |at_us| ArrivalView { at_us: Some(at_us), from: None, ahead_us: Some(0), within_us: 100 };
+        let told = |at_us| ArrivalView {
+            at_us: Some(at_us),
+            from: Some(id("a")),
+            ahead_us: Some(0),
+            within_us: 100,
+        };
         measure.take(&id("a"), Ok(told(1_000)));
         for (name, after_us) in names.iter().zip(after_us) {
             measure.take(&id(name), Ok(told(1_000 + after_us)));
@@ -388,14 +397,18 @@ mod tests {
         assert_eq!(verdict(&all, None, true, false), ": all 4 had it after 900 µs.");
         let some = measure(&[400]);
         assert!(verdict(&some, None, false, false).contains("2 of 4 had it after 400 µs"));
-        assert!(verdict(&some, None, true, false).contains("did not tell"));
+        assert!(verdict(&some, None, true, false).contains("no time is known"));
     }
 
     #[test]
     fn a_member_whose_times_cannot_be_is_slow_and_no_more() {
         let mut measure = measure(&[400, 900]);
-        let told =
-            ArrivalView { at_us: Some(u64::MAX), from: None, ahead_us: Some(i64::MIN), within_us: u64::MAX };
+        let told = ArrivalView {
+            at_us: Some(u64::MAX),
+            from: Some(id("a")),
+            ahead_us: Some(i64::MIN),
+            within_us: u64::MAX,
+        };
         measure.take(&id("d"), Ok(told.clone()));
         let words = verdict(&measure, Some(&band(500, 950)), true, false);
         assert!(words.ends_with("as far as the clocks can tell."), "{words}");

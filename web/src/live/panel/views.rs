@@ -111,8 +111,8 @@ impl Live {
                 Some("Below each, to whom it sends what is new; dashed, back to the start".to_owned())
             }
             (ViewKind::Way, Some(measure)) => Some(format!(
-                "Below each, who had {} from it; at the bottom, who is not known to have it",
-                measure.key
+                "Below each, who had “{}” from it, as written through {}; at the bottom, of whom that is not known",
+                measure.key, measure.origin
             )),
             (ViewKind::Way, None) => {
                 Some("Write through this node to see the way that the write takes".to_owned())

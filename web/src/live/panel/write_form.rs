@@ -60,7 +60,8 @@ impl Draft {
         if entry.kind == Kind::Set {
             return Self { verb: Verb::Insert, key, ..Self::default() };
         }
-        let (content, stood) = (typed(&entry.value), Some(entry.value.clone()));
+        let value = if entry.kind == Kind::MultiValue { &entry.value[0] } else { &entry.value };
+        let (content, stood) = (typed(value), Some(entry.value.clone()));
         Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ttl_s: None }
     }
 
@@ -73,11 +74,14 @@ impl Draft {
         if view.register(&self.key).is_some() { &self.key } else { self.key.trim() }.to_owned()
     }
 
+    fn is_multi_value(&self, view: &View) -> bool {
+        view.register(&self.meant_key(view)).is_some_and(|entry| entry.kind == Kind::MultiValue)
+    }
+
     /// How long the value has left that this would replace. One that expired while it was edited must not stay for ever.
     fn left_ms(&self, view: &View, now_ms: u64) -> Option<u64> {
-        let entry = view.entries.get(&(self.meant_key(view), Kind::Register));
-        entry
-            .map_or(self.stood_ms, |entry| left_ms(&entry.view, view.node_clock_us(now_ms)))
+        view.register(&self.meant_key(view))
+            .map_or(self.stood_ms, |entry| left_ms(entry, view.node_clock_us(now_ms)))
             .filter(|_| self.verb == Verb::Set)
     }
 
@@ -99,10 +103,11 @@ impl Draft {
         if key.is_empty() {
             return Err("Name a key first, for example config/color.".to_owned());
         }
+        let is_multi_value = self.is_multi_value(view);
         let Self { verb, content, stood, .. } = self;
         match verb {
             Verb::Set => {
-                let now = view.register(&key);
+                let now = view.register(&key).map(|entry| &entry.value);
                 let is_mine = stood.is_none() || view.requests.is_pending();
                 if !is_mine && stood.as_ref() != now {
                     let reads = now.map_or("is gone".to_owned(), |now| format!("reads {}", shown(now)));
@@ -113,7 +118,7 @@ impl Draft {
                     ));
                 }
                 let value = value_from(content);
-                let was_json = now.is_some_and(|now| now.is_object() || now.is_array());
+                let was_json = !is_multi_value && now.is_some_and(|now| now.is_object() || now.is_array());
                 if was_json
                     && is_like_json(content)
                     && let Err(why) = serde_json::from_str::<Value>(content)
@@ -121,6 +126,10 @@ impl Draft {
                     return Err(format!(
                         "This is not valid JSON: {why}. To store a text, write it as a JSON text in quotes."
                     ));
+                }
+                if is_multi_value {
+                    *stood = stood.is_some().then(|| Value::Array(vec![value.clone()]));
+                    return Ok(Command::Put { key, value });
                 }
                 *stood = stood.is_some().then(|| value.clone());
                 Ok(Command::Set { key, value })
@@ -189,6 +198,9 @@ pub(super) fn write_form(
     let has_lines = draft.has_lines();
     let is_long = has_lines || draft.key.len().max(draft.content.len()) > SHORT_BYTES_MAX;
     let left_s = draft.left_ms(&view, model.now_ms()).map(|ms| ms.div_ceil(1_000).to_string());
+    let (ttl_s, is_multi_value) = (draft.ttl_s.clone().or(left_s), draft.is_multi_value(&view));
+    let may_expire = ttl_s.is_none() && draft.verb == Verb::Set && !draft.key.is_empty() && !is_multi_value;
+    let on_ttl = edited(|draft, text| draft.ttl_s = Some(text));
     let onkeydown = Callback::from(move |event: KeyboardEvent| element::submit_by_enter(&event, has_lines));
     let (kind, content_label, placeholder, verb) = match draft.verb {
         Verb::Set => ("set", "Value", "value", "Set"),
@@ -211,14 +223,20 @@ pub(super) fn write_form(
                 <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!can_write}
                     testid="live-write-send" />
             </div>
-            if let Some(value) = draft.ttl_s.clone().or(left_s) {
+            if let Some(value) = ttl_s {
                 <TextField label="Expires in" id="live-ttl" unit="s" is_number=true {value}
-                    hint="Leave it empty for a value that stays." oninput={edited(|draft, text| draft.ttl_s = Some(text))} />
+                    hint="Leave it empty for a value that stays." oninput={&on_ttl} />
             }
             if let Some(words) = error {
                 <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ words }</p>
             } else {
-                <p class="field-hint" id="live-write-help">{ help(&draft, can_write) }</p>
+                <p class="field-hint" id="live-write-help">
+                    { help(&draft, can_write, is_multi_value) }
+                    if may_expire {
+                        { " " }<button type="button" class="link-button" data-testid="live-expire"
+                            onclick={on_ttl.reform(|_| "60".to_owned())}>{ "Let it expire" }</button>
+                    }
+                </p>
             }
             <ul class="fates" data-testid="live-fates">
                 { for view.requests.iter().take(FATES_MAX).map(fate) }
@@ -227,7 +245,7 @@ pub(super) fn write_form(
     }
 }
 
-fn help(draft: &Draft, can_write: bool) -> String {
+fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
     if !can_write {
         return "Nothing can be written while there is no connection.".to_owned();
     }
@@ -241,7 +259,8 @@ fn help(draft: &Draft, can_write: bool) -> String {
             "A value is a text or JSON: 12 and true are JSON, \"12\" is a text.".to_owned()
         }
         Verb::Set if draft.content.is_empty() => "Will be set to an empty text.".to_owned(),
-        Verb::Set => format!("Will be set to {what}. Of two writes the later one counts."),
+        Verb::Set if is_multi_value => format!("Will be set to {what}, in place of all values shown."),
+        Verb::Set => format!("Will be set to {what}. The later write wins."),
         Verb::Insert if is_blank => "Type what to put into the set.".to_owned(),
         Verb::Insert => format!("Will be put in as {what}, once."),
     }
@@ -353,6 +372,13 @@ mod tests {
     }
 
     #[test]
+    fn a_value_in_place_of_conflicting_ones_settles_them() {
+        let conflict = EntryView { kind: Kind::MultiValue, value: json!(["a", "b"]), ..entry("k", 0) };
+        let asked = Draft::editing(&conflict, 0).ask(&holding(conflict));
+        assert_eq!(asked, Ok(Command::Put { key: "k".to_owned(), value: json!("a") }));
+    }
+
+    #[test]
     fn a_slip_does_not_turn_json_into_a_text() {
         let view = holding(EntryView { value: json!({"id": 1}), ..entry("k", 0) });
         assert!(draft(Verb::Set, "k", r#"{"id":1,}"#).ask(&view).is_err_and(|why| why.contains("column 9")));
@@ -362,11 +388,11 @@ mod tests {
 
     #[test]
     fn what_will_be_written_is_said_once_something_is_typed() {
-        let set = |key: &str, value: &str| help(&draft(Verb::Set, key, value), true);
+        let set = |key: &str, value: &str| help(&draft(Verb::Set, key, value), true, false);
         assert!(set("", " ").starts_with("A value is a text or JSON"));
         assert_eq!(set("k", ""), "Will be set to an empty text.");
         assert!(set("", "7").starts_with("Will be set to a JSON number."));
-        let insert = |key: &str, element: &str| help(&draft(Verb::Insert, key, element), true);
+        let insert = |key: &str, element: &str| help(&draft(Verb::Insert, key, element), true, false);
         assert!(insert("", "").starts_with("A value is a text or JSON"));
         assert_eq!(insert("k", ""), "Type what to put into the set.");
         assert_eq!(insert("k", "x"), "Will be put in as a text, once.");

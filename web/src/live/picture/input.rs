@@ -7,6 +7,7 @@ use crate::draw::{
 use crate::live::model::knowledge::MemberRow;
 use crate::live::model::measure::{Arrival, Measure};
 use crate::live::model::state::{Flash, View};
+use crate::live::model::zones;
 use rumormill_core::NodeId;
 
 /// How long a message travels on the screen, in milliseconds. Real ones take less than an eye can follow.
@@ -54,7 +55,7 @@ pub(super) enum Motion {
 
 /// The tree that the observed node's strategy has, if it follows from the member list.
 pub(in crate::live) fn tree_of_strategy(view: &View) -> Option<BroadcastTree> {
-    BroadcastTree::of(&view.status.as_deref()?.tuning)
+    BroadcastTree::of(&view.status.as_deref()?.tuning, zones::names(view).len())
 }
 
 pub(super) fn index(rows: &[MemberRow], id: &NodeId) -> Option<u32> {
@@ -76,8 +77,7 @@ pub(super) fn cluster(rows: &[MemberRow], tree: Option<BroadcastTree>, measure: 
     tree_order.append(&mut last);
     let parent = |(at, row): (u32, &MemberRow)| match measure?.members.get(&row.id) {
         _ if row.id == measure?.origin => Some(at),
-        Some(Arrival::At { from: Some(from), .. }) => index(rows, from),
-        Some(Arrival::At { from: None, .. }) => Some(at),
+        Some(Arrival::At { from, .. }) => index(rows, from),
         _ => None,
     };
     let linked = (0..).zip(rows).filter(|(_, row)| row.is_linked && !row.is_self);

@@ -41,7 +41,7 @@ pub(super) fn of_lanes(from_all: bool, has_signs: bool) -> Html {
         (true, Sign::Arrow(Color::Fresh, Ink::Stroke(1.75)), "with writes"),
         (true, Sign::Arrow(Color::Left, Ink::Stroke(1.75)), "other message"),
         (true, Sign::Line(Color::Left, Ink::Dashed(1.5)), "sent only"),
-        (from_all, Sign::Lost, "missing"),
+        (from_all, Sign::Lost, "message missing"),
         (has_signs, Sign::Node(State::Alive, News::Has), "key changed"),
     ];
     legend("live-legend", &entries)
