@@ -10,6 +10,7 @@ use crate::driver::Listener;
 use crate::incidents::Incidents;
 use crate::minutes::Minutes;
 use crate::timings::Timings;
+use crate::trace::Trace;
 use rumormill_api::{MemberEvent, exact};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, Kind, NodeId, Store, TraceEvent, TraceRecord};
@@ -161,8 +162,7 @@ pub(crate) enum Preamble {
 #[derive(Debug)]
 pub(crate) struct Events {
     node: NodeId,
-    recent: VecDeque<TraceRecord>,
-    forgotten: u64,
+    recent: Trace,
     /// Is the engine to trace even when nobody observes?
     traces_always: bool,
     observed: Option<broadcast::Sender<TraceRecord>>,
@@ -189,8 +189,7 @@ impl Events {
     pub(crate) fn new(engine: &Engine<Store>, traces_always: bool, now: Instant) -> Self {
         Self {
             node: engine.id().clone(),
-            recent: VecDeque::new(),
-            forgotten: 0,
+            recent: Trace::default(),
             traces_always,
             observed: None,
             survey_at: None,
@@ -214,24 +213,15 @@ impl Events {
             // Nobody may be listening any more; the next tick finds that out.
             let _ = observed.send(record.clone());
         }
-        if self.recent.len() == RECENT_MAX {
-            self.recent.pop_front();
-            self.forgotten += 1;
-        }
-        self.recent.push_back(record);
+        self.recent.push(record);
     }
 
-    /// The recent trace, oldest first; it says how much came before it. From
+    /// The recent trace, oldest first; it says how much is forgotten. From
     /// now on, for a while, messages are part of it.
     pub(crate) fn recent(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<TraceRecord> {
         self.asked_until = Some(now + ASKED_SPAN);
         engine.set_tracing(true);
-        let skipped = self.recent.front().filter(|_| self.forgotten > 0).map(|first| TraceRecord {
-            at: first.at,
-            node: Some(self.node.clone()),
-            event: TraceEvent::Skipped(self.forgotten),
-        });
-        skipped.into_iter().chain(self.recent.iter().cloned()).collect()
+        self.recent.records()
     }
 
     /// Follows the keys with a prefix.

@@ -45,6 +45,7 @@ mod revocation;
 mod stopped;
 mod store_driver;
 mod incidents;
+mod trace;
 mod minutes;
 mod timings;
 pub mod rlimit;

@@ -167,7 +167,7 @@ pub enum TraceEvent {
         /// What was asked, in words.
         what: String,
     },
-    /// Events before this one were not kept: so many.
+    /// So many early events were not kept. A node forgets messages and rounds first, so some of those came after this.
     Skipped(u64),
     /// A node started again, with the data that it had when it stopped.
     Recovered {

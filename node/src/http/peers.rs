@@ -6,6 +6,7 @@
 use super::config;
 use crate::client::{Client, ClientError, query_value};
 use crate::handle::NodeHandle;
+use crate::trace::is_routine;
 use hyper::Method;
 use rumormill_api::{
     ArrivalView, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Role,
@@ -71,7 +72,7 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
             Value::Object(config::configuration(node).await.map_err(|failure| failure.detail())?)
         }
         PeerQuery::Trace { after_us } => {
-            json(&newest(node.trace().await.map_err(stopped)?, after_us, is_no_talk))
+            json(&newest(node.trace().await.map_err(stopped)?, after_us, |event| !is_routine(event)))
         }
         PeerQuery::Recent { after_us } => {
             let records = newest(node.trace().await.map_err(stopped)?, after_us, |_| true);
@@ -107,7 +108,7 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
         PeerQuery::ZoneTag => Err("only the observed node tells its zone tag".to_owned()),
         PeerQuery::Config => Ok(Value::Object(in_time(at, client.get("config")).await?)),
         PeerQuery::Trace { after_us } => {
-            Ok(json(&newest(trace_of(&client, at, after_us).await?, after_us, is_no_talk)))
+            Ok(json(&newest(trace_of(&client, at, after_us).await?, after_us, |event| !is_routine(event))))
         }
         PeerQuery::Recent { after_us } => {
             let ClockRead { ahead_us, within_us } =
@@ -275,11 +276,6 @@ fn parsed(key: &str) -> Result<Key, String> {
 /// What is read under one key, by kind.
 fn versions(entries: Vec<exact::EntryView>) -> BTreeMap<Kind, String> {
     entries.into_iter().map(|entry| (entry.kind, entry.version)).collect()
-}
-
-/// Messages and rounds are most of what happens.
-fn is_no_talk(event: &TraceEvent) -> bool {
-    !matches!(event, TraceEvent::Node(Event::Round { .. } | Event::Sent { .. } | Event::Received { .. }))
 }
 
 /// The newest records after a moment, of those that are wanted.

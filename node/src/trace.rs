@@ -1,0 +1,66 @@
+//! The recent trace of a node. Messages and rounds are most of it, so they are forgotten first.
+
+use crate::events::RECENT_MAX;
+use rumormill_core::{Event, TraceEvent, TraceRecord};
+use std::collections::VecDeque;
+
+/// Most records that outlast the messages of their time. A guess: several failures with all that follows from them.
+const OLDER_MAX: usize = RECENT_MAX / 4;
+
+/// At most [`RECENT_MAX`] records, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct Trace {
+    /// Without messages and rounds.
+    older: VecDeque<TraceRecord>,
+    newer: VecDeque<TraceRecord>,
+    forgotten: u64,
+}
+
+impl Trace {
+    pub(crate) fn push(&mut self, record: TraceRecord) {
+        self.forgotten += u64::from(self.is_full());
+        while self.is_full() {
+            self.older.extend(self.newer.pop_front().filter(|record| !is_routine(&record.event)));
+            if self.older.len() > OLDER_MAX {
+                self.older.pop_front();
+            }
+        }
+        self.newer.push_back(record);
+    }
+
+    fn is_full(&self) -> bool {
+        self.older.len() + self.newer.len() == RECENT_MAX
+    }
+
+    /// The records, after one that says how many are forgotten.
+    pub(crate) fn records(&self) -> Vec<TraceRecord> {
+        let mut kept = self.older.iter().chain(&self.newer).cloned().peekable();
+        let first = kept.peek().filter(|_| self.forgotten > 0).cloned();
+        let skipped = first.map(|first| TraceRecord { event: TraceEvent::Skipped(self.forgotten), ..first });
+        skipped.into_iter().chain(kept).collect()
+    }
+}
+
+/// Is it a message or a round?
+pub(crate) fn is_routine(event: &TraceEvent) -> bool {
+    matches!(event, TraceEvent::Node(Event::Round { .. } | Event::Sent { .. } | Event::Received { .. }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rumormill_core::Instant;
+
+    #[test]
+    fn rounds_do_not_push_out_other_events() {
+        let mut trace = Trace::default();
+        for number in 0..10_000 {
+            let event = TraceEvent::Node(if number < 600 { Event::Stopped } else { Event::Round { number } });
+            trace.push(TraceRecord { at: Instant::from_micros(number), node: None, event });
+        }
+        let records = trace.records();
+        assert_eq!(records[0].event, TraceEvent::Skipped(10_000 - RECENT_MAX as u64));
+        let times = records[1..].iter().map(|record| record.at.as_micros() as usize);
+        assert!(times.eq((600 - OLDER_MAX..600).chain(10_000 - (RECENT_MAX - OLDER_MAX)..10_000)));
+    }
+}
