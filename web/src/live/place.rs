@@ -539,7 +539,6 @@ impl Live {
                 beliefs: self.shown == ViewKind::Matrix,
                 events: self.from_all,
                 talk: self.shown == ViewKind::SpaceTime,
-                round_trips: self.shown == ViewKind::Zones,
                 minutes: self.hours.is_some(),
             });
         }

@@ -109,6 +109,8 @@ pub(super) struct NodeNow {
     pub(super) denied: Map<u32, u64>,
     /// When each key last read differently here, and from whom that came.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
+    /// Keys that it was asked to write. A write that changes nothing cannot be followed.
+    asked: BTreeSet<Key>,
     /// Does it still know everyone from the start?
     pub(super) knows_all: bool,
     /// What it believes of others, as far as that was told.
@@ -151,6 +153,7 @@ impl Cluster {
             links: Map::new(),
             denied: Map::new(),
             keys: BTreeMap::new(),
+            asked: BTreeSet::new(),
             knows_all: cast.known && cast.has_records(node),
             beliefs: Map::new(),
             told_active: 0,
@@ -335,7 +338,7 @@ impl Cluster {
                 }
             }
             TraceEvent::Healed => self.heal(),
-            TraceEvent::Wrote { key, .. } => self.written(node, key, at_us, true),
+            TraceEvent::Wrote { key, .. } => _ = now.asked.insert(key.clone()),
             TraceEvent::Slowed { delay_us } => now.slow_us = delay_us.as_micros(),
             TraceEvent::ClockSet { ahead_us, .. } => now.ahead_us = *ahead_us,
             TraceEvent::Skipped(_) | TraceEvent::Duplicated { .. } => {}
@@ -430,7 +433,9 @@ impl Cluster {
                 let before = now.keys.insert(key.clone(), (at_us, *kind, from));
                 match from {
                     Some(from) => self.learn(node, from, key, at_us, before.map(|(at_us, ..)| at_us)),
-                    None if !self.cast.tells_writes => self.written(node, key, at_us, true),
+                    None if now.asked.remove(key) || !self.cast.tells_writes => {
+                        self.written(node, key, at_us, true)
+                    }
                     None => {}
                 }
             }
@@ -447,6 +452,16 @@ impl Cluster {
         let before = node.beliefs.insert(of, status);
         node.told_active += u32::from(status.is_active());
         node.told_active -= u32::from(before.is_some_and(|before| before.is_active()));
+        // Whom some still hold to be alive was cut off from the others.
+        let holds_alive = |other: u32| {
+            other != of
+                && self.nodes[other as usize].state.is_up()
+                && self.nodes[other as usize].beliefs.get(&of) == Some(&Status::Alive)
+        };
+        let would_fall = status == Status::Down && self.nodes[of as usize].state != NodeState::Down;
+        if would_fall && !self.cast.tells_lives && (0..self.nodes.len() as u32).any(holds_alive) {
+            return;
+        }
         // Of a node without records of its own there is only what others say, and nobody tells of their own end.
         let state = &mut self.nodes[of as usize].state;
         // One whose run goes on afterwards was only cut off, or frozen.

@@ -41,7 +41,8 @@ const LONG_US: u64 = 30_000_000;
 const BEFORE_WRITE_US: u64 = 200_000;
 
 /// When there are messages in what live nodes recorded.
-const TRACED_WHILE: &str = "a node traces them while somebody observes, or at log level debug.";
+const TRACED_WHILE: &str =
+    "a node traces them while somebody observes, or at log level debug. It forgets them first.";
 
 /// What a recording is, for the page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -409,9 +410,7 @@ fn gaps(
         .map(|record| if let TraceEvent::Skipped(count) = record.event { count } else { 0 })
         .sum();
     if skipped > 0 {
-        gaps.push(format!(
-            "{skipped} events before its first one were not kept: what was then does not count."
-        ));
+        gaps.push(format!("{skipped} early events were not kept, and do not count."));
     }
     let own = cast.recorded();
     if own < cast.names.len() {

@@ -303,7 +303,7 @@ fn one_node_s_trace_shows_what_it_heard_and_says_what_it_cannot() {
     let facts = recording.facts();
     assert!(facts.from_first && facts.span_us == 400_000 && facts.own == 1);
     let gaps = facts.gaps.join(" ");
-    for part in ["12 events before", "recorded at 1 of 2 nodes", "holds no messages"] {
+    for part in ["12 early events", "recorded at 1 of 2 nodes", "holds no messages"] {
         assert!(gaps.contains(part), "{part}: {gaps}");
     }
     recording.seek(350_000);
@@ -616,5 +616,29 @@ fn whether_a_write_came_after_a_later_one_is_not_known() {
     for (at_us, news) in [(2_900_000, News::Lacks), (u64::MAX, News::Unknown)] {
         recording.seek(at_us);
         assert_eq!(recording.frame(&Look { write: Some(2), ..Look::default() }).marks[8].news, news);
+    }
+}
+
+#[test]
+fn a_write_that_changes_nothing_is_not_followed() {
+    let mut scenario = eventful();
+    scenario
+        .acts
+        .push(Timed { at_us: Duration::from_secs(3), act: Act::Delete { node: 0, key: "none".into() } });
+    let mut recording = opened(&traced(&scenario).0);
+    recording.seek(u64::MAX);
+    assert_eq!(recording.frame(&Look::default()).spread.since_us, Some(2_500_000));
+}
+
+#[test]
+fn a_node_without_records_is_down_only_when_nobody_holds_it_alive() {
+    let lines = [(0, "a", "alive"), (10, "b", "down"), (20, "a", "down")].map(|(at, node, status)| {
+        let member = format!(r#"{{"id":"c","incarnation":1,"status":"{status}","was":null}}"#);
+        format!(r#"{{"at":{at},"node":"{node}","event":{{"node":{{"member":{member}}}}}}}"#)
+    });
+    let mut recording = opened(&lines.join("\n"));
+    for (at_us, state) in [(10, NodeState::Alive), (20, NodeState::Down)] {
+        recording.seek(at_us);
+        assert_eq!(recording.frame(&Look::default()).marks[2].state, state);
     }
 }

@@ -16,7 +16,8 @@ const AHEAD_MAX: usize = 50_000;
 
 /// Why a node lacks a write; none if it has it, or if nothing was recorded of it that would tell.
 pub(super) fn why(recording: &Recording, write: &Written, node: u32) -> Option<Why> {
-    if write.learned.contains_key(&node) || recording.cluster.news(write, node) != News::Lacks {
+    let is_told = recording.cast.tells_of(node, recording.now_us);
+    if !is_told || write.learned.contains_key(&node) || recording.cluster.news(write, node) != News::Lacks {
         return None;
     }
     let (reason, because) = reason(recording, write, node);

@@ -213,7 +213,7 @@ pub fn line(record: &TraceRecord) -> Line {
         TraceEvent::Cut(nodes) => format!("The network was cut around {}", few(nodes)),
         TraceEvent::Healed => "All cuts were healed".to_owned(),
         TraceEvent::Wrote { key, what } => format!("{who} was asked: {what} on “{key}”"),
-        TraceEvent::Skipped(count) => format!("{count} events before this one were not kept"),
+        TraceEvent::Skipped(count) => format!("{count} early events were not kept"),
         TraceEvent::Recovered { .. } => format!("{who} started again with its data"),
         TraceEvent::Paused => format!("{who} was paused"),
         TraceEvent::Resumed => format!("{who} was resumed"),

@@ -51,7 +51,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                 { form.row(&[Field::Nodes, Field::Loss]) }
                 if props.wants_new_run && props.errors.is_empty() {
                     <Notice tone={Tone::Busy} title="Needs a new run" testid="setup-pending">
-                        <p>{ "Nodes cannot be added to a running cluster." }</p>
+                        <p>{ "A run keeps the size and the seed that it began with." }</p>
                         <Button label="New run" icon={IconName::Restart} kind={ButtonKind::Primary} testid="home-new-run"
                             onclick={on.reform(|()| Action::NewRun)} />
                     </Notice>

@@ -57,8 +57,6 @@ pub struct Wants {
     pub events: bool,
     /// Their messages too?
     pub talk: bool,
-    /// How far the zones are.
-    pub round_trips: bool,
     /// The minutes of the last day.
     pub minutes: bool,
 }
@@ -93,7 +91,6 @@ enum Question {
     Minutes(Source, NodeId),
     Earlier,
     ZoneTag,
-    RoundTrip(NodeId),
 }
 
 #[derive(Debug, Clone, Default)]
@@ -112,8 +109,6 @@ pub struct Around {
     pub sought: Option<Rc<Sought>>,
     /// What the members remember, while that is being gathered.
     pub past: Option<Gathering>,
-    /// How long a question of the observed node to a member and its answer took last, in microseconds.
-    pub round_trips_us: Map<NodeId, u64>,
     /// The tag by which the observed node tells zones apart.
     pub zone_tag: Option<String>,
     /// What nodes remember.
@@ -176,13 +171,6 @@ impl Around {
                 due.push((Question::Beliefs(id), AGAIN_MS));
             }
         }
-        if wants.round_trips {
-            due.extend(
-                super::zones::measured(view)
-                    .take(ASKED_MAX)
-                    .map(|id| (Question::RoundTrip(id.clone()), AGAIN_MS)),
-            );
-        }
         if view.known() < view.members.len() {
             due.push((Question::Beliefs(own.clone()), AGAIN_MS));
         }
@@ -199,9 +187,10 @@ impl Around {
             .alive_peers()
             .min_by_key(|member| member.generation)
             .map(|member| (Source::Oldest, &member.id));
-        let mut due =
-            Vec::from_iter(self.remembered.events.is_none().then_some((Question::Earlier, PATIENCE_MS)));
-        due.push((Question::ZoneTag, MINUTES_MS));
+        let mut due = vec![(Question::ZoneTag, MINUTES_MS)];
+        // Messages push other events out of the feed sooner than out of the node's memory.
+        let wants_earlier = self.remembered.events.is_none() || view.feed.has_forgotten();
+        due.extend(wants_earlier.then_some((Question::Earlier, MINUTES_MS)));
         for (source, id) in oldest.into_iter().chain([(Source::Observed, own)]) {
             due.push((
                 Question::Incidents(source, id.clone()),
@@ -336,18 +325,15 @@ impl Around {
                     self.remembered.minutes[source as usize] = Rc::new(minutes);
                 }
             }
-            Question::RoundTrip(member) => {
-                match read::<PastView>(value) {
-                    Ok(past) => self.round_trips_us.insert(member, past.within_us.saturating_mul(2)),
-                    Err(_) => self.round_trips_us.remove(&member),
-                };
-            }
             Question::Earlier => {
                 let line = |(number, record)| {
                     Rc::new(Line { number, what: What::Record(record), stretch: None, is_here: true })
                 };
                 let records: Vec<TraceRecord> = read(value).unwrap_or_default();
-                self.remembered.events = Some(Rc::new((IDS_FROM..).zip(records).map(line).collect()));
+                self.remembered.events = Some(shared(
+                    self.remembered.events.as_ref(),
+                    (IDS_FROM..).zip(records).map(line).collect(),
+                ));
             }
             Question::ZoneTag => self.zone_tag = read(value).ok().or(self.zone_tag.take()),
             Question::Config => self.config = read(value).ok(),
@@ -450,8 +436,6 @@ impl Around {
             Question::Past(member) | Question::OtherEnd(member) => (member.clone(), PeerQuery::Past),
             Question::Incidents(_, member) => (member.clone(), PeerQuery::Incidents),
             Question::Minutes(_, member) => (member.clone(), PeerQuery::Minutes),
-            // No events, only the comparison of the two clocks.
-            Question::RoundTrip(member) => (member.clone(), PeerQuery::Recent { after_us: u64::MAX }),
             Question::Earlier => (own.clone(), PeerQuery::Trace { after_us: 0 }),
             Question::ZoneTag => (own.clone(), PeerQuery::ZoneTag),
             Question::Config => (own.clone(), PeerQuery::Config),

@@ -186,7 +186,8 @@ impl Feed {
         let wanted = |line: &&Rc<Line>| line.record().is_none_or(is_wanted);
         let first = self.lines.iter().find_map(|line| line.record()).map(|record| record.at);
         let is_before = |line: &&Rc<Line>| {
-            !self.has_forgotten() && first.zip(line.record()).is_none_or(|(first, record)| record.at < first)
+            self.pace.flood().is_none()
+                && first.zip(line.record()).is_none_or(|(first, record)| record.at < first)
         };
         earlier
             .iter()

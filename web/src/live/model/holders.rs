@@ -62,7 +62,7 @@ impl Sought {
     /// What is known of a member.
     pub fn has(&self, view: &View, member: &SeenMember) -> News {
         let (own, changed_ms) = self.own(view);
-        let is_nothing = own.is_empty();
+        let is_nothing = own.is_empty() && !self.is_latest(view);
         let is_suspected = member.view.status == Status::Suspect;
         if member.view.is_self || (is_in_sync(view, member) && !is_suspected) {
             return if is_nothing { News::Lacks } else { News::Has };
@@ -78,6 +78,11 @@ impl Sought {
             Some(_) => News::Lacks,
             None => News::Unknown,
         }
+    }
+
+    /// Did the key change last? If it went, that is the news which members have or lack.
+    fn is_latest(&self, view: &View) -> bool {
+        view.latest.as_ref() == Some(&self.key)
     }
 
     /// What the observed node reads, and when it last told of a change.
@@ -101,7 +106,10 @@ impl Sought {
         let of = |wanted: News| known.iter().filter(move |(_, has)| *has == wanted);
         let (yes, no, all, key) = (of(News::Has).count(), of(News::Lacks).count(), known.len(), &self.key);
         let verb = |count: usize, one: &'static str, many| if count == 1 { one } else { many };
-        let mut words = if self.own(view).0.is_empty() {
+        let is_gone = self.own(view).0.is_empty();
+        let mut words = if is_gone && self.is_latest(view) {
+            format!("“{key}” is gone: {yes} of {all} {} that change", verb(yes, "has", "have"))
+        } else if is_gone {
             let still = match yes {
                 0 => String::new(),
                 _ => format!("; {yes} still {} what stood there", verb(yes, "reads", "read")),
@@ -267,9 +275,9 @@ mod tests {
         without(&mut view, 4_000);
         assert_eq!(has(&view), Some(News::Unknown));
         take(&mut view, read("v1"), 4_500);
-        assert_eq!(has(&view), Some(News::Has), "it has not heard of the delete");
+        assert_eq!(has(&view), Some(News::Lacks), "it has not heard of the delete");
         take(&mut view, Ok(Versions::new()), 5_500);
-        assert_eq!(has(&view), Some(News::Lacks));
+        assert_eq!(has(&view), Some(News::Has));
         view.apply(snapshot(9, status("a", 7), vec![]), 9_000);
         view.apply(update(9, status("a", 7), vec![member("d", Status::Alive)]), 9_000);
         assert_eq!(has(&view), Some(News::Unknown), "it may have been written anew while nobody watched");

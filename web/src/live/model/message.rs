@@ -52,7 +52,7 @@ pub enum Told {
     },
     /// It noted messages then, and not this one.
     Missing,
-    /// It did not note messages then.
+    /// It did not note messages then, or has forgotten them.
     Unnoted,
     /// It remembers nothing of that time any more.
     Forgotten,
@@ -193,7 +193,9 @@ impl Looked {
                 format!("not known: {other} remembers nothing of that time any more")
             }
             Some(Ok(Told::Unnoted)) => {
-                format!("not known: {other} did not note messages then. While All members is on, it does")
+                format!(
+                    "not known: {other} did not note messages then, or has forgotten them. It notes them while All members is on"
+                )
             }
             Some(Ok(Told::Missing | Told::Met { .. })) => format!("not known: {other} did not note it"),
         }

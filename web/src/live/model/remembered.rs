@@ -29,7 +29,7 @@ pub struct Remembered {
     pub witnesses: [Option<NodeId>; 2],
     /// Minutes, oldest first.
     pub minutes: [Rc<Vec<MinuteView>>; 2],
-    /// What happened at the observed node before the page watched, oldest first; none before it told.
+    /// What happened at the observed node before what the feed holds, oldest first; none before it told.
     pub events: Option<Rc<Vec<Rc<Line>>>>,
 }
 
@@ -87,7 +87,9 @@ impl Remembered {
 fn is_same(a: &IncidentView, b: &IncidentView) -> bool {
     let is_before =
         |a: &IncidentView, b: &IncidentView| a.until_us.is_some_and(|us| us + APART_US < b.since_us);
-    (&a.node, &a.service) == (&b.node, &b.service) && !is_before(a, b) && !is_before(b, a)
+    // A suspicion that passed here is not the outage that another one saw.
+    let is_lesser = a.state == "suspect" && a.until_us.is_some() && b.state == "down";
+    (&a.node, &a.service) == (&b.node, &b.service) && !is_lesser && !is_before(a, b) && !is_before(b, a)
 }
 
 /// Does it last, and want attention? A member that has left does not.

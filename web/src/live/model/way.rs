@@ -94,7 +94,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
         && report.at_us > wrote_us
         && report.store == own.store.hash
     {
-        return format!("{id} is in sync with {through}; when the write came there is not known.");
+        return format!("{id} is in sync with {through}: it has this write or one that replaced it.");
     }
     let state = match status(view, id) {
         Some(Status::Down) => Some(format!("{through} holds it to be down")),

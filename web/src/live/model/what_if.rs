@@ -6,8 +6,9 @@ use crate::lab::model::handover::Handover;
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Field, NODES_MAX, Setup, Variation};
 use crate::live::model::state::{SeenMember, View};
+use crate::runs::band::median;
 use rumormill_core::ordered::Map;
-use rumormill_core::sort::{sort, sort_by};
+use rumormill_core::sort::sort_by;
 use rumormill_core::{Event, Kind, MessageKind, NodeId, Status, TraceEvent, TraceRecord};
 use serde_json::Value;
 
@@ -70,7 +71,7 @@ pub(in crate::live) fn handover(view: &View) -> Option<Handover> {
         count => format!(" ({count} of them down)"),
     };
     let words = format!(
-        "Made from cluster {} as {} saw it: {}{down}, {}. {travels} Its losses, load and machines are not known here.{left_out}",
+        "Made from cluster {} as {} saw it: {}{down}, {}. {travels} Its zones, losses, load and machines are not simulated.{left_out}",
         status.cluster,
         status.node,
         counted(cast.names.len(), "member", "members"),
@@ -159,30 +160,35 @@ fn operations(key: &str, kind: Kind, value: &Value, cast: &Cast<'_>) -> Vec<Oper
     }
 }
 
-/// How long a message travels one way, in microseconds, and from how many round trips that was found: half the median
-/// of the time from a summary to the same member's answer, both by the observed node's own clock.
+/// How long a message travels one way, in microseconds, and from how many round trips that was found: half their median.
 fn trip<'a>(records: impl Iterator<Item = &'a TraceRecord>, own: &NodeId) -> Option<(u64, usize)> {
-    let mut asked: Map<&NodeId, u64> = Map::new();
+    let mut trips: Vec<u64> = round_trips(records, own).into_iter().map(|(_, us)| us).collect();
+    Some((median(&mut trips)? / 2, trips.len())).filter(|_| trips.len() >= TRIPS_LEAST)
+}
+
+/// The times from a summary or a survey to the same member's answer, in microseconds by the observed node's own clock.
+pub(super) fn round_trips<'a>(
+    records: impl Iterator<Item = &'a TraceRecord>,
+    own: &NodeId,
+) -> Vec<(&'a NodeId, u64)> {
+    use MessageKind::{Digest, InSync, Report, Summary, Survey};
+    let mut asked: Map<(&NodeId, bool), u64> = Map::new();
     let mut trips = Vec::new();
     for record in records.filter(|record| record.node.as_ref() == Some(own)) {
         let at_us = record.at.as_micros();
         match &record.event {
-            TraceEvent::Node(Event::Sent { to: Some(to), kind: MessageKind::Summary, .. }) => {
-                asked.insert(to, at_us);
+            TraceEvent::Node(Event::Sent { to: Some(to), kind: kind @ (Summary | Survey), .. }) => {
+                asked.insert((to, *kind == Survey), at_us);
             }
-            TraceEvent::Node(Event::Received {
-                from,
-                kind: MessageKind::InSync | MessageKind::Digest,
-                ..
-            }) => {
-                let took_us = asked.remove(&from).map(|asked_us| at_us.saturating_sub(asked_us));
-                trips.extend(took_us.filter(|took| *took <= TRIP_MOST_US));
+            TraceEvent::Node(Event::Received { from, kind: kind @ (InSync | Digest | Report), .. }) => {
+                let took_us =
+                    asked.remove(&(from, *kind == Report)).map(|asked_us| at_us.saturating_sub(asked_us));
+                trips.extend(took_us.filter(|took| *took <= TRIP_MOST_US).map(|took_us| (from, took_us)));
             }
             _ => {}
         }
     }
-    sort(&mut trips);
-    (trips.len() >= TRIPS_LEAST).then(|| (trips[trips.len() / 2] / 2, trips.len()))
+    trips
 }
 
 #[cfg(test)]

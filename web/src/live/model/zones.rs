@@ -3,11 +3,16 @@
 use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
 use crate::live::model::state::View;
+use crate::live::model::what_if::round_trips;
+use crate::runs::band::median;
 use rumormill_api::MemberView;
-use rumormill_core::{NodeId, sort::sort};
+use rumormill_core::sort::sort;
 
 /// Until the node has said which tag it goes by.
 const TAG: &str = "zone";
+
+/// Of how many of the latest round trips into a zone the median is shown.
+const TRIPS_MAX: usize = 15;
 
 fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {
     member.tags.get(view.around.zone_tag.as_deref().unwrap_or(TAG)).map_or("", String::as_str)
@@ -24,25 +29,20 @@ pub fn names(view: &View) -> Vec<&str> {
     names
 }
 
-/// To whom the round trip into a zone is measured.
-fn measured_in<'a>(name: &str, view: &'a View) -> Option<&'a NodeId> {
-    view.alive_peers().find(|member| zone(member, view) == name).map(|member| &member.id)
-}
-
-/// One such member for each zone that has one.
-pub fn measured(view: &View) -> impl Iterator<Item = &NodeId> {
-    names(view).into_iter().filter_map(|name| measured_in(name, view))
-}
-
 pub fn groups(view: &View) -> Zones {
     let names = names(view);
+    let records = view.feed.lines().filter_map(|line| line.record());
+    let trips = view.node().map(|own| round_trips(records, own)).unwrap_or_default();
     let title = |name: &&str| {
         let count = nodes(members(view).filter(|member| zone(member, view) == *name).count() as u32);
-        let round_trip = measured_in(name, view).and_then(|id| view.around.round_trips_us.get(id));
+        let there: Vec<_> =
+            view.alive_peers().filter(|it| zone(it, view) == *name).map(|it| &it.id).collect();
+        let trips = trips.iter().rev().filter(|(id, _)| there.binary_search(id).is_ok());
+        let round_trip = median(&mut trips.take(TRIPS_MAX).map(|(_, us)| *us).collect::<Vec<_>>());
         let name = if name.is_empty() { "no zone" } else { name };
         [
             format!("{name}, {count}"),
-            round_trip.map(|us| format!("round trip {}", span(*us))).unwrap_or_default(),
+            round_trip.map(|us| format!("round trip {}", span(us))).unwrap_or_default(),
         ]
     };
     let zones = members(view).map(|member| names.partition_point(|name| *name < zone(member, view)));
@@ -54,10 +54,10 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{id, member, own, snapshot, status};
     use crate::live::picture::input::tree_of_strategy;
-    use rumormill_core::Status;
+    use rumormill_core::{Cause, Event, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
     #[test]
-    fn a_zone_tells_the_round_trip_to_one_of_its_living_members() {
+    fn a_zone_tells_the_round_trip_to_its_living_members() {
         let far =
             |name, status| MemberView { tags: [(TAG.into(), "us".into())].into(), ..member(name, status) };
         let mut view = View::default();
@@ -65,8 +65,32 @@ mod tests {
             snapshot(1, status("a", 1), vec![own("a"), far("b", Status::Down), far("c", Status::Alive)]),
             0,
         );
-        assert!(measured(&view).eq([&id("c")]));
-        view.around.round_trips_us.insert(id("c"), 80_000);
+        for (name, took_us) in [("b", 900_000), ("c", 80_000)] {
+            let (number, bytes, cause) = (1, 3, Cause::Answer);
+            let events = [
+                (
+                    0,
+                    Event::Sent {
+                        to: Some(id(name)),
+                        number,
+                        kind: MessageKind::Survey,
+                        bytes,
+                        writes: 0,
+                        cause,
+                    },
+                ),
+                (
+                    took_us,
+                    Event::Received { from: id(name), number, kind: MessageKind::Report, bytes, news: false },
+                ),
+            ];
+            let record = |(us, event)| TraceRecord {
+                at: Instant::from_micros(us),
+                node: Some(id("a")),
+                event: TraceEvent::Node(event),
+            };
+            view.feed.add(events.map(record).into(), 0);
+        }
         let Zones { titles, of_nodes: zones, .. } = groups(&view);
         assert_eq!(titles, [["no zone, 1 node", ""], ["us, 2 nodes", "round trip 80.0 ms"]]);
         assert_eq!(zones, [0, 1, 1]);

@@ -63,7 +63,7 @@ impl Live {
             topics: &TOPICS,
             scope: switch("All members".into(), title, "live-events-all".into(), from_all, on_all),
             actions: Html::from_iter([pause, back]),
-            notes: Html::from_iter([incidents, warnings(&view, behind), looked.unwrap_or_default()]),
+            notes: Html::from_iter([looked.unwrap_or(incidents), warnings(&view, behind)]),
             rows: rows.collect(),
             first_hint: (view.feed.count() == 0)
                 .then_some("Events stand here the moment the node tells them."),

@@ -4,12 +4,15 @@
 use crate::browser::page;
 use crate::format::{age, counted};
 use crate::live::dial::connection::{Connection, Phase};
-use crate::live::model::knowledge::{self, Health, MemberRow, Spread};
+use crate::live::model::knowledge::{self, Health, Knowledge, MemberRow, Spread};
 use crate::live::model::state::View;
 use crate::ui::{Button, IconName, Notice, SourceBar, Tone, icon};
 use rumormill_api::Protection;
 use rumormill_core::{NodeId, Status};
 use yew::prelude::*;
+
+/// A report that is older is not just on its way, in milliseconds. A guess: three surveys.
+const REPORT_DUE_MS: u64 = 3_000;
 
 /// The connection's state in one word, for tests and styles.
 pub(in crate::live) fn state_word(phase: &Phase) -> &'static str {
@@ -149,11 +152,18 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
         }
     }
     let tone = |good| if unwell.is_empty() { good } else { Tone::Warn };
+    let is_overdue = |row: &MemberRow| {
+        row.health.is_active()
+            && row.knowledge == Knowledge::Outdated
+            && row.report_age_ms > Some(REPORT_DUE_MS)
+    };
     match knowledge::spread(rows) {
         Spread::Unknown => (format!("Live{unwell}").into(), tone(Tone::Good)),
         Spread::Converged { of } => (format!("Live · all {of} in sync{unwell}").into(), tone(Tone::Good)),
         // They are asked each second: until then nobody can say how many have it.
-        Spread::Spreading { .. } if rows.iter().all(|row| !row.knowledge.is_told_since()) => {
+        Spread::Spreading { .. }
+            if !rows.iter().any(|row| row.knowledge.is_told_since() || is_overdue(row)) =>
+        {
             (format!("Live · a write is spreading{unwell}").into(), tone(Tone::Busy))
         }
         Spread::Spreading { informed, of } => {
@@ -166,7 +176,6 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
 mod tests {
     use super::*;
     use crate::live::fixtures::{member, own, reported, snapshot, status};
-    use crate::live::model::knowledge::Knowledge;
     use rumormill_core::Status;
 
     #[test]
@@ -193,7 +202,13 @@ mod tests {
             rows.iter_mut().filter(|row| !row.is_self).for_each(|row| row.knowledge = knowledge);
             live_chip(rows).0
         };
-        assert_eq!(said(&mut rows, Knowledge::WasBehind(1)), "Live · a write is spreading");
+        assert_eq!(
+            said(&mut rows, Knowledge::Outdated),
+            "Live · 1 of 2 known in sync",
+            "its report is overdue"
+        );
+        rows.iter_mut().for_each(|row| row.report_age_ms = Some(500));
+        assert_eq!(said(&mut rows, Knowledge::Outdated), "Live · a write is spreading");
         assert_eq!(said(&mut rows, Knowledge::Behind(1)), "Live · 1 of 2 known in sync");
     }
 }

@@ -5,7 +5,7 @@ use super::input::{self, BEHIND_MS, InFlight, Motion, TRAVEL_MS, tree_of_strateg
 use super::legend;
 use crate::browser::time::{Frames, now_ms};
 use crate::browser::{Listener, canvas::place_of, page};
-use crate::draw::figure::{Cluster, Figure};
+use crate::draw::figure::Figure;
 use crate::draw::scene::{Hit, Scene};
 use crate::draw::space_time::{Clock, Diagram};
 use crate::draw::{layout::Point, painter::Painter, shapes::Layer, views::ViewKind};
@@ -176,8 +176,11 @@ impl PictureView {
         };
         self.selected =
             props.selected.as_ref().and_then(|id| Some(self.shown.binary_search(id).ok()? as u32));
-        let cluster = input::cluster(&self.rows, tree_of_strategy(&view), view.around.measured.as_deref());
-        let cluster = Cluster { zones: zones::groups(&view), ..cluster };
+        let mut cluster =
+            input::cluster(&self.rows, tree_of_strategy(&view), view.around.measured.as_deref());
+        if props.view_kind == ViewKind::Zones {
+            cluster.zones = zones::groups(&view);
+        }
         self.figure.update(props.view_kind, cluster, self.painter.size());
         if let Some(past_us) = props.model.past_us() {
             // A past moment is the picture's zero, and the picture does not run behind it.
