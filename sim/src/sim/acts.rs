@@ -393,9 +393,13 @@ impl Sim {
         })
     }
 
-    /// Does a way lead between all nodes that are up, by pairs that know each other?
+    /// Does a way lead between all nodes that are up, by pairs that know each other and have not given each other up?
     pub(crate) fn have_met(&self) -> bool {
-        self.leads_to_all(|one, other| lists(one, other) && lists(other, one))
+        let counts_on = |one: &NodeView<'_>, other: &NodeView<'_>| {
+            let status = one.engine.and_then(|engine| engine.members().status(other.id));
+            status.is_some_and(|status| status != rumormill_core::Status::Down)
+        };
+        self.leads_to_all(|one, other| counts_on(one, other) && counts_on(other, one))
     }
 
     fn leads_to_all(&self, knows: impl Fn(&NodeView<'_>, &NodeView<'_>) -> bool) -> bool {

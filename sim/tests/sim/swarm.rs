@@ -2,7 +2,7 @@ use crate::support::start;
 use rumormill_sim::{Scenario, Sim, check, check_until_settled, swarm};
 
 /// Scenarios that once violated a property, by what was wrong.
-const REGRESSIONS: [&str; 34] = [
+const REGRESSIONS: [&str; 35] = [
     // Two replicas that had each forgotten deletes told each other to start over, and both dropped what the other had.
     include_str!("regressions/both-outdated.json"),
     include_str!("regressions/both-outdated-with-an-end.json"),
@@ -47,6 +47,8 @@ const REGRESSIONS: [&str; 34] = [
     include_str!("regressions/dead-while-links-are-full.json"),
     // The one through whom two had joined was slow, and left before it read who they were: nobody can introduce them.
     include_str!("regressions/left-before-it-met-anyone.json"),
+    // The same, where it read their greetings after they had called it down and closed their links.
+    include_str!("regressions/read-greetings-after-it-was-given-up.json"),
     // A node whose clock jumped did not see that it was late itself, and waited a day for the next answer.
     include_str!("regressions/accused-after-the-clock-was-set.json"),
     // A node lost its data in a life that began and ended between two looks, and was held to what it had had before.
