@@ -298,7 +298,9 @@ impl NodeHandle {
             let now = driver.now();
             let (kind, what) = (change.kind(), change.in_words());
             let changed = change.make(&mut driver.engine, &key, now)?;
-            note(driver, &key, what);
+            if changed {
+                note(driver, &key, what);
+            }
             let entry = kind.and_then(|kind| convert::entry_of(&driver.engine, &key, kind));
             Ok((changed, entry))
         })

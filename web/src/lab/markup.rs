@@ -259,7 +259,11 @@ fn status(view: &View) -> (Tone, String) {
         None => no_write(true).to_owned(),
         Some(_) => {
             // Whoever was not recorded may have it as well.
-            let have = if !view.has_unknown || informed == up { "have" } else { "known to have" };
+            let have = if (view.write.is_none() && !view.has_unknown) || informed == up {
+                "have"
+            } else {
+                "known to have"
+            };
             format!("{parted}{} of {} {have} the latest", group(u64::from(informed)), group(u64::from(up)))
         }
     };
@@ -307,6 +311,7 @@ fn spoken(view: &View, words: String) -> String {
     let round = |us: u64| us / view.interval_us().max(1);
     let counts = || format!("{} of {} informed", group(u64::from(informed)), group(u64::from(up)));
     let stands = match view.standing() {
+        _ if view.replay.is_some() => words,
         Standing::Spreading => format!("Round {}: {}", round(view.now_us), counts()),
         Standing::Settling | Standing::Converged => match complete_us {
             Some(us) => format!("Round {}: {}. {words}", round(us), counts()),

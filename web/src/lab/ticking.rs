@@ -136,7 +136,8 @@ impl Lab {
             let line = |(tuning, network)| {
                 theory_line::line(view.spread.up, &tuning, &network, view.spread.has_cuts())
             };
-            self.theory = set.and_then(line).map(Rc::new);
+            // A recording does not tell its settings.
+            self.theory = set.filter(|_| view.replay.is_none()).and_then(line).map(Rc::new);
         }
         self.frame = frame;
         if news {

@@ -279,7 +279,8 @@ impl Cluster {
     pub(super) fn news(&self, write: &Written, node: u32) -> News {
         let is_up = self.nodes[node as usize].state.is_up();
         let is_told = (self.cast.tells_lives || write.is_recorded) && self.cast.tells_of(node, write.at_us);
-        // Where a later write came first, this one changes nothing and leaves no record.
+        // A change from a sender without records may have been this write. And where a later write came first, this one
+        // changes nothing and leaves no record.
         let is_hidden =
             || self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us);
         match write.learned.contains_key(&node) {
@@ -494,18 +495,17 @@ impl Cluster {
         self.writes.push_back(write);
     }
 
-    /// A node's key reads differently: it has those writes of it that whoever sent it had. `before_us` is when the key
+    /// A node's key reads differently: it has those writes of it that its sender is known to have had. `before_us` is when the key
     /// changed there the last time.
     fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
         let is_recorded = self.cast.is_recorded(from, at_us);
         let mut writes = std::mem::take(&mut self.writes);
-        let mut is_new = false;
+        let (mut is_new, mut may_be_known) = (false, false);
         for write in writes.iter_mut().filter(|write| write.key == *key) {
-            let before = write.learned.get(&from).copied();
-            if before.is_none() && is_recorded {
+            let Some(hops) = write.learned.get(&from).map(|before| before.hops + 1) else {
+                may_be_known |= !write.learned.contains_key(&node);
                 continue;
-            }
-            let hops = before.map_or(1, |before| before.hops + 1);
+            };
             if write.learned.get(&node).is_none_or(|learned| learned.is_presumed) {
                 write.learned.insert(node, Learned { at_us, from, hops, is_presumed: false });
                 self.presume(write, node, at_us);
@@ -514,11 +514,12 @@ impl Cluster {
         }
         self.writes = writes;
         // What follows looks at every node: a recording of ten thousand that tell everything must not wait for it.
-        // And whoever has just joined fetches what the others have long had.
-        let began_us = self.cast.first_us(node).filter(|_| self.cast.joins_later[node as usize]);
+        // And whoever has just joined or restarted fetches what the others have long had.
+        let began_us = self.cast.first_us(node).unwrap_or_default();
+        let is_restarted = self.nodes[node as usize].generation > 0 && began_us > CATCHES_UP_US;
         let catches_up =
-            before_us.is_none() && began_us.is_some_and(|began_us| at_us < began_us + CATCHES_UP_US);
-        if is_new || is_recorded || catches_up {
+            (is_restarted || self.cast.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US;
+        if is_new || may_be_known || is_recorded || catches_up {
             return;
         }
         // Whoever is late learns of a write that is not kept any more; or of one that was first told of a moment ago, by a
@@ -544,7 +545,7 @@ impl Cluster {
     }
 
     /// The nodes of a live cluster have a clock each. So whoever had a change from a node just before that one is known to
-    /// have the write, had the write; and so had whoever had one from a node that tells nothing.
+    /// have the write, had the write.
     fn presume(&self, write: &mut Written, holder: u32, at_us: u64) {
         if self.cast.tells_lives {
             return;
@@ -554,9 +555,8 @@ impl Cluster {
             let hops = write.learned.get(&from).map_or(1, |learned| learned.hops + 1);
             for (node, now) in (0..).zip(&self.nodes) {
                 let Some((changed_us, _, Some(by))) = now.keys.get(&write.key) else { continue };
-                let is_from_it = *by == from || !self.cast.is_recorded(*by, *changed_us);
                 let is_just_before = changed_us + CLOCKS_APART_US > at_us;
-                if is_from_it && is_just_before && !write.learned.contains_key(&node) {
+                if *by == from && is_just_before && !write.learned.contains_key(&node) {
                     write.learned.insert(node, Learned { at_us, from, hops, is_presumed: true });
                     holders.push(node);
                 }

@@ -169,14 +169,10 @@ impl Recording {
                  before it was."
             ));
         }
-        let unrecorded = recording.cluster.writes_unrecorded();
-        if unrecorded > 0 {
-            let writes =
-                if unrecorded == 1 { "1 write was".to_owned() } else { format!("{unrecorded} writes were") };
-            recording.facts.gaps.push(format!(
-                "{writes} made where nothing was recorded, for example at a node that is down by now: such a write counts \
-                 from when the first node told of it."
-            ));
+        if recording.cluster.writes_unrecorded() > 0 {
+            let gap = "Some changes came from where nothing was recorded, for example from a node that is down by now. Each \
+                       counts as a write from when it first arrived, though it may be older.";
+            recording.facts.gaps.push(gap.to_owned());
         }
         recording.seek(0);
         (recording.told, recording.turned_us) = (0, None);
@@ -431,7 +427,7 @@ fn gaps(
         let mut said: Vec<String> =
             spans.iter().take(3).map(|[from, to]| format!("from {from} to {to}")).collect();
         if spans.len() > said.len() {
-            said.push(format!("and {} times more", spans.len() - said.len()));
+            said.push(format!("and {} more", spans.len() - said.len()));
         }
         if !said.is_empty() {
             gaps.push(format!("It holds no messages {}: {TRACED_WHILE}", said.join(", ")));

@@ -303,8 +303,9 @@ fn node_event(who: &str, event: &Event) -> String {
 }
 
 fn member(who: &str, id: &NodeId, status: Status, was: Option<Status>) -> String {
+    let is = if status == Status::Left { "has" } else { "is" };
     if who == id.as_str() {
-        return format!("{who} is {status}");
+        return format!("{who} {is} {status}");
     }
     match (status, was) {
         (Status::Alive, Some(Status::Down)) => format!("{who} believes that {id} is back"),
@@ -312,7 +313,7 @@ fn member(who: &str, id: &NodeId, status: Status, was: Option<Status>) -> String
         (Status::Suspect, _) => format!("{who} suspects {id}"),
         (Status::Alive, Some(_)) => format!("{who} believes that {id} is alive"),
         (Status::Alive | Status::Joining, None) => format!("{who} learned of {id}"),
-        (status, _) => format!("{who} believes that {id} is {status}"),
+        (status, _) => format!("{who} believes that {id} {is} {status}"),
     }
 }
 

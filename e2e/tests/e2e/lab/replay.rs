@@ -94,13 +94,13 @@ async fn a_trace_of_the_program_is_played_in_every_view() {
     click(&browser, "play").await;
     browser.text(STATUS, |text| text == "12 of 12 have the latest").await;
     moment(&browser, 7.0).await;
-    browser.text(STATUS, |text| text == "Partitioned, 6 of 11 have the latest").await;
+    browser.text(STATUS, |text| text == "Partitioned, 6 of 11 have the latest, 1 away").await;
     click(&browser, "open-events").await;
     browser.text(&by_testid("event-list"), |text| text.contains("n07 crashed")).await;
     moment(&browser, 1.0).await;
     browser.text(&by_testid("event-list"), |text| !text.contains("n07 crashed")).await;
     moment(&browser, 11.0).await;
-    browser.text(STATUS, |text| text == "11 of 11 have the latest").await;
+    browser.text(STATUS, |text| text == "11 of 11 have the latest, 1 away").await;
     focus(&browser, "ring").await;
     press(&browser, RIGHT).await;
     browser.text(&by_testid("told-keys"), |text| text.contains("color")).await;

@@ -38,7 +38,7 @@ async fn a_link_a_picture_tables_and_a_recording_are_handed_on() {
     let recording = fs::read_to_string(downloads.file(".jsonl").await).expect("text");
     let mut lines = recording.lines();
     let header: Value = serde_json::from_str(lines.next().expect("a header")).expect("JSON");
-    assert!(header["of"].as_str().is_some_and(|of| of.contains("3 of 3 members")), "{header}");
+    assert!(header["of"].as_str().is_some_and(|of| of.contains("memory of 3 members")), "{header}");
     let records: Vec<TraceRecord> = lines.map(|line| serde_json::from_str(line).expect("a record")).collect();
     let is_write = |record: &TraceRecord| matches!(&record.event, TraceEvent::Wrote { key, .. } if key.as_str() == "color");
     assert!(records.iter().any(is_write), "the write is in it");

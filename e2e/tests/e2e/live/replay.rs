@@ -29,14 +29,14 @@ async fn what_a_dead_node_wrote_is_not_forgotten_with_it_and_back_leads_to_live(
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
     let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;
     assert!(facts.contains("from the memory of 3 members, seen through n1"), "{facts}");
-    browser.text(&in_replay("recording-gaps"), |text| text.contains("made where nothing was recorded")).await;
+    browser.text(&in_replay("recording-gaps"), |text| text.contains("from where nothing was recorded")).await;
     browser.text(&in_replay("status-chip"), |text| text == "No write is recorded so far").await;
     view(&browser, "table").await;
     let dead = format!("{} .state-cell", in_replay("row-3"));
     browser.text(&dead, |text| text == "alive").await;
     step(&browser, "to-end").await;
     browser.text(&dead, |text| text == "down").await;
-    browser.text(&in_replay("status-chip"), |text| text == "3 of 3 have the latest").await;
+    browser.text(&in_replay("status-chip"), |text| text == "3 of 3 have the latest, 1 away").await;
     click(&browser, "select-3").await;
     browser.text(&in_replay("node-news"), |text| text.contains("first that is known to have had")).await;
     click(&browser, "select-1").await;

@@ -40,8 +40,9 @@ async fn every_view_shows_who_has_what_stands_under_a_key_and_has_no_barrier() {
     browser.text("[data-testid=live-caption]", |text| text == "4 of 4 have “color”").await;
     have(&browser, "yes", 4).await;
     // Of a member that does not answer it is not known, whatever it had.
+    // It counts as down two seconds later, and typing may take as long.
     let frozen = page::Stopped::new(&page::pid(&cluster, 3).await);
-    set_in_page(&browser, "color", "red").await;
+    browser.click("[data-testid=live-write-send]").await;
     have(&browser, "unknown", 1).await;
     have(&browser, "yes", 3).await;
     drop(frozen);

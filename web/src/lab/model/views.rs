@@ -148,8 +148,10 @@ impl View {
     pub fn write_choices(&self) -> Vec<(String, String)> {
         let mut choices = vec![(String::new(), "the latest write".to_owned())];
         choices.extend(self.writes.iter().map(|write| {
+            let least =
+                if self.replay.is_some() && write.informed < self.spread.up { "at least " } else { "" };
             let words = format!(
-                "“{}” from {}, {}: {} of {}",
+                "“{}” from {}, {}: {least}{} of {}",
                 write.key,
                 self.called(write.node),
                 seconds(write.at_us),

@@ -26,8 +26,9 @@ pub fn time_bar(
         if view.playing { ("playing", "Pause", IconName::Pause) } else { ("paused", "Play", IconName::Play) };
     let mut more_steps = vec![(TO_END, view.now_us < view.end_us, on.reform(|()| Action::ToEnd))];
     more_steps.extend(view.replay.is_none().then(|| (FORK, true, on.reform(|()| Action::Fork))));
+    let have = if view.replay.is_some() { "known to have" } else { "have" };
     let covered = html! {
-        <p class="covered num"><i class="key key-fresh"></i>{ "have it: " }<b data-testid="covered">{ covered(&view.spread) }</b></p>
+        <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the latest: " }<b data-testid="covered">{ covered(&view.spread) }</b></p>
     };
     TimeBar {
         prefix: "",
@@ -56,7 +57,7 @@ pub fn time_bar(
 fn course(view: &View, chart: &NodeRef, theory: Option<&str>, on: &Callback<Action>) -> Html {
     let (shown_us, span_us) = (view.seek_us.or(view.goal_us).unwrap_or(view.now_us), view.scale_us());
     let theory = theory.map(|theory| format!(" Theory: {theory}.")).unwrap_or_default();
-    let label = format!("Nodes that have the latest write over time: {}.{theory}", covered(&view.spread));
+    let label = format!("Nodes known to have the latest write over time: {}.{theory}", covered(&view.spread));
     let (spoken, forks) = (value_text(shown_us, view.end_us), forks(&view.branches, view.branch, span_us));
     scale(
         html! { <canvas class="course-canvas" ref={chart} role="img" aria-label={label} data-testid="chart"></canvas> },

@@ -66,7 +66,7 @@ fn ranges(nodes: u32, network: &Network, mut caveats: Vec<&'static str>) -> Theo
 }
 
 /// What a line assumes that counts hops.
-const OF_EACH_HOP: &str = "It takes the median latency for every hop, and open links.";
+const OF_EACH_HOP: &str = "It takes the median latency for every hop, open links, and one zone.";
 
 fn tree(
     nodes: u32,

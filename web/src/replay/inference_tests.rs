@@ -1,0 +1,229 @@
+//! What Replay concludes from records that do not tell everything, and what it leaves open.
+
+use super::*;
+
+/// What the nodes of a run remember of it, but for one of which nothing is told. Each goes by its own clock, which is so
+/// many microseconds ahead.
+fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording, Sim) {
+    let mut sim = Sim::new(scenario.clone()).expect("it makes sense");
+    sim.keep_trace(u32::MAX);
+    sim.run_to_end();
+    let mut text = r#"{"rumormill_trace":1,"of":"a test","live":true}"#.to_owned();
+    for mut record in sim.take_trace() {
+        let node = record.node.as_ref().and_then(|id| sim.index_of(id)).filter(|node| *node != untold);
+        let is_told = matches!(record.event, TraceEvent::Node(_) | TraceEvent::Wrote { .. });
+        if let Some(node) = node.filter(|_| is_told) {
+            let ahead_us = ahead_us.get(node as usize).copied().unwrap_or_default();
+            record.at = Instant::from_micros(record.at.as_micros() + ahead_us);
+            text.push('\n');
+            text.push_str(&serde_json::to_string(&record).expect("records encode"));
+        }
+    }
+    let mut recording = opened(&text);
+    recording.seek(u64::MAX);
+    (recording, sim)
+}
+
+/// Who is up and has the latest write, in the recording and in the run.
+fn have_latest(recording: &mut Recording, sim: &Sim) -> (Vec<bool>, Vec<bool>) {
+    let marks = recording.frame(&look(Asked::Nothing)).marks;
+    let has = |mark: &crate::lab::wire::protocol::Mark| mark.state.is_up() && mark.news == News::Has;
+    (marks.iter().map(has).collect(), sim.iter().map(|view| view.up && sim.has_latest(view.index)).collect())
+}
+
+/// Five nodes side by side, one of which writes so often, so many microseconds apart, before the last one crashes.
+fn last_words(writer: u32, writes: u64, apart_us: u64, seed: u64) -> Scenario {
+    let write = |at: u64| Timed {
+        at_us: Duration::from_micros(2_000_000 + at * apart_us),
+        act: Act::Set { node: writer, key: "color".into(), value: at.into() },
+    };
+    let crash = Timed { at_us: Duration::from_secs(4), act: Act::Crash { node: 4 } };
+    let acts = (0..writes).map(write).chain([crash]).collect();
+    let mut scenario =
+        Scenario { nodes: 5, seed, acts, until_us: Duration::from_secs(30), ..Scenario::default() };
+    scenario.network.latency = Latency::Fixed(Duration::from_micros(200));
+    scenario
+}
+
+#[test]
+fn what_a_dead_node_wrote_is_known_from_those_who_learned_of_it() {
+    let (mut recording, sim) = remembered(&last_words(4, 1, 0, 3), 4, &[]);
+    let (here, there) = have_latest(&mut recording, &sim);
+    assert_eq!((here.as_slice(), here == there), (&[true, true, true, true, false][..], true));
+    let frame = recording.frame(&look(Asked::Writes(0)));
+    assert!(
+        frame.spread.since_us.is_some_and(|us| (2_000_000..2_100_000).contains(&us)),
+        "{:?}",
+        frame.spread
+    );
+    assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.complete_us), (4, 4, None));
+    let writes = frame.text.expect("asked for").writes;
+    assert_eq!((writes.len(), writes[0].node, writes[0].key.as_str()), (1, 4, "color"));
+    let gaps = recording.facts().gaps.join(" ");
+    assert!(gaps.contains("came from where nothing was recorded"), "{gaps}");
+    recording.seek(1_000_000);
+    assert_eq!(recording.frame(&Look::default()).spread.since_us, None, "not before anyone told of it");
+}
+
+#[test]
+fn whatever_the_clocks_nobody_who_has_a_write_seems_to_lack_it() {
+    // The last write of one that is dead by now, and of one that tells of it itself.
+    for writer in [4, 1] {
+        for (seed, apart_us) in [(1, 300), (2, 5_000), (3, 60_000), (4, 5_000)] {
+            let scenario = last_words(writer, 25, apart_us, seed);
+            for ahead_us in [[0, 7_000, 20_000, 3_000], [9_000, 0, 100, 12_000]] {
+                let (mut recording, sim) = remembered(&scenario, 4, &ahead_us);
+                let (here, there) = have_latest(&mut recording, &sim);
+                assert_eq!(here, there, "node {writer}, seed {seed}, {apart_us} µs apart, {ahead_us:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn who_never_heard_of_a_dead_node_s_write_lacks_it() {
+    for seed in 1..=5 {
+        let mut scenario = last_words(4, 1, 0, seed);
+        // Node 0 is told at once: it comes after the last one in the tree.
+        let cut = Act::Partition { groups: vec![vec![1, 2], vec![0, 3, 4]] };
+        scenario.acts.insert(0, Timed { at_us: Duration::from_secs(1), act: cut });
+        let (mut recording, sim) = remembered(&scenario, 4, &[]);
+        let (here, there) = have_latest(&mut recording, &sim);
+        assert_eq!((here.as_slice(), here == there), (&[true, false, false, true, false][..], true));
+    }
+}
+
+#[test]
+fn who_is_late_for_old_writes_does_not_make_new_ones_of_them() {
+    // Node 0 has everything from node 4, which stands still while node 1 writes.
+    let at = |us: u64, act| Timed { at_us: Duration::from_micros(us), act };
+    let cut = |from, to| at(1_000_000, Act::CutOneWay { from, to });
+    let mut acts: Vec<Timed> = (1..4).flat_map(|node| [cut(0, node), cut(node, 0)]).collect();
+    acts.push(at(2_000_000, Act::Pause { node: 4 }));
+    acts.extend((0..20).map(|write| {
+        let key = format!("key-{write:02}");
+        at(2_100_000 + write * 10_000, Act::Set { node: 1, key, value: write.into() })
+    }));
+    acts.push(at(2_500_000, Act::Resume { node: 4 }));
+    let scenario =
+        Scenario { nodes: 5, seed: 3, acts, until_us: Duration::from_secs(6), ..Scenario::default() };
+    let (mut recording, sim) = remembered(&scenario, 4, &[]);
+    let late = recording.cluster.nodes[0].keys.values().filter(|(.., from)| *from == Some(4)).count();
+    assert_eq!((late, recording.cluster.writes_unrecorded()), (20, 0));
+    let (here, there) = have_latest(&mut recording, &sim);
+    assert_eq!(here[1..4], there[1..4]);
+    assert_eq!(recording.frame(&Look::default()).marks[0].news, News::Unknown, "node 4 may have written too");
+}
+
+#[test]
+fn a_live_node_that_goes_on_without_a_restart_was_not_down() {
+    let round = r#"{"node":{"round":{"number":1}}}"#;
+    let down = r#"{"node":{"member":{"id":"b","incarnation":1,"status":"down","was":"suspect"}}}"#;
+    for (then, state) in [(round, NodeState::Alive), (r#"{"started":{"generation":2}}"#, NodeState::Down)] {
+        let lines = [(0, "b", round), (10, "a", down), (30, "b", then)]
+            .map(|(at, node, event)| format!(r#"{{"at":{at},"node":"{node}","event":{event}}}"#));
+        let header = r#"{"rumormill_trace":1,"of":"a test","known":false,"live":true}"#;
+        let mut recording = opened(&format!("{header}\n{}", lines.join("\n")));
+        recording.seek(20);
+        assert_eq!(recording.frame(&Look::default()).marks[1].state, state);
+    }
+}
+
+#[test]
+fn whether_a_write_came_after_a_later_one_is_not_known() {
+    let mut scenario = eventful();
+    let later = Act::Set { node: 8, key: "color".into(), value: "green".into() };
+    let acts = [(3, later), (4, Act::Heal)].map(|(s, act)| Timed { at_us: Duration::from_secs(s), act });
+    scenario.acts.extend(acts);
+    let mut recording = opened(&traced(&scenario).0);
+    for (at_us, news) in [(2_900_000, News::Lacks), (u64::MAX, News::Unknown)] {
+        recording.seek(at_us);
+        assert_eq!(recording.frame(&Look { write: Some(2), ..Look::default() }).marks[8].news, news);
+    }
+}
+
+#[test]
+fn a_write_that_changes_nothing_is_not_followed() {
+    let mut scenario = eventful();
+    scenario
+        .acts
+        .push(Timed { at_us: Duration::from_secs(3), act: Act::Delete { node: 0, key: "none".into() } });
+    let mut recording = opened(&traced(&scenario).0);
+    recording.seek(u64::MAX);
+    assert_eq!(recording.frame(&Look::default()).spread.since_us, Some(2_500_000));
+}
+
+#[test]
+fn a_node_without_records_is_down_only_when_nobody_holds_it_alive() {
+    let lines = [(0, "a", "alive"), (10, "b", "down"), (20, "a", "down")].map(|(at, node, status)| {
+        let member = format!(r#"{{"id":"c","incarnation":1,"status":"{status}","was":null}}"#);
+        format!(r#"{{"at":{at},"node":"{node}","event":{{"node":{{"member":{member}}}}}}}"#)
+    });
+    let mut recording = opened(&lines.join("\n"));
+    for (at_us, state) in [(10, NodeState::Alive), (20, NodeState::Down)] {
+        recording.seek(at_us);
+        assert_eq!(recording.frame(&Look::default()).marks[2].state, state);
+    }
+}
+
+#[test]
+fn a_change_from_a_node_without_records_proves_no_known_write_and_a_restart_makes_no_new_one() {
+    let changed =
+        |key, from| format!(r#"{{"node":{{"changed":{{"key":"{key}","kind":"counter","from":{from}}}}}}}"#);
+    let started = r#"{"started":{"generation":2}}"#.to_owned();
+    let lines = [
+        (0, "b", started.clone()),
+        (1_000_000, "a", changed("k", "null")),
+        (2_000_000, "b", changed("k", r#""z""#)),
+        (9_000_000, "c", started),
+        (9_100_000, "c", changed("old", r#""z""#)),
+    ];
+    let lines = lines.map(|(at, node, event)| format!(r#"{{"at":{at},"node":"{node}","event":{event}}}"#));
+    let mut recording = opened(&lines.join("\n"));
+    recording.seek(u64::MAX);
+    let frame = recording.frame(&Look::default());
+    assert_eq!((frame.spread.since_us, frame.marks[1].news), (Some(1_000_000), News::Unknown));
+}
+
+#[test]
+fn whoever_is_said_to_have_or_to_lack_a_write_does_so_in_the_simulator() {
+    let mut judged = [0; 2];
+    for seed in 0..200 {
+        let mut rng = rumormill_core::rng::Rng::new(seed);
+        let act = |turn: u64| {
+            let node = rng.below(5) as u32;
+            let side = |is_left| (0..5).filter(|other| ((other + node) % 5 < 2) == is_left).collect();
+            let act = match rng.below(6) {
+                0 => Act::Partition { groups: vec![side(true), side(false)] },
+                1 => Act::Heal,
+                2 | 3 => Act::Increment { node, key: "hits".into(), by: 1 },
+                _ => Act::Set { node, key: "color".into(), value: turn.into() },
+            };
+            Timed { at_us: Duration::from_millis(2_000 + turn * 700 + rng.below(700)), act }
+        };
+        let acts = (0..12).map(act).collect();
+        let scenario =
+            Scenario { nodes: 5, seed, acts, until_us: Duration::from_secs(14), ..Scenario::default() };
+        let (mut recording, _) = remembered(&scenario, 4, &[]);
+        let mut sim = Sim::new(scenario).expect("it makes sense");
+        for at_us in (2_000_000..14_000_000).step_by(100_000) {
+            sim.run_until(Instant::from_micros(at_us), u32::MAX);
+            recording.seek(at_us);
+            let wrote_us = sim.latest().map(|write| write.at.as_micros());
+            let cluster = &recording.cluster;
+            let Some(write) = cluster.writes.iter().find(|write| Some(write.at_us) == wrote_us) else {
+                continue;
+            };
+            for node in (0..4).filter(|node| cluster.news(write, *node) != News::Unknown) {
+                let has = sim.has_latest(node);
+                assert_eq!(
+                    cluster.news(write, node),
+                    has.into(),
+                    "seed {seed}, node {node} at {at_us}: {write:?}"
+                );
+                judged[usize::from(has)] += 1;
+            }
+        }
+    }
+    assert!(judged.iter().all(|count| *count > 5_000), "{judged:?}");
+}
