@@ -89,6 +89,8 @@ pub(super) struct Written {
     /// Does a record tell of the write itself? Otherwise `node` is the first that is known to have had it, and
     /// `at_us` is when it passed it on.
     pub(super) is_recorded: bool,
+    /// A delete or a change of a set leaves no record at a node that reads the same without it.
+    may_change_nothing: bool,
     pub(super) learned: Map<u32, Learned>,
 }
 
@@ -109,8 +111,8 @@ pub(super) struct NodeNow {
     pub(super) denied: Map<u32, u64>,
     /// When each key last read differently here, and from whom that came.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
-    /// Keys that it was asked to write. A write that changes nothing cannot be followed.
-    asked: BTreeSet<Key>,
+    /// Keys that it was asked to write, and whether to delete them. A write that changes nothing cannot be followed.
+    asked: Map<Key, bool>,
     /// Does it still know everyone from the start?
     pub(super) knows_all: bool,
     /// What it believes of others, as far as that was told.
@@ -153,7 +155,7 @@ impl Cluster {
             links: Map::new(),
             denied: Map::new(),
             keys: BTreeMap::new(),
-            asked: BTreeSet::new(),
+            asked: Map::new(),
             knows_all: cast.known && cast.has_records(node),
             beliefs: Map::new(),
             told_active: 0,
@@ -279,10 +281,11 @@ impl Cluster {
     pub(super) fn news(&self, write: &Written, node: u32) -> News {
         let is_up = self.nodes[node as usize].state.is_up();
         let is_told = (self.cast.tells_lives || write.is_recorded) && self.cast.tells_of(node, write.at_us);
-        // A change from a sender without records may have been this write. And where a later write came first, this one
-        // changes nothing and leaves no record.
-        let is_hidden =
-            || self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us);
+        // A later change here may have been this write, or have won against it; one at the writer may have undone it.
+        let has_changed = |node: u32| {
+            self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us)
+        };
+        let is_hidden = || write.may_change_nothing || has_changed(node) || has_changed(write.node);
         match write.learned.contains_key(&node) {
             _ if !is_up => News::Lacks,
             true => News::Has,
@@ -339,7 +342,7 @@ impl Cluster {
                 }
             }
             TraceEvent::Healed => self.heal(),
-            TraceEvent::Wrote { key, .. } => _ = now.asked.insert(key.clone()),
+            TraceEvent::Wrote { key, what } => _ = now.asked.insert(key.clone(), what == "delete"),
             TraceEvent::Slowed { delay_us } => now.slow_us = delay_us.as_micros(),
             TraceEvent::ClockSet { ahead_us, .. } => now.ahead_us = *ahead_us,
             TraceEvent::Skipped(_) | TraceEvent::Duplicated { .. } => {}
@@ -434,8 +437,9 @@ impl Cluster {
                 let before = now.keys.insert(key.clone(), (at_us, *kind, from));
                 match from {
                     Some(from) => self.learn(node, from, key, at_us, before.map(|(at_us, ..)| at_us)),
-                    None if now.asked.remove(key) || !self.cast.tells_writes => {
-                        self.written(node, key, at_us, true)
+                    None if now.asked.contains_key(key) || !self.cast.tells_writes => {
+                        let may_change_nothing = now.asked.remove(key) == Some(true) || *kind == Kind::Set;
+                        self.written(node, key, at_us, true).may_change_nothing = may_change_nothing;
                     }
                     None => {}
                 }
@@ -482,17 +486,25 @@ impl Cluster {
         }
     }
 
-    fn written(&mut self, node: u32, key: &Key, at_us: u64, is_recorded: bool) {
+    fn written(&mut self, node: u32, key: &Key, at_us: u64, is_recorded: bool) -> &mut Written {
         self.writes_made += 1;
         if self.writes.len() == WRITES_MAX as usize {
             self.writes.pop_front();
         }
         let learned = Learned { at_us, from: node, hops: 0, is_presumed: false };
         let (number, key) = (self.writes_made, key.clone());
-        let mut write =
-            Written { number, at_us, node, key, is_recorded, learned: Map::from_iter([(node, learned)]) };
+        let mut write = Written {
+            number,
+            at_us,
+            node,
+            key,
+            is_recorded,
+            may_change_nothing: false,
+            learned: Map::from_iter([(node, learned)]),
+        };
         self.presume(&mut write, node, at_us);
         self.writes.push_back(write);
+        self.writes.back_mut().expect("it was just added")
     }
 
     /// A node's key reads differently: it has those writes of it that its sender is known to have had. `before_us` is when the key
@@ -537,10 +549,8 @@ impl Cluster {
             // There was a write of which only those tell who learned of it: it was made at a node that is dead by now, or
             // that nobody can ask.
             self.writes_unrecorded += 1;
-            self.written(from, key, at_us, false);
-            if let Some(write) = self.writes.back_mut() {
-                write.learned.insert(node, Learned { at_us, from, hops: 1, is_presumed: false });
-            }
+            let write = self.written(from, key, at_us, false);
+            write.learned.insert(node, Learned { at_us, from, hops: 1, is_presumed: false });
         }
     }
 

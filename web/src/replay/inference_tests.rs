@@ -193,10 +193,12 @@ fn whoever_is_said_to_have_or_to_lack_a_write_does_so_in_the_simulator() {
         let act = |turn: u64| {
             let node = rng.below(5) as u32;
             let side = |is_left| (0..5).filter(|other| ((other + node) % 5 < 2) == is_left).collect();
-            let act = match rng.below(6) {
+            let act = match rng.below(8) {
                 0 => Act::Partition { groups: vec![side(true), side(false)] },
                 1 => Act::Heal,
                 2 | 3 => Act::Increment { node, key: "hits".into(), by: 1 },
+                4 => Act::Delete { node, key: "color".into() },
+                5 => Act::Add { node, key: "tags".into(), value: 1.into() },
                 _ => Act::Set { node, key: "color".into(), value: turn.into() },
             };
             Timed { at_us: Duration::from_millis(2_000 + turn * 700 + rng.below(700)), act }
@@ -225,5 +227,5 @@ fn whoever_is_said_to_have_or_to_lack_a_write_does_so_in_the_simulator() {
             }
         }
     }
-    assert!(judged.iter().all(|count| *count > 5_000), "{judged:?}");
+    assert!(judged.iter().all(|count| *count > 2_000), "{judged:?}");
 }

@@ -105,13 +105,15 @@ impl Recording {
         };
         let informed = cluster.informed(write);
         let last_us = write.learned.values().map(|learned| learned.at_us).max();
+        // A node that was restarted since may have had it before.
+        let is_timed =
+            || write.is_recorded && write.learned.keys().all(|node| self.cast.tells_of(*node, write.at_us));
         Spread {
             since_us: Some(write.at_us),
             origin: write.node,
             informed,
             up,
-            // From when on it took, nobody knows of a write that was not recorded itself.
-            complete_us: last_us.filter(|_| informed == up && write.is_recorded),
+            complete_us: last_us.filter(|_| informed == up && is_timed()),
             hops: write.learned.values().map(|learned| learned.hops).max().unwrap_or(0),
             // Whether all hold the same is not told; that all have each of the writes is.
             converged: cluster.writes.iter().all(|write| cluster.informed(write) == up),

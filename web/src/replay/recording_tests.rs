@@ -80,7 +80,7 @@ fn what_was_lost_and_what_was_put_off_are_told_apart() {
         let frame = recording.frame(&look(Asked::Nothing));
         frame.text.and_then(|text| text.node).and_then(|detail| detail.why).expect("n2 lacks it").because
     };
-    assert!(why(&[other, wrote]).contains("nobody who has it has sent it"));
+    assert!(why(&[other, wrote]).contains("known to have reached"));
     assert!(why(&[other, wrote, &throttled]).contains("no token"));
 }
 

@@ -49,11 +49,17 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
         );
     }
     // Real nodes do not know of a cut, only that others are silent.
-    let is_silent = |holder| matches!(cluster.belief(node, holder), Some(Status::Suspect | Status::Down));
-    if !recording.cast.tells_lives && holders().all(is_silent) {
+    let doubts = |who, of| matches!(cluster.belief(who, of), Some(Status::Suspect | Status::Down));
+    if !recording.cast.tells_lives && holders().all(|holder| doubts(node, holder)) {
         return (
             Reason::Cut,
             format!("{it} holds everyone who has it to be suspect or down: the network may be cut."),
+        );
+    }
+    if !recording.cast.tells_lives && holders().all(|holder| doubts(holder, node)) {
+        return (
+            Reason::Cut,
+            format!("Everyone who has it holds {it} to be suspect or down: it may be frozen or cut off."),
         );
     }
     let had_it =
@@ -93,7 +99,7 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
         let (kind, from, at) = (way.kind.as_str(), name(way.from), seconds(way.ends_us));
         return (Reason::Lost, format!("The {kind} that {from} sent to {it} {how} at {at}."));
     }
-    (Reason::NotChosen, format!("As far as was recorded, nobody who has it has sent it to {it}."))
+    (Reason::NotChosen, format!("No message with it is known to have reached {it}."))
 }
 
 /// What the recording tells of the time after.

@@ -59,6 +59,11 @@ impl View {
         if self.view_kind == ViewKind::Tree && !self.has_tree() { ViewKind::Way } else { self.view_kind }
     }
 
+    /// Is it a recording of real nodes? Then it holds what they believed, and not how things were.
+    pub fn is_of_real_nodes(&self) -> bool {
+        self.replay.as_ref().is_some_and(|recorded| recorded.is_live)
+    }
+
     pub fn strategy(&self) -> Option<Strategy> {
         self.scenario.as_ref().map(|scenario| scenario.tuning.strategy)
     }
@@ -109,6 +114,9 @@ impl View {
             ViewKind::Way if self.spread.since_us.is_none() => {
                 Some(no_write(self.replay.is_some()).to_owned())
             }
+            ViewKind::Way if self.has_unknown => {
+                Some("Who learned it from whom; below, all others".to_owned())
+            }
             ViewKind::Way => Some("Who learned it from whom; below, who lacks it".to_owned()),
             ViewKind::Zones if self.replay.is_some() => {
                 Some("A recording does not tell where nodes stand".to_owned())
@@ -117,7 +125,7 @@ impl View {
                 Some("Drag a node out of its circle: the further, the later it hears".to_owned())
             }
             ViewKind::Matrix => Some(self.matrix_caption("Row: who believes. Column: of whom")),
-            ViewKind::Writes => Some(self.matrix_caption("Row: a node. Column: a write")),
+            ViewKind::Writes => Some(self.matrix_caption("Row: a node. Column: a write, the latest first")),
             ViewKind::SpaceTime if nodes > LANES_MAX => {
                 Some(match self.selected.and_then(|node| self.name(node)) {
                     Some(name) => format!("{name} and those linked to it"),

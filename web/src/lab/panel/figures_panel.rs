@@ -14,7 +14,7 @@ pub fn figures(view: &View, theory: Option<&TheoryLine>, sweep: Html, on: &Callb
         <Panel title="Figures" testid="figures" scrolls=true actions={back(on)}>
             <div class="stack">
                 { fact_list("totals", facts(&view.totals)) }
-                if view.replay.as_ref().is_some_and(|recorded| recorded.is_live) {
+                if view.is_of_real_nodes() {
                     <p class="field-hint">{ "These are the messages that nodes traced, those for dashboards included. Real nodes do not trace all, and do not know which were lost." }</p>
                 } else if let Some(sent) = view.of_change() {
                     <section aria-label="The latest write">

@@ -156,9 +156,11 @@ fn news(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
     let is_told = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {
-        (Some((_, 0)), Some(_)) if !is_told => "The first that is known to have had the write.".to_owned(),
+        (Some((_, 0)), Some(_)) if recorded => "The first that is known to have had the write.".to_owned(),
         (Some((_, 0)), Some(_)) => "The write was made here.".to_owned(),
-        (Some((at_us, _)), Some(_)) if recorded => format!("Has the write since {}.", seconds(at_us)),
+        (Some((at_us, _)), Some(_)) if recorded => {
+            format!("Has the write since {}, or one that replaced it.", seconds(at_us))
+        }
         (None, Some(_)) if !is_told || view.is_untold(detail.node) => {
             "Not known to have the write.".to_owned()
         }

@@ -5,7 +5,7 @@ use crate::draw::layout::Point;
 use crate::format::nodes;
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::keys::RING_ID;
-use crate::lab::picture::legend::{legend, matrix_legend, path_legend};
+use crate::lab::picture::legend::{legend, matrix_legend, path_legend, writes_legend};
 use crate::lab::wire::paths::PathSigns;
 use yew::prelude::*;
 
@@ -27,6 +27,8 @@ pub struct PicturePanelProps {
     pub signs: PathSigns,
     /// Are there nodes of which it is not known what they have?
     pub has_unknown: bool,
+    /// Is it known who is really up?
+    pub knows_truth: bool,
     pub nodes: u32,
     /// What stands in the left corner: what is looked at.
     pub source: Html,
@@ -68,8 +70,10 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
                     if props.view_kind.has_places() {
                         { legend(false, props.has_unknown) }
                         { path_legend(props.signs) }
+                    } else if props.view_kind == ViewKind::Writes {
+                        { writes_legend() }
                     } else if props.view_kind.is_matrix() {
-                        { matrix_legend() }
+                        { matrix_legend(props.knows_truth) }
                     }
                 </div>
             </div>

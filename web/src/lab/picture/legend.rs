@@ -23,14 +23,22 @@ pub fn legend(all: bool, has_unknown: bool) -> Html {
     sign::legend("lab-legend", &entries)
 }
 
-pub fn matrix_legend() -> Html {
+pub fn writes_legend() -> Html {
+    let entries = [
+        (true, Sign::Node(State::Alive, News::Has), "has the write"),
+        (true, Sign::Node(State::Unknown, News::Lacks), "not yet"),
+        (true, Sign::Node(State::Alive, News::Unknown), News::Unknown.words()),
+    ];
+    sign::legend("lab-legend", &entries)
+}
+
+pub fn matrix_legend(knows_truth: bool) -> Html {
     let entries = [
         (true, Sign::Node(State::Alive, News::Lacks), "alive"),
         (true, Sign::Node(State::Suspect, News::Lacks), "suspect"),
         (true, Sign::Node(State::Down, News::Lacks), "down"),
         (true, Sign::Node(State::Left, News::Lacks), "left"),
-        (true, Sign::Square(Color::Suspect, Ink::Stroke(1.5)), "wrong"),
-        (true, Sign::Node(State::Alive, News::Has), "has the write"),
+        (knows_truth, Sign::Square(Color::Suspect, Ink::Stroke(1.5)), "wrong"),
     ];
     sign::legend("lab-legend", &entries)
 }

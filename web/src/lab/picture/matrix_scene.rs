@@ -16,7 +16,7 @@ pub struct Board<'a> {
     pub names: &'a [String],
     /// The writes of the columns, if they are writes.
     pub writes: Option<&'a [WriteLine]>,
-    /// The nodes as they are.
+    /// The nodes as they are; empty where that is not known.
     pub marks: &'a [Mark],
     pub selected: Option<u32>,
     pub size: (f32, f32),

@@ -158,7 +158,14 @@ impl Stage {
             _ => return None,
         };
         let size = self.front_painter.size();
-        Some(Board { matrix, names: &self.names, writes, marks: &frame.marks, selected: view.selected, size })
+        Some(Board {
+            matrix,
+            names: &self.names,
+            writes,
+            marks: if view.is_of_real_nodes() { &[] } else { &frame.marks },
+            selected: view.selected,
+            size,
+        })
     }
 
     fn diagram(&self, view: &View, frame: &Frame, light: &Light<'_>) -> Diagram {
