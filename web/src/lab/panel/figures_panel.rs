@@ -13,9 +13,9 @@ pub fn figures(view: &View, theory: Option<&TheoryLine>, sweep: Html, on: &Callb
     html! {
         <Panel title="Figures" testid="figures" scrolls=true actions={back(on)}>
             <div class="stack">
-                { fact_list("totals", facts(&view.totals)) }
+                { fact_list("totals", facts(&view.totals, view.is_of_real_nodes())) }
                 if view.is_of_real_nodes() {
-                    <p class="field-hint">{ "These are the messages that nodes traced, those for dashboards included. Real nodes do not trace all, and do not know which were lost." }</p>
+                    <p class="field-hint">{ "These are the messages that nodes traced, those for dashboards included. Real nodes do not trace all." }</p>
                 } else if let Some(sent) = view.of_change() {
                     <section aria-label="The latest write">
                         <h3>{ if sent.is_whole { "Until all had the latest write" } else { "Since the latest write" } }</h3>
@@ -43,13 +43,13 @@ fn sent_words(sent: &Sent) -> String {
     format!("{payload} with state of {messages} {what}, {}", bytes(sent.bytes))
 }
 
-fn facts(totals: &Totals) -> Vec<Fact> {
+fn facts(totals: &Totals, is_real: bool) -> Vec<Fact> {
     vec![
         ("Messages", group(totals.messages)),
         ("With state", group(totals.payload)),
         ("Bytes", bytes(totals.bytes)),
         // By the network, at a cut, at a node that is down, or with a link that was closed.
-        ("Lost", group(totals.lost)),
+        ("Lost", if is_real { "not known".to_owned() } else { group(totals.lost) }),
         ("Delayed by limiters", group(totals.throttled)),
     ]
 }

@@ -28,7 +28,9 @@ pub fn time_bar(
     more_steps.extend(view.replay.is_none().then(|| (FORK, true, on.reform(|()| Action::Fork))));
     let have = if view.replay.is_some() { "known to have" } else { "have" };
     let covered = html! {
-        <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the latest: " }<b data-testid="covered">{ covered(&view.spread) }</b></p>
+        <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the latest: " }<b data-testid="covered">{ covered(&view.spread) }</b>
+            if view.replay.is_some() && view.spread.up < view.nodes() { { " (of those that are up)" } }
+        </p>
     };
     TimeBar {
         prefix: "",

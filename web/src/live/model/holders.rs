@@ -62,15 +62,20 @@ impl Sought {
     /// What is known of a member.
     pub fn has(&self, view: &View, member: &SeenMember) -> News {
         let (own, changed_ms) = self.own(view);
-        let is_nothing = own.is_empty() && !self.is_latest(view);
+        let is_nothing = own.is_empty() && !self.went_last(view);
         let is_suspected = member.view.status == Status::Suspect;
-        if member.view.is_self || (is_in_sync(view, member) && !is_suspected) {
+        let read = self.told.get(&member.view.id).and_then(|told| told.read.as_ref());
+        // Each node lets a value expire by itself, and its hash stays the same.
+        let may_expire =
+            own.is_empty() || view.register(&self.key).is_some_and(|entry| entry.expires_us.is_some());
+        let differs = may_expire && read.is_some_and(|(at_ms, read)| *at_ms >= changed_ms && *read != own);
+        if member.view.is_self || (is_in_sync(view, member) && !is_suspected && !differs) {
             return if is_nothing { News::Lacks } else { News::Has };
         }
         if is_suspected {
             return News::Unknown;
         }
-        match self.told.get(&member.view.id).and_then(|told| told.read.as_ref()) {
+        match read {
             Some((_, read)) if !is_nothing && *read == own => News::Has,
             // What it read before the key changed here says nothing of what it reads now.
             Some((at_ms, _)) if *at_ms < changed_ms => News::Unknown,
@@ -80,9 +85,9 @@ impl Sought {
         }
     }
 
-    /// Did the key change last? If it went, that is the news which members have or lack.
-    fn is_latest(&self, view: &View) -> bool {
-        view.latest.as_ref() == Some(&self.key)
+    /// Did the last change remove the key? Then that is the news which members have or lack.
+    fn went_last(&self, view: &View) -> bool {
+        view.is_latest_gone && view.latest.as_ref() == Some(&self.key)
     }
 
     /// What the observed node reads, and when it last told of a change.
@@ -107,7 +112,7 @@ impl Sought {
         let (yes, no, all, key) = (of(News::Has).count(), of(News::Lacks).count(), known.len(), &self.key);
         let verb = |count: usize, one: &'static str, many| if count == 1 { one } else { many };
         let is_gone = self.own(view).0.is_empty();
-        let mut words = if is_gone && self.is_latest(view) {
+        let mut words = if is_gone && self.went_last(view) {
             format!("“{key}” is gone: {yes} of {all} {} that change", verb(yes, "has", "have"))
         } else if is_gone {
             let still = match yes {
@@ -155,7 +160,7 @@ impl Sought {
     }
 }
 
-/// Equal hashes are equal contents.
+/// Has it seen the same writes as the observed node?
 fn is_in_sync(view: &View, member: &SeenMember) -> bool {
     let own = view.status.as_deref().map(|status| &status.store.hash);
     member.view.report.as_ref().is_some_and(|report| Some(&report.store) == own)
@@ -258,6 +263,25 @@ mod tests {
         assert_eq!(sought.words(&view), "3 of 4 read nothing under “gone”; 1 still reads what stood there");
         view.apply(update(3, status("a", 6), vec![]), 3_500);
         assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Unknown, "its store is another now");
+    }
+
+    #[test]
+    fn a_member_in_sync_lacks_a_value_that_has_expired_there() {
+        let (mut view, mut sought) = (view(), Sought::new("k".to_owned()));
+        Rc::make_mut(&mut view.entries)
+            .values_mut()
+            .for_each(|entry| Rc::make_mut(entry).view.expires_us = Some(9));
+        assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Has);
+        sought.take(id("b"), Ok(Versions::new()), 3_000);
+        assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Lacks);
+    }
+
+    #[test]
+    fn the_last_change_stays_the_last_through_another_node() {
+        let mut view = view();
+        without(&mut view, 4_000);
+        view.apply(snapshot(9, status("b", 7), vec![]), 9_000);
+        assert!(Sought::new("k".to_owned()).went_last(&view));
     }
 
     #[test]

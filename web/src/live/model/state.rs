@@ -55,6 +55,8 @@ pub struct View {
     pub entries: Rc<BTreeMap<(String, Kind), Rc<SeenEntry>>>,
     /// The key that was written last, by whomever.
     pub latest: Option<String>,
+    /// Did that change remove it?
+    pub is_latest_gone: bool,
     /// When that was, on the observed node's clock.
     latest_us: Option<u64>,
     /// Its traffic.
@@ -114,7 +116,7 @@ impl View {
                 // What changed while nobody watched has no time of its own.
                 self.around.moved(None, now_ms);
                 self.members = Rc::default();
-                (self.entries, self.latest, self.latest_us) = (Rc::default(), None, None);
+                self.entries = Rc::default();
                 self.revisions.members += 1;
                 self.revisions.entries += 1;
                 self.on_update(at_us, status, members, entries, None, now_ms);
@@ -124,6 +126,7 @@ impl View {
                 for Gone { key, kind } in gone {
                     self.around.moved(Some(&key), now_ms);
                     (self.latest, self.latest_us) = (Some(key.clone()), Some(at_us));
+                    self.is_latest_gone = true;
                     if Rc::make_mut(&mut self.entries).remove(&(key, kind)).is_some() {
                         self.revisions.entries += 1;
                     }
@@ -214,6 +217,7 @@ impl View {
             members: Rc::clone(&self.members),
             entries: Rc::clone(&self.entries),
             latest: self.latest.clone(),
+            is_latest_gone: self.is_latest_gone,
             around: self.around.kept(),
             moved_us: self.moved_us,
             at_us: self.at_us,
@@ -235,6 +239,9 @@ impl View {
         let is_same_cluster = before.is_some_and(|before| before.cluster == status.cluster);
         let is_same_node = is_same_cluster && before.is_some_and(|before| before.node == status.node);
         let is_same_life = before.is_some_and(|before| before.generation == status.generation);
+        if !is_same_cluster {
+            (self.latest, self.latest_us) = (None, None);
+        }
         if !is_same_node {
             let measured = self.around.measured.take().filter(|_| is_same_cluster);
             self.around = Around::after(measured, now_ms);
@@ -308,6 +315,7 @@ impl View {
         let at = (view.key.clone(), view.kind);
         if changed_ms.is_some() || view.stamp_us > self.latest_us {
             (self.latest, self.latest_us) = (Some(view.key.clone()), view.stamp_us.or(Some(self.at_us)));
+            self.is_latest_gone = false;
         }
         Rc::make_mut(&mut self.entries).insert(at, Rc::new(SeenEntry { view, changed_ms }));
     }
