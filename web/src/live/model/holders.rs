@@ -64,18 +64,15 @@ impl Sought {
         let (own, changed_ms) = self.own(view);
         let is_nothing = own.is_empty() && !self.went_last(view);
         let is_suspected = member.view.status == Status::Suspect;
-        let read = self.told.get(&member.view.id).and_then(|told| told.read.as_ref());
-        // Each node lets a value expire by itself, and its hash stays the same.
-        let may_expire =
-            own.is_empty() || view.register(&self.key).is_some_and(|entry| entry.expires_us.is_some());
-        let differs = may_expire && read.is_some_and(|(at_ms, read)| *at_ms >= changed_ms && *read != own);
-        if member.view.is_self || (is_in_sync(view, member) && !is_suspected && !differs) {
+        if member.view.is_self
+            || (is_in_sync(view, member) && !is_suspected && !self.expires_otherwise(view, member))
+        {
             return if is_nothing { News::Lacks } else { News::Has };
         }
         if is_suspected {
             return News::Unknown;
         }
-        match read {
+        match self.read_by(member) {
             Some((_, read)) if !is_nothing && *read == own => News::Has,
             // What it read before the key changed here says nothing of what it reads now.
             Some((at_ms, _)) if *at_ms < changed_ms => News::Unknown,
@@ -83,6 +80,20 @@ impl Sought {
             Some(_) => News::Lacks,
             None => News::Unknown,
         }
+    }
+
+    fn read_by(&self, member: &SeenMember) -> Option<&(u64, Versions)> {
+        self.told.get(&member.view.id)?.read.as_ref()
+    }
+
+    /// Does a member read something else where a value may have expired? That leaves its hash the same.
+    pub fn expires_otherwise(&self, view: &View, member: &SeenMember) -> bool {
+        self.read_by(member).is_some_and(|(at_ms, read)| {
+            let (own, changed_ms) = self.own(view);
+            let may_expire =
+                own.is_empty() || view.register(&self.key).is_some_and(|entry| entry.expires_us.is_some());
+            may_expire && *at_ms >= changed_ms && *read != own
+        })
     }
 
     /// Did the last change remove the key? Then that is the news which members have or lack.
@@ -170,6 +181,7 @@ fn is_in_sync(view: &View, member: &SeenMember) -> bool {
 mod tests {
     use super::*;
     use crate::live::fixtures::{entry, id, member, own, reported, snapshot, status, update};
+    use crate::live::model::knowledge::{self, Knowledge};
     use rumormill_api::{EntryView, Gone, MemberView, ServerMessage};
     use rumormill_core::Status;
     use std::rc::Rc;
@@ -273,7 +285,9 @@ mod tests {
             .for_each(|entry| Rc::make_mut(entry).view.expires_us = Some(9));
         assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Has);
         sought.take(id("b"), Ok(Versions::new()), 3_000);
-        assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Lacks);
+        view.around.sought = Some(Rc::new(sought));
+        let row = knowledge::row(&view.members[&id("b")], &view, 3_000);
+        assert_eq!((row.has, row.knowledge), (Some(News::Lacks), Knowledge::ReadsOtherwise));
     }
 
     #[test]

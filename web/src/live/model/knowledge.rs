@@ -74,12 +74,14 @@ pub enum Knowledge {
     Ahead(u64),
     /// As many, but not the same ones.
     Differs,
+    /// The same writes, but it reads the key in question otherwise: values expire at each node by themselves.
+    ReadsOtherwise,
 }
 
 impl Knowledge {
     /// Did it say, since the newest write came here, that it has seen something else?
     pub fn is_told_since(self) -> bool {
-        matches!(self, Self::Behind(_) | Self::Ahead(_) | Self::Differs)
+        matches!(self, Self::Behind(_) | Self::Ahead(_) | Self::Differs | Self::ReadsOtherwise)
     }
 
     pub fn words(self) -> String {
@@ -91,6 +93,7 @@ impl Knowledge {
             Self::InSync => "in sync".to_owned(),
             Self::Behind(count) => format!("{} behind", writes(count)),
             Self::Ahead(count) => format!("{} ahead", writes(count)),
+            Self::ReadsOtherwise => "same writes, but reads this key otherwise".to_owned(),
             Self::Differs => "knows other writes".to_owned(),
         }
     }
@@ -238,7 +241,9 @@ fn knowledge(member: &SeenMember, view: &View) -> Knowledge {
     };
     let own = &status.store;
     if report.store == own.hash {
-        return Knowledge::InSync;
+        let differs =
+            view.around.sought.as_ref().is_some_and(|sought| sought.expires_otherwise(view, member));
+        return if differs { Knowledge::ReadsOtherwise } else { Knowledge::InSync };
     }
     match report.version.cmp(&own.version) {
         std::cmp::Ordering::Less if report.at_us < view.moved_us => Knowledge::Outdated,

@@ -110,7 +110,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
         }
         Some(Arrival::Unknown(why)) => Some(why.clone()),
         Some(_) if measure.ended_ms.is_some() => {
-            Some(format!("it was not asked before {through} was looked through"))
+            Some(format!("the page moved to {through} before it could ask"))
         }
         Some(_) => Some("it was not asked yet".to_owned()),
         None if !is_active => None,

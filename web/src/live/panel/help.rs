@@ -10,7 +10,8 @@ pub(in crate::live) fn help(keys: bool, on_keys: Callback<bool>, onclose: Callba
         <Dialog title="Live" testid="live-help" {onclose}>
             <p>
                 { "A real cluster, as one of its nodes sees it. What other members say is asked of them through that node. \
-                   Nothing is made up: what is not known says so, and what is old shows its age." }
+                   Nothing is made up: what is not known says so, and what is old shows its age. “In sync” means that a \
+                   member has seen the same writes as that node." }
             </p>
             <p>
                 { "Replay plays what the members remember. “Try it in the Lab” simulates a cluster like this one, to be \

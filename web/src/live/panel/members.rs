@@ -135,7 +135,9 @@ fn has_word(has: News) -> &'static str {
 pub(in crate::live) fn knowledge_class(knowledge: Knowledge) -> &'static str {
     match knowledge {
         Knowledge::InSync => "knows-all",
-        Knowledge::Behind(_) | Knowledge::Ahead(_) | Knowledge::Differs => "knows-other",
+        Knowledge::Behind(_) | Knowledge::Ahead(_) | Knowledge::Differs | Knowledge::ReadsOtherwise => {
+            "knows-other"
+        }
         Knowledge::Itself | Knowledge::Unknown | Knowledge::Outdated => "muted",
     }
 }

@@ -99,7 +99,7 @@ impl Live {
             ctx.link().callback(|value: String| Msg::Seek(value.strip_prefix('=').map(str::to_owned)));
         let value = |key: &str| ["=", key].concat();
         let keys = key_choices(&view, self.sought.as_deref()).into_iter().map(|key| (value(&key), key));
-        let choices = [(String::new(), "the last write seen".to_owned())].into_iter().chain(keys).collect();
+        let choices = [(String::new(), "a recent key".to_owned())].into_iter().chain(keys).collect();
         who_has("live-by-key", self.sought.as_deref().map(value), choices, onchange)
     }
 
@@ -111,7 +111,7 @@ impl Live {
                 Some("Below each, to whom it sends what is new; dashed, back to the start".to_owned())
             }
             (ViewKind::Way, Some(measure)) => Some(format!(
-                "Below each, who had “{}” from it, as written through {}; at the bottom, of whom that is not known",
+                "Below each, who had “{}” from it, as written through {}; no line leads to the others",
                 measure.key, measure.origin
             )),
             (ViewKind::Way, None) => {
