@@ -335,7 +335,7 @@ fn hint(view: &View) -> Option<AttrValue> {
     }
     if let Some(recorded) = &view.replay {
         let is_opened = view.now_us == recorded.opens_us && !view.playing && view.goal_us.is_none();
-        let place = if recorded.opens_us > 0 { "Just before the last write." } else { "At its start." };
+        let place = if recorded.opens_us > 0 { "Just before the last known write." } else { "At its start." };
         is_opened.then(|| format!("{place} Press Play, or Space, or drag the time bar.").into())
     } else if view.is_fresh() && !view.playing && view.goal_us.is_none() {
         Some("Paused at the start. Press Play, or Space.".into())

@@ -510,7 +510,9 @@ impl Cluster {
     /// A node's key reads differently: it has those writes of it that its sender is known to have had. `before_us` is when the key
     /// changed there the last time.
     fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
-        let is_recorded = self.cast.is_recorded(from, at_us);
+        // What a node sent before a restart may arrive after it.
+        let is_recorded = self.cast.is_recorded(from, at_us)
+            && (self.cast.tells_lives || !self.has_just_started(from, at_us));
         let mut writes = std::mem::take(&mut self.writes);
         let (mut is_new, mut may_be_known) = (false, false);
         for write in writes.iter_mut().filter(|write| write.key == *key) {
@@ -527,11 +529,7 @@ impl Cluster {
         self.writes = writes;
         // What follows looks at every node: a recording of ten thousand that tell everything must not wait for it.
         // And whoever has just joined or restarted fetches what the others have long had.
-        let began_us = self.cast.first_us(node).unwrap_or_default();
-        let is_restarted = self.nodes[node as usize].generation > 0 && began_us > CATCHES_UP_US;
-        let catches_up =
-            (is_restarted || self.cast.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US;
-        if is_new || may_be_known || is_recorded || catches_up {
+        if is_new || may_be_known || is_recorded || self.has_just_started(node, at_us) {
             return;
         }
         // Whoever is late learns of a write that is not kept any more; or of one that was first told of a moment ago, by a
@@ -552,6 +550,13 @@ impl Cluster {
             let write = self.written(from, key, at_us, false);
             write.learned.insert(node, Learned { at_us, from, hops: 1, is_presumed: false });
         }
+    }
+
+    /// Has a node just joined or restarted?
+    fn has_just_started(&self, node: u32, at_us: u64) -> bool {
+        let began_us = self.cast.first_us(node).unwrap_or_default();
+        let is_restarted = self.nodes[node as usize].generation > 0 && began_us > CATCHES_UP_US;
+        (is_restarted || self.cast.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US
     }
 
     /// The nodes of a live cluster have a clock each. So whoever had a change from a node just before that one is known to

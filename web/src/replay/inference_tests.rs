@@ -177,10 +177,13 @@ fn a_change_from_a_node_without_records_proves_no_known_write_and_a_restart_make
         (2_000_000, "b", changed("k", r#""z""#)),
         (9_000_000, "c", started),
         (9_100_000, "c", changed("old", r#""z""#)),
+        (9_200_000, "a", changed("late", r#""c""#)),
     ];
     let lines = lines.map(|(at, node, event)| format!(r#"{{"at":{at},"node":"{node}","event":{event}}}"#));
     let mut recording = opened(&lines.join("\n"));
     recording.seek(u64::MAX);
+    assert_eq!(recording.frame(&Look::default()).spread.since_us, Some(9_200_000), "sent before the restart");
+    recording.seek(9_150_000);
     let frame = recording.frame(&Look::default());
     assert_eq!((frame.spread.since_us, frame.marks[1].news), (Some(1_000_000), News::Unknown));
 }

@@ -77,6 +77,11 @@ impl Requests {
         }
     }
 
+    /// Another node is observed, which may lack what the one before has confirmed.
+    pub fn forget_done(&mut self) {
+        self.asked.retain(|asked| !matches!(asked.fate, Fate::Done { .. } | Fate::Gone { .. }));
+    }
+
     /// The remembered requests, newest first.
     pub fn iter(&self) -> impl Iterator<Item = &Asked> {
         self.asked.iter()

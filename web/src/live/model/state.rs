@@ -244,6 +244,7 @@ impl View {
         }
         if !is_same_node {
             let measured = self.around.measured.take().filter(|_| is_same_cluster);
+            self.requests.forget_done();
             self.around = Around::after(measured, now_ms);
             self.revisions.around += 1;
             self.rates = RateSeries::default();

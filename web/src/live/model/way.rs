@@ -85,7 +85,9 @@ fn status(view: &View, id: &NodeId) -> Option<Status> {
 }
 
 fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
-    let arrival = measure.members.get(id);
+    // What a member said before the page moved may no longer hold.
+    let arrival =
+        measure.members.get(id).map(|told| if measure.ended_ms.is_some() { &Arrival::Waiting } else { told });
     let through = view.node().unwrap_or(&measure.origin);
     // A write that loses against a later one changes nothing, and leaves no trace.
     let report = view.members.get(id).and_then(|member| member.view.report.as_ref());
@@ -110,7 +112,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
         }
         Some(Arrival::Unknown(why)) => Some(why.clone()),
         Some(_) if measure.ended_ms.is_some() => {
-            Some(format!("the page moved to {through} before it could ask"))
+            Some(format!("the page moved to {through} and asks no more"))
         }
         Some(_) => Some("it was not asked yet".to_owned()),
         None if !is_active => None,

@@ -91,7 +91,8 @@ impl Live {
     /// By what members are coloured: by what they know of all, or of one key.
     fn by_key(&self, ctx: &Context<Self>, model: &Model) -> Html {
         let view = model.view.borrow();
-        if view.entries.is_empty() && self.sought.is_none() {
+        let follows_write = self.view_kind(model) == ViewKind::Way && view.around.measured.is_some();
+        if follows_write || (view.entries.is_empty() && self.sought.is_none()) {
             return Html::default();
         }
         // The first choice is no key.
