@@ -20,9 +20,7 @@ use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use tokio::sync::{Notify, broadcast, watch};
 
-/// Records of the recent trace that are kept. A guess: some seconds of a busy
-/// node, a quarter of a megabyte.
-pub const RECENT_MAX: usize = 2_048;
+pub use crate::trace::RECENT_MAX;
 
 /// Trace records that wait for one observer; the oldest are dropped beyond
 /// that. A guess.

@@ -1,8 +1,11 @@
 //! The recent trace of a node. Messages and rounds are most of it, so they are forgotten first.
 
-use crate::events::RECENT_MAX;
 use rumormill_core::{Event, TraceEvent, TraceRecord};
 use std::collections::VecDeque;
+
+/// Records of the recent trace that are kept. A guess: some seconds of a busy
+/// node, a quarter of a megabyte.
+pub const RECENT_MAX: usize = 2_048;
 
 /// Most records that outlast the messages of their time. A guess: several failures with all that follows from them.
 const OLDER_MAX: usize = RECENT_MAX / 4;
