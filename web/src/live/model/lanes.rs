@@ -65,6 +65,8 @@ pub(in crate::live) enum Sign {
     Suspect,
     /// It takes part from then on.
     Alive,
+    /// The same, after it was held to be down.
+    Back,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -74,7 +76,7 @@ pub(in crate::live) struct Lanes {
     pub talks: Vec<Talk>,
     /// What else happened: lane, time, what.
     pub signs: Vec<(usize, u64, Sign)>,
-    /// When each lane first read the key in question differently, as far as it was told.
+    /// When each lane last read the key in question differently, as far as it was told.
     pub learned_us: Vec<Option<u64>>,
     /// Where nothing is known from: lost connections and another node.
     pub breaks_us: Vec<u64>,
@@ -202,16 +204,17 @@ impl Lanes {
                 if is_sought {
                     // Lines come in the order in which they were told, not in that of their times.
                     let learned = &mut self.learned_us[lane];
-                    *learned = Some(learned.map_or(at_us, |first_us| first_us.min(at_us)));
+                    *learned = (*learned).max(Some(at_us));
                 }
             }
             // Many members tell the same of one; what the observed node holds is what the other views show.
-            (TraceEvent::Node(Event::Member { id, status, .. }), _)
+            (TraceEvent::Node(Event::Member { id, status, was, .. }), _)
                 if record.node.as_ref() == view.node() =>
             {
                 let sign = match status {
                     Status::Down => Sign::Down,
                     Status::Suspect => Sign::Suspect,
+                    _ if *was == Some(Status::Down) && status.is_active() => Sign::Back,
                     Status::Alive => Sign::Alive,
                     _ => return,
                 };
@@ -221,12 +224,29 @@ impl Lanes {
         }
     }
 
+    /// The phases of a lane, with the times in which its member was held to be down before it came back.
+    fn with_outages(&self, lane: usize, mut phases: Vec<(u64, Phase)>) -> Vec<(u64, Phase)> {
+        let mut down_us = 0;
+        for &(_, at_us, sign) in self.signs.iter().filter(|(of, ..)| *of == lane) {
+            if sign == Sign::Down {
+                down_us = at_us;
+            } else if sign == Sign::Back && down_us <= at_us {
+                let first = phases.partition_point(|(from_us, _)| *from_us < down_us);
+                let end = phases.partition_point(|(from_us, _)| *from_us <= at_us);
+                let then = phases[..end].last().map_or(Phase::Up, |(_, phase)| *phase);
+                phases.splice(first..end, [(down_us, Phase::Down), (at_us, then)]);
+                down_us = at_us;
+            }
+        }
+        phases
+    }
+
     /// The diagram, but for its moment, its size and what is selected. `rows` are all members, by name.
     pub(in crate::live) fn diagram(&self, rows: &[MemberRow]) -> Diagram {
         let ids: Vec<&str> = self.members.iter().map(NodeId::as_str).collect();
         let lane = |((at, id), name): ((usize, &NodeId), String)| {
             let row = rows.binary_search_by(|row| row.id.cmp(id)).ok().map(|at| &rows[at]);
-            Lane { name, phases: self.phases(at, row), end: None }
+            Lane { name, phases: self.with_outages(at, self.phases(at, row)), end: None }
         };
         let message = |(id, talk): (u64, &Talk)| space_time::Message {
             id,
@@ -239,7 +259,7 @@ impl Lanes {
         let sign = |(lane, at_us, sign): &(usize, u64, Sign)| {
             let (state, news) = match sign {
                 Sign::Changed => (State::Alive, News::Has),
-                Sign::Alive => (State::Alive, News::Lacks),
+                Sign::Alive | Sign::Back => (State::Alive, News::Lacks),
                 Sign::Suspect => (State::Suspect, News::Lacks),
                 Sign::Down => (State::Down, News::Lacks),
             };
@@ -272,7 +292,8 @@ impl Lanes {
                 match (self.learned_us[lane], self.learned_us.iter().flatten().min()) {
                     (Some(at_us), _) => vec![(0, Phase::Up), (at_us, Phase::Fresh)],
                     (None, Some(first_us)) => vec![(0, Phase::Up), (*first_us, Phase::Untold)],
-                    (None, None) => vec![(0, Phase::Fresh)],
+                    (None, None) if row.is_some_and(|row| row.is_self) => vec![(0, Phase::Fresh)],
+                    (None, None) => vec![(0, Phase::Untold)],
                 }
             }
             Some((_, Some(News::Unknown))) => vec![(0, Phase::Untold)],
@@ -460,9 +481,17 @@ mod tests {
         );
         let row = crate::live::model::knowledge::row(&view.members[&id("a")], &view, 0);
         let phases = lanes.phases(0, Some(&MemberRow { has: Some(News::Has), ..row }));
-        assert_eq!(phases, [(0, Phase::Up), (4 * S, Phase::Untold)], "nobody told since when it has it");
-        assert_eq!((lanes.learned_us, lanes.breaks_us), (vec![None, Some(4 * S), None], vec![5 * S]));
+        assert_eq!(phases, [(0, Phase::Up), (5 * S, Phase::Untold)], "nobody told since when it has it");
+        assert_eq!((lanes.learned_us, lanes.breaks_us), (vec![None, Some(5 * S), None], vec![5 * S]));
         assert_eq!((lanes.since_us, Lanes::new(&view, None, 9 * S).signs.len()), (Some(3 * S), 0));
+    }
+
+    #[test]
+    fn an_outage_stays_on_the_lane_of_a_member_that_is_back() {
+        let signs = vec![(0, 2, Sign::Back), (0, 5, Sign::Down), (0, 8, Sign::Back)];
+        let phases =
+            Lanes { signs, ..Lanes::default() }.with_outages(0, vec![(0, Phase::Up), (6, Phase::Untold)]);
+        assert_eq!(phases, [(0, Phase::Down), (2, Phase::Up), (5, Phase::Down), (8, Phase::Untold)]);
     }
 
     #[test]

@@ -171,7 +171,10 @@ impl PictureView {
         if let Some(measure) = view.around.measured.as_ref().filter(|_| props.view_kind == ViewKind::Way) {
             let holders = measure.holders();
             for row in &mut self.rows {
-                row.has = Some(if holders.contains(&&row.id) { News::Has } else { News::Unknown });
+                // One that was restarted since may have lost it.
+                let is_same_run = view.members[&row.id].view.generation.0 <= measure.after_us() / 1_000;
+                row.has =
+                    Some(if is_same_run && holders.contains(&&row.id) { News::Has } else { News::Unknown });
             }
         }
         let from_us = view.node_clock_us(now_ms).saturating_sub(props.window_us + SPARE_US);
