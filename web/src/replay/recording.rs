@@ -170,8 +170,8 @@ impl Recording {
             ));
         }
         if recording.cluster.writes_unrecorded() > 0 {
-            let gap = "Some changes came from where nothing was recorded, for example from a node that is down by now. Each \
-                       counts as a write from when it first arrived, though it may be older.";
+            let gap = "Some changes came from where nothing was recorded, for example from a node that is down by now. A \
+                       write made there may be missing, or be shown later and from a node that only passed it on.";
             recording.facts.gaps.push(gap.to_owned());
         }
         recording.seek(0);
