@@ -136,13 +136,11 @@ pub struct Around {
 }
 
 impl Around {
-    /// The book of another node of the same cluster. What was told of the latest write stays; nobody is asked any more.
-    pub fn after(mut measured: Option<Rc<Measure>>, now_ms: u64) -> Self {
-        if let Some(measure) = &mut measured {
-            let measure = Rc::make_mut(measure);
-            measure.ended_ms = measure.ended_ms.or(Some(now_ms));
+    /// What was told of the latest write stays; nobody is asked about it any more.
+    pub fn end_measure(&mut self, now_ms: u64) {
+        if let Some(measure) = &mut self.measured {
+            Rc::make_mut(measure).ended_ms.get_or_insert(now_ms);
         }
-        Self { measured, ..Self::default() }
     }
 
     /// What is to be asked now.

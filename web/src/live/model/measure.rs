@@ -52,7 +52,7 @@ pub struct Measure {
     /// The observed node's clock as it wrote; none until it told.
     pub wrote_us: Option<u64>,
     begun_ms: u64,
-    /// Since when another node is observed, which has a clock of its own: nobody is asked any more.
+    /// Since when another node is observed, or another run of the same: nobody is asked any more.
     pub ended_ms: Option<u64>,
 }
 

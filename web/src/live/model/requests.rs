@@ -77,7 +77,7 @@ impl Requests {
         }
     }
 
-    /// Another node is observed, which may lack what the one before has confirmed.
+    /// Drops the receipts of what was done.
     pub fn forget_done(&mut self) {
         self.asked.retain(|asked| !matches!(asked.fate, Fate::Done { .. } | Fate::Gone { .. }));
     }

@@ -244,8 +244,8 @@ impl View {
         }
         if !is_same_node {
             let measured = self.around.measured.take().filter(|_| is_same_cluster);
-            self.requests.forget_done();
-            self.around = Around::after(measured, now_ms);
+            self.around = Around::default();
+            self.around.measured = measured;
             self.revisions.around += 1;
             self.rates = RateSeries::default();
             if self.status.is_some() {
@@ -256,6 +256,9 @@ impl View {
             self.rates.interrupt();
         }
         if !is_same_node || !is_same_life {
+            // This one may lack what the one before has confirmed.
+            self.around.end_measure(now_ms);
+            self.requests.forget_done();
             self.requests.interrupt();
             self.revisions.requests += 1;
         }

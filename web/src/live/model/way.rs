@@ -111,9 +111,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
             Some(format!("it was asked {} after the write", age(measure.age_ms(now_ms))))
         }
         Some(Arrival::Unknown(why)) => Some(why.clone()),
-        Some(_) if measure.ended_ms.is_some() => {
-            Some(format!("the page moved to {through} and asks no more"))
-        }
+        Some(_) if measure.ended_ms.is_some() => Some("the page no longer follows this write".to_owned()),
         Some(_) => Some("it was not asked yet".to_owned()),
         None if !is_active => None,
         None if has_address => Some("it is not among those that are asked".to_owned()),
@@ -243,6 +241,18 @@ mod tests {
         assert_eq!(of("e", &alive), "Whether e has it is not known: it was not asked yet.");
         assert!(of("d", &view(Status::Suspect)).contains("a suspects it"));
         assert!(of("d", &view(Status::Down)).contains("a holds it to be down"));
+    }
+
+    #[test]
+    fn a_write_is_not_followed_beyond_a_restart_of_its_writer() {
+        let (mut view, mut again) = (view(Status::Alive), status("a", 1));
+        view.around.measured = Some(Rc::new(measure()));
+        again.generation.0 += 1;
+        let in_sync = crate::live::fixtures::reported("d", 1, 6_000_000);
+        view.apply(snapshot(6_000_000, again, vec![own("a"), in_sync]), 2_000);
+        let measure = view.around.measured.as_ref().expect("what was told stays");
+        assert!(measure.due(3_000).is_empty());
+        assert!(of_member(measure, &view, &id("d"), 3_000).starts_with("Whether d has it is not known"));
     }
 
     #[test]
