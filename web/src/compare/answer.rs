@@ -34,7 +34,8 @@ pub fn cells(queue: &Queue) -> Cells {
     (0..STRATEGIES.len() * Case::ALL.len()).map(|plan| cell(queue.outcomes(plan))).collect()
 }
 
-fn cell(outcomes: &[Outcome]) -> Option<Cell> {
+/// None without a run.
+pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     let band = band::band(outcomes)?;
     let median = |of: &dyn Fn(&Outcome) -> Option<u64>| {
         band::median(&mut outcomes.iter().filter_map(of).collect::<Vec<_>>())

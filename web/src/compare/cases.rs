@@ -26,6 +26,9 @@ const LOSS: &str = "10";
 /// Most bytes of a setup in an address, unpacked.
 const SETUP_BYTES_MAX: usize = 10_000;
 
+/// So often each strategy is tried in each case: medians of more differ by less than one sees.
+pub const SEEDS: u64 = 10;
+
 /// The strategies, in the order in which they are shown.
 pub const STRATEGIES: [Strategy; 4] =
     [Strategy::Hybrid, Strategy::Tree, Strategy::Random, Strategy::Plumtree];
@@ -77,6 +80,12 @@ impl Case {
         Setup { strategy, mode: Mode::PushPull, ..setup.clone() }.with(Field::Loss, loss)
     }
 
+    /// The run of a strategy in this case.
+    pub(super) fn plan(self, setup: &Setup, strategy: Strategy) -> Result<Plan, Errors> {
+        let scenario = self.setup(setup, strategy).scenario()?;
+        Ok(Plan::whole(&scenario, self.script(scenario.nodes)))
+    }
+
     /// What is done when, to a cluster of so many nodes. Node 0 writes, and its last write counts.
     pub fn script(self, nodes: u32) -> Vec<(u64, Operation)> {
         let mut script = match self {
@@ -109,14 +118,7 @@ impl Case {
 /// # Errors
 /// What is wrong with the setup.
 pub fn plans(setup: &Setup) -> Result<Vec<Plan>, Errors> {
-    let mut plans = Vec::new();
-    for strategy in STRATEGIES {
-        for case in Case::ALL {
-            let scenario = case.setup(setup, strategy).scenario()?;
-            plans.push(Plan::whole(&scenario, case.script(scenario.nodes)));
-        }
-    }
-    Ok(plans)
+    STRATEGIES.into_iter().flat_map(|strategy| Case::ALL.map(|case| case.plan(setup, strategy))).collect()
 }
 
 /// The address's query for a comparison on this setup's cluster. What its nodes are called does not matter.

@@ -3,6 +3,9 @@
 
 pub mod cases;
 pub mod answer;
+mod cell;
+mod curves;
 pub mod place;
 
+pub use curves::Curves;
 pub use place::{Compare, CompareProps};

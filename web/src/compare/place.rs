@@ -1,10 +1,10 @@
 //! The page: the answer, the cluster that it is for, and a table with a curve in each cell. A cell is played in the Lab.
 
 use super::answer::{Cell, Cells, answer, cells};
-use super::cases::{Case, SHOWN_FROM_US, STRATEGIES, plans, read, write};
+use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, plans, read, write};
+use super::cell::{curve, end_us, missed, took};
 use crate::browser::page;
-use crate::draw::chart::{Plot, svg};
-use crate::format::{bytes, nodes, span};
+use crate::format::{bytes, span};
 use crate::lab::model::handover::Handover;
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::runs::{Heard, Workers};
@@ -13,9 +13,6 @@ use crate::ui::{Announcer, Button, Notice, Tone};
 use rumormill_core::Strategy;
 use std::rc::Rc;
 use yew::prelude::*;
-
-/// So often each strategy is tried in each case: medians of more differ by less than one sees.
-const SEEDS: u64 = 10;
 
 /// Most workers: the page wants a core for itself.
 const WORKERS_MAX: usize = 4;
@@ -233,9 +230,7 @@ impl Compare {
 
     /// Where the curves of a column end: all are drawn on one scale.
     fn end_us(&self, column: usize) -> Option<u64> {
-        let cells = || self.cells.iter().skip(column).step_by(Case::ALL.len()).flatten();
-        let took = cells().filter_map(|cell| cell.band.took_us).map(|[.., most_us]| most_us).max();
-        took.or_else(|| cells().filter_map(|cell| cell.band.points.last()).map(|(end_us, _)| *end_us).max())
+        end_us(self.cells.iter().skip(column).step_by(Case::ALL.len()).flatten())
     }
 }
 
@@ -250,28 +245,15 @@ fn shown(
     let (strategy, case) = of;
     let seed = cell.seed;
     let onclick = ctx.link().callback(move |_: MouseEvent| Msg::Play(strategy, case, seed));
-    let [band, median] = cell.band.paths(&Plot::in_svg(end_us.unwrap_or(1)));
-    let took = match cell.took_us {
-        Some(us) => span(us),
-        None => "never".to_owned(),
-    };
     let heading = format!("{}, {}: ", title(strategy.as_str()), case.title(setup));
     html! {
         <button type="button" class="compare-cell" title="Play it in the Lab" {onclick}
             data-testid={format!("compare-{}-{}", strategy.as_str(), case.as_str())}>
             <span class="sr-only">{ heading }</span>
-            <i>{ svg(&[("compare-band", &band), ("compare-line", &median)], None) }</i>
-            <b class="num">{ took }</b>
+            { curve(cell, end_us) }
+            <b class="num">{ took(cell) }</b>
             <span class="num">{ bytes(cell.bytes) }</span>
             <span class="compare-missed num">{ missed(cell) }</span>
         </button>
-    }
-}
-
-fn missed(cell: &Cell) -> String {
-    match cell.runs - cell.complete {
-        0 => String::new(),
-        all if all == cell.runs => format!("Misses {} of {}", cell.missed, nodes(cell.up)),
-        some => format!("{some} of {} runs miss {}", cell.runs, nodes(cell.missed as u32)),
     }
 }

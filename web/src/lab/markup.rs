@@ -39,13 +39,14 @@ impl Lab {
         }
         let (tone, words) = status(&view);
         let theory = self.theory.as_ref().map(|theory| theory.summary.as_str());
+        let on_share = ctx.link().callback(|()| Msg::Share(ShareMsg::Intent(Intent::Open)));
         html! {
             <div class="lab" data-testid={if recorded { "replay" } else { "lab" }}
                 data-playing={view.playing.to_string()} data-run={view.run.to_string()}>
                 <SourceBar badge={if recorded { "REPLAY" } else { "SIM" }} facts={facts(&view)} status={words.clone()} {tone}>
                     <Button label={if recorded { "Export" } else { "Share" }} icon={IconName::Share} testid="share-open"
                         title={if recorded { "What is in sight as a picture or tables" } else { "A link to this run, files, and the command that repeats it" }}
-                        onclick={ctx.link().callback(|()| Msg::Share(ShareMsg::Intent(Intent::Open)))} />
+                        onclick={&on_share} />
                     <Button label="Help" icon={IconName::Help} icon_only=true
                         kind={ButtonKind::Quiet} shortcut="?" testid="help-open"
                         onclick={on.reform(|()| Action::Help(true))} />
@@ -55,7 +56,7 @@ impl Lab {
                         <b>{ "A model, not a prediction. " }</b>{ words }
                     </p>
                 }
-                { view.story_caption().map(|caption| story(caption, on)) }
+                { view.story_caption().map(|caption| story(caption, on, on_share)) }
                 <div class={classes!("lab-body", (view.side == Side::Home).then_some("at-home"), view.story_step().map(|_| "in-story"))}>
                     { self.notices(ctx, &view, on) }
                     { self.picture(ctx, &view, on) }

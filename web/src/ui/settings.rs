@@ -89,7 +89,7 @@ pub fn title(word: &str) -> &'static str {
 
 pub fn explained(strategy: Strategy) -> &'static str {
     match strategy {
-        Strategy::Random => "Each interval, every node compares states with a few random others.",
+        Strategy::Random => "Each interval, every node compares its state with others, chosen at random.",
         Strategy::Tree => {
             "News goes at once to one's children in the tree. States are compared only where a link broke."
         }

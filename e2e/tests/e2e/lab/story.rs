@@ -16,6 +16,9 @@ async fn a_link_leads_to_a_step_and_the_address_follows_the_story() {
     assert_eq!(browser.script("return location.hash", vec![]).await, json!("#/lab?story=4"));
     with_axe(&browser).await;
     check(&browser, "story").await;
+    browser.open(&format!("{}#/lab?story=8", server.url())).await;
+    browser.text("[data-testid=story-curves][data-done=true]", |text| text.contains("at worst")).await;
+    check(&browser, "story-end").await;
     browser.assert_quiet_console().await;
 }
 

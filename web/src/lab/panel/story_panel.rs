@@ -1,18 +1,22 @@
 //! The story's caption above the picture: where one is, what there is to see, and the button that leads on.
 
+use crate::compare::Curves;
 use crate::lab::model::action::Action;
 use crate::lab::model::story::{Caption, Move, STEPS};
 use crate::route::{Place, Route};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
-pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>) -> Html {
+pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<()>) -> Html {
     let Caption { step, title, text, button, is_playing } = caption;
     let go = |wish| on.reform(move |()| Action::Story(wish));
     html! {
         <section class="panel story" aria-label="The story" data-testid="story">
             <h2 class="story-title"><span class="muted num">{ format!("{step} of {STEPS}") }</span>{ " " }{ title }</h2>
             <p class="story-text" aria-live="polite" data-testid="story-text">{ text }</p>
+            if button.is_none() && !is_playing {
+                <Curves />
+            }
             <nav class="story-buttons" aria-label="Steps">
                 if step > 1 {
                     <Button label="Back" kind={ButtonKind::Quiet} testid="story-back" onclick={go(Move::To(step - 1))} />
@@ -20,6 +24,7 @@ pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>) -> Html {
                 if let Some((label, wish)) = button {
                     <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(wish)} />
                 } else {
+                    <span class="story-away"><Button label="Share this run" testid="story-share" onclick={on_share} /></span>
                     <a class="button story-away" href={Route::to(Place::Live, "").to_string()}>{ "See a real cluster" }</a>
                     <a class="button button-primary story-away" href={Route::to(Place::Compare, "").to_string()}>{ "Compare for my cluster" }</a>
                 }

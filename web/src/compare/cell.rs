@@ -1,0 +1,29 @@
+//! How a cell is shown: its curve, and its figures in words.
+
+use super::answer::Cell;
+use crate::draw::chart::{Plot, svg};
+use crate::format::{nodes, span};
+use yew::prelude::*;
+
+/// Where curves end that are drawn on one scale.
+pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Option<u64> {
+    let took = cells.clone().filter_map(|cell| cell.band.took_us).map(|[.., most_us]| most_us).max();
+    took.or_else(|| cells.filter_map(|cell| cell.band.points.last()).map(|(end_us, _)| *end_us).max())
+}
+
+pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
+    let [band, median] = cell.band.paths(&Plot::in_svg(end_us.unwrap_or(1)));
+    html! { <i>{ svg(&[("compare-band", &band), ("compare-line", &median)], None) }</i> }
+}
+
+pub(super) fn took(cell: &Cell) -> String {
+    cell.took_us.map_or_else(|| "never".to_owned(), span)
+}
+
+pub(super) fn missed(cell: &Cell) -> String {
+    match cell.runs - cell.complete {
+        0 => String::new(),
+        all if all == cell.runs => format!("Misses {} of {}", cell.missed, nodes(cell.up)),
+        some => format!("{some} of {} runs missed {}", cell.runs, nodes(cell.missed as u32)),
+    }
+}

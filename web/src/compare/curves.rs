@@ -1,0 +1,74 @@
+//! Three cells of the comparison, with which the story ends: comparing, telling, and both, when messages get lost.
+
+use super::answer::cell;
+use super::cases::{Case, SEEDS};
+use super::cell::{curve, end_us, missed, took};
+use crate::format::span;
+use crate::lab::wire::setup::Setup;
+use crate::runs::{Heard, Workers};
+use rumormill_core::Strategy;
+use yew::prelude::*;
+
+const SHOWN: [(Strategy, &str); 3] = [
+    (Strategy::Random, "Comparing (random)"),
+    (Strategy::Tree, "Telling (tree)"),
+    (Strategy::Hybrid, "Both (hybrid)"),
+];
+
+const CASE: Case = Case::Loss;
+
+#[derive(Debug)]
+pub struct Curves {
+    workers: Workers,
+    failed: Option<String>,
+}
+
+impl Component for Curves {
+    type Message = Heard;
+    type Properties = ();
+
+    fn create(ctx: &Context<Self>) -> Self {
+        let mut workers = Workers::new(ctx.link().callback(|heard| heard));
+        let plans = SHOWN.iter().filter_map(|(strategy, _)| CASE.plan(&Setup::default(), *strategy).ok());
+        workers.aim_at(plans.collect(), SEEDS);
+        Self { failed: workers.go_on(1).err(), workers }
+    }
+
+    fn update(&mut self, _: &Context<Self>, heard: Heard) -> bool {
+        let heard = self.workers.hear(heard);
+        self.failed = heard.clone().and_then(|_| self.workers.go_on(1)).err();
+        heard != Ok(false)
+    }
+
+    fn view(&self, _: &Context<Self>) -> Html {
+        let queue = self.workers.queue();
+        let cells = [0, 1, 2].map(|plan| cell(queue.outcomes(plan)).filter(|_| queue.is_done()));
+        let end_us = end_us(cells.iter().flatten());
+        let about = match &self.failed {
+            Some(why) => format!("The comparison stopped: {why}"),
+            None => format!(
+                "Who has the news over time, when one message in ten gets lost. The line is the median of {SEEDS} runs; the \
+                 pale area reaches to the best and the worst."
+            ),
+        };
+        html! {
+            <figure class="story-curves" data-testid="story-curves" data-done={queue.is_done().to_string()}>
+                { for SHOWN.iter().zip(&cells).map(|((_, title), cell)| html! {
+                    <div class="compare-cell">
+                        <h3>{ *title }</h3>
+                        if let Some(cell) = cell {
+                            { curve(cell, end_us) }
+                            <b class="num">{ took(cell) }</b>
+                            if let Some(worst_us) = cell.band.unluckiest.1 {
+                                <span class="num">{ format!("at worst {}", span(worst_us)) }</span>
+                            } else {
+                                <span class="compare-missed num">{ missed(cell) }</span>
+                            }
+                        }
+                    </div>
+                }) }
+                <figcaption class="field-hint">{ about }</figcaption>
+            </figure>
+        }
+    }
+}
