@@ -134,8 +134,8 @@ pub(super) struct Cluster {
     /// The latest, oldest first.
     pub(super) writes: VecDeque<Written>,
     writes_made: u64,
-    /// How many of them are known only from those who learned of them.
-    writes_unrecorded: u64,
+    /// Did a change come from where nothing was recorded, and belong to no known write?
+    pub(super) may_miss_writes: bool,
     pub(super) totals: Totals,
     /// Messages that can carry state and have arrived.
     pub(super) arrived: u64,
@@ -170,7 +170,7 @@ impl Cluster {
             cuts_unkept: 0,
             writes: VecDeque::new(),
             writes_made: 0,
-            writes_unrecorded: 0,
+            may_miss_writes: false,
             totals: Totals::default(),
             arrived: 0,
         }
@@ -215,11 +215,6 @@ impl Cluster {
     /// How many cut directions were not kept.
     pub(super) fn cuts_unkept(&self) -> u64 {
         self.cuts_unkept
-    }
-
-    /// How many writes were made where nothing was recorded.
-    pub(super) fn writes_unrecorded(&self) -> u64 {
-        self.writes_unrecorded
     }
 
     fn cut(&mut self, from: u32, to: u32) {
@@ -527,6 +522,7 @@ impl Cluster {
             }
         }
         self.writes = writes;
+        self.may_miss_writes |= !is_new && !is_recorded;
         // What follows looks at every node: a recording of ten thousand that tell everything must not wait for it.
         // And whoever has just joined or restarted fetches what the others have long had.
         if is_new || may_be_known || is_recorded || self.has_just_started(node, at_us) {
@@ -546,7 +542,6 @@ impl Cluster {
         if !is_late && !is_known {
             // There was a write of which only those tell who learned of it: it was made at a node that is dead by now, or
             // that nobody can ask.
-            self.writes_unrecorded += 1;
             let write = self.written(from, key, at_us, false);
             write.learned.insert(node, Learned { at_us, from, hops: 1, is_presumed: false });
         }

@@ -109,7 +109,10 @@ fn who_is_late_for_old_writes_does_not_make_new_ones_of_them() {
         Scenario { nodes: 5, seed: 3, acts, until_us: Duration::from_secs(6), ..Scenario::default() };
     let (mut recording, sim) = remembered(&scenario, 4, &[]);
     let late = recording.cluster.nodes[0].keys.values().filter(|(.., from)| *from == Some(4)).count();
-    assert_eq!((late, recording.cluster.writes_unrecorded()), (20, 0));
+    assert_eq!(late, 20);
+    assert!(recording.cluster.writes.iter().all(|write| write.is_recorded));
+    let gaps = recording.facts().gaps.join(" ");
+    assert!(gaps.contains("came from where nothing was recorded"), "they may be other writes: {gaps}");
     let (here, there) = have_latest(&mut recording, &sim);
     assert_eq!(here[1..4], there[1..4]);
     assert_eq!(recording.frame(&Look::default()).marks[0].news, News::Unknown, "node 4 may have written too");

@@ -169,7 +169,7 @@ impl Recording {
                  before it was."
             ));
         }
-        if recording.cluster.writes_unrecorded() > 0 {
+        if recording.cluster.may_miss_writes {
             let gap = "Some changes came from where nothing was recorded, for example from a node that is down by now. A \
                        write made there may be missing, or be shown later and from a node that only passed it on.";
             recording.facts.gaps.push(gap.to_owned());
