@@ -4,7 +4,7 @@
 //! state, and is told how many it lost.
 
 use crate::http::{EntryView, MemberView, StatusView};
-use rumormill_core::{Kind, NodeId, TraceRecord};
+use rumormill_core::{Generation, Kind, NodeId, TraceRecord};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -160,6 +160,13 @@ pub enum PeerQuery {
     Minutes,
     /// Its setting `zone_tag`. Only the observed node answers this.
     ZoneTag,
+    /// Up to which write it has all that a run of a node has written, as `GET seen/{node}/{generation}` has it.
+    Seen {
+        /// The writer.
+        node: NodeId,
+        /// Which run of it.
+        generation: Generation,
+    },
 }
 
 /// What a member remembers, and how it stands now: what [`PeerQuery::Past`] shows.
@@ -179,9 +186,11 @@ pub struct PastView {
 }
 
 impl PastView {
-    /// A moment of the member's clock on the observed node's, in microseconds.
+    /// A moment of the member's clock on the observed node's, in microseconds. Clocks that are not shown to differ count as
+    /// equal: a correction by the error of the reading would put arrivals before their writes.
     pub fn here_us(&self, at_us: u64) -> u64 {
-        at_us.saturating_add_signed(self.ahead_us.unwrap_or_default().saturating_neg())
+        let ahead_us = self.ahead_us.filter(|ahead_us| ahead_us.unsigned_abs() > self.within_us);
+        at_us.saturating_add_signed(ahead_us.unwrap_or_default().saturating_neg())
     }
 }
 

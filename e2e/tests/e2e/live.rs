@@ -243,3 +243,22 @@ async fn the_observed_node_goes_away_and_the_page_goes_on_through_another() {
     assert_eq!(count(&browser, ".is-stale").await, 0);
     assert_quiet_but_for(&browser, &[address(&cluster, 0)]).await;
 }
+
+#[tokio::test]
+async fn a_write_that_ended_with_its_node_is_said_to_be_lost() {
+    let (cluster, browser) = cluster_and_page(2).await;
+    show_table(&browser).await;
+    has_members(&browser, "alive", 2).await;
+    let frozen = Stopped::new(&pid(&cluster, 1).await);
+    has_members(&browser, "down", 1).await;
+    set_in_page(&browser, "only-here", "yes").await;
+    browser.text("[data-testid=live-caption]", |text| text.contains("only-here")).await;
+    kill(&cluster, 0).await;
+    drop(frozen);
+    connect_to(&browser, &address(&cluster, 1)).await;
+    let warning = "n2 lacks writes that n1 made. Its last writes went to “only-here”.";
+    browser.text("[data-testid=live-at-risk]", |text| text.contains(warning)).await;
+    assert_eq!(cluster.get(1, "keys/only-here").await, None);
+    with_axe(&browser).await;
+    check(&browser, "live-at-risk").await;
+}

@@ -7,10 +7,8 @@
 use super::acks::{self, ACKS_MAX};
 use super::condition::{Known, Wanted, tagged};
 use super::problem::{self, Asked, Failure, Named, no_such_key, problem};
-use crate::clock::is_of_life;
 use crate::convert::{Entry, plain};
 use crate::handle::{NodeHandle, SLICE, Stopped};
-use crate::store_driver::StoreDriver;
 use crate::write::{ChangeError, Checked, Condition};
 use axum::Json;
 use axum::body::Body;
@@ -24,7 +22,7 @@ use rumormill_api::{
     SetKind, SetView,
 };
 use rumormill_core::store::{Key, Value, WriteError};
-use rumormill_core::{Generation, Kind, NodeId, Writer};
+use rumormill_core::{Generation, Kind, NodeId};
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
@@ -333,14 +331,7 @@ async fn seen(
     State(node): State<NodeHandle>,
     Path((writer, generation)): Path<(NodeId, u64)>,
 ) -> Result<Json<SeenView>, Failure> {
-    let asked = Writer { node: writer, generation: Generation(generation) };
-    let count = move |driver: &mut StoreDriver| {
-        let store = driver.engine.state();
-        let of_life = store.writers_of(&asked.node).find(|it| is_of_life(it.generation, asked.generation));
-        store.seen_up_to(of_life.unwrap_or(&asked))
-    };
-    let writes = node.call(count).await?;
-    Ok(Json(SeenView { writes }))
+    Ok(Json(acks::seen_here(&node, writer, Generation(generation)).await?))
 }
 
 fn listed(value: &exact::Json) -> serde_json::Result<Vec<exact::Json>> {

@@ -3,14 +3,14 @@
 //! the cluster knows. Of what an observer made up it passes on two things only: a configuration, which the member checks,
 //! and a key, which is parsed here first.
 
-use super::config;
+use super::{acks, config};
 use crate::client::{Client, ClientError, query_value};
 use crate::handle::NodeHandle;
 use crate::trace::is_routine;
 use hyper::Method;
 use rumormill_api::{
     ArrivalView, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Role,
-    ServiceList, StatusView, exact,
+    SeenView, ServiceList, StatusView, exact,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{Event, Kind, NodeId, TraceEvent, TraceRecord};
@@ -68,6 +68,9 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
             minutes: node.call(|driver| driver.listener.minutes.all()).await.map_err(stopped)?,
         }),
         PeerQuery::ZoneTag => node.zone_tag().into(),
+        PeerQuery::Seen { node: writer, generation } => {
+            json(&acks::seen_here(node, writer, generation).await.map_err(stopped)?)
+        }
         PeerQuery::Config => {
             Value::Object(config::configuration(node).await.map_err(|failure| failure.detail())?)
         }
@@ -106,6 +109,9 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
         PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
         PeerQuery::Minutes => Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?)),
         PeerQuery::ZoneTag => Err("only the observed node tells its zone tag".to_owned()),
+        PeerQuery::Seen { node: writer, generation } => {
+            Ok(json(&in_time(at, client.get::<SeenView>(&format!("seen/{writer}/{}", generation.0))).await?))
+        }
         PeerQuery::Config => Ok(Value::Object(in_time(at, client.get("config")).await?)),
         PeerQuery::Trace { after_us } => {
             Ok(json(&newest(trace_of(&client, at, after_us).await?, after_us, |event| !is_routine(event))))

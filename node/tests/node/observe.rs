@@ -143,12 +143,16 @@ async fn an_observer_sees_and_configures_other_members_through_its_node() {
         assert_eq!((own.len(), &own[0]["id"]), (1, &json!(at)));
         let health = shown(observer.ask(id + 1, look(PeerQuery::Services)).await);
         assert!(health["services"].is_array());
+        let generation = nodes[2].status().await.expect("it runs").generation;
+        let seen = look(PeerQuery::Seen { node: there.clone(), generation });
+        let asked = nodes.iter().find(|node| node.id() == at).expect("it is one of them");
+        until("the write", async || asked.get("seen").await.expect("it runs")).await;
+        assert!(shown(observer.ask(id + 20, seen).await)["writes"].as_u64() >= Some(1));
         let config = shown(observer.ask(id + 2, look(PeerQuery::Config)).await);
         assert_eq!(config["fanout"], 1);
         let trace = shown(observer.ask(id + 3, look(PeerQuery::Trace { after_us: 0 })).await);
         let text = trace.to_string();
         assert!(!text.contains("\"round\"") && !text.contains("\"sent\""), "{text}");
-        let asked = nodes.iter().find(|node| node.id() == at).expect("it is one of them");
         until("a noted round", async || {
             let records = asked.trace().await.expect("it runs");
             let is_round = |event: &TraceEvent| matches!(event, TraceEvent::Node(Event::Round { .. }));

@@ -22,12 +22,8 @@ impl Live {
     /// What is wrong with the connection, and what came of it.
     pub(super) fn notices(&self, ctx: &Context<Self>, view: &View, now_ms: u64) -> Html {
         let (link, connection) = (ctx.link(), self.session.connection());
-        let notice = |title: String, words: String, testid: &'static str, close: fn(()) -> Msg| {
-            html! {
-                <div class="live-trouble">
-                    <Notice tone={Tone::Warn} {title} {testid} onclose={link.callback(close)}><p>{ words }</p></Notice>
-                </div>
-            }
+        let notice = |title: String, words: String, testid: &'static str, onclose: Callback<()>| {
+            html! { <Notice tone={Tone::Warn} {title} {testid} {onclose}><p>{ words }</p></Notice> }
         };
         let cluster = self.session.cluster_before().zip(view.status.as_ref()).map(|(before, status)| {
             let words = format!(
@@ -35,18 +31,21 @@ impl Live {
                  Everything below is of {0}. Is the address still the right one?",
                 status.cluster
             );
-            notice("Another cluster".into(), words, "live-other-cluster", |()| Msg::AcceptCluster)
+            notice("Another cluster".into(), words, "live-other-cluster", link.callback(|()| Msg::AcceptCluster))
         });
         let moved = self.moved_from.as_ref().map(|(lost, _)| {
             let words = "You see the cluster through another member now.".into();
-            notice(format!("{lost} does not answer"), words, "live-moved", |()| Msg::Moved)
+            notice(format!("{lost} does not answer"), words, "live-moved", link.callback(|()| Msg::Moved))
         });
-        let unmade = self
-            .unmade
-            .as_ref()
-            .map(|(title, why)| notice((*title).into(), why.to_string(), "live-unmade", |()| Msg::Unmade));
+        let unmade = self.unmade.as_ref().map(|(title, why)| {
+            notice((*title).into(), why.to_string(), "live-unmade", link.callback(|()| Msg::Unmade))
+        });
         let trouble = status::trouble(connection, view.node(), now_ms, &link.callback(|()| Msg::Now));
-        html! { <>{ trouble }{ cluster }{ moved }{ unmade }</> }
+        let at_risk = view.around.at_risk.warnings(view, now_ms).into_iter().map(|(run, words)| {
+            let onclose = link.callback(move |()| Msg::AcceptLoss(run.clone()));
+            notice("Writes may be lost".into(), words, "live-at-risk", onclose)
+        });
+        html! { <div class="live-trouble">{ trouble }{ cluster }{ moved }{ unmade }{ for at_risk }</div> }
     }
 
     /// The members and where the page reaches them: where it did before, or else where other nodes do.

@@ -7,6 +7,7 @@ use super::dial::{pass, read, recents};
 use super::layout::welcome;
 use super::member::{self, Tab};
 use super::model::around::Wants;
+use super::model::at_risk::Run;
 use super::model::link::Link;
 use super::model::message::Message;
 use super::model::shortcuts::Intent;
@@ -129,6 +130,8 @@ pub enum Msg {
     LetIn,
     /// It is known that the cluster is another one.
     AcceptCluster,
+    /// It is known that writes of this run may be lost.
+    AcceptLoss(Run),
     /// Look at this member; none looks at the observed node.
     Select(Option<NodeId>),
     /// Show the members so.
@@ -380,6 +383,7 @@ impl Component for Live {
                 }
             }
             Msg::AcceptCluster => self.session.accept_cluster(),
+            Msg::AcceptLoss(run) => self.session.model().view.borrow_mut().around.at_risk.dismiss(&run),
             Msg::Select(node) => {
                 self.beside = if node.is_some() { Beside::Member } else { Beside::Keys };
                 self.is_pointed = node.is_some();

@@ -2,6 +2,7 @@
 //! each is configured, what happened at each. A pure book of questions and answers: it reads no clock and sends nothing.
 
 use crate::format::counted;
+use crate::live::model::at_risk::{AtRisk, Run};
 use crate::live::model::feed::{Account, Line, What};
 use crate::live::model::holders::Sought;
 use crate::live::model::measure::Measure;
@@ -11,7 +12,7 @@ use crate::live::model::replay::Gathering;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_api::{
     Command, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
-    ServiceList, ServiceView,
+    SeenView, ServiceList, ServiceView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Instant, NodeId, Status, TraceEvent, TraceRecord};
@@ -91,6 +92,8 @@ enum Question {
     Minutes(Source, NodeId),
     Earlier,
     ZoneTag,
+    /// How many writes of the second run the first one has, which is observed.
+    Seen(Run, Run),
 }
 
 #[derive(Debug, Clone, Default)]
@@ -113,6 +116,8 @@ pub struct Around {
     pub zone_tag: Option<String>,
     /// What nodes remember.
     pub remembered: Remembered,
+    /// Writes that may have ended with a node that was observed.
+    pub at_risk: AtRisk,
     /// The message that is looked at.
     pub message: Option<Looked>,
     /// A write that the observed node has not answered yet, by the number of its request.
@@ -136,11 +141,24 @@ pub struct Around {
 }
 
 impl Around {
-    /// What was told of the latest write stays; nobody is asked about it any more.
-    pub fn end_measure(&mut self, now_ms: u64) {
+    /// Another run is observed, which may lack what the one before has confirmed. What was told of the latest write stays;
+    /// nobody is asked about it any more.
+    pub fn end_run(&mut self, now_ms: u64) {
         if let Some(measure) = &mut self.measured {
             Rc::make_mut(measure).ended_ms.get_or_insert(now_ms);
         }
+        self.at_risk.ask_anew();
+    }
+
+    /// What of it holds through another node of the same cluster.
+    pub fn handed_over(self) -> Self {
+        Self { measured: self.measured, at_risk: self.at_risk, ..Self::default() }
+    }
+
+    /// The observed node's store has changed, perhaps by a write of its own: it is asked for their number at once.
+    pub fn on_store_moved(&mut self) {
+        self.asked_ms
+            .retain(|question, _| !matches!(question, Question::Seen(observed, run) if observed == run));
     }
 
     /// What is to be asked now.
@@ -180,12 +198,15 @@ impl Around {
 
     /// What is to be asked now of what nodes remember.
     pub fn due_remembered(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
-        let Some(own) = view.node() else { return Vec::new() };
+        let Some(status) = &view.status else { return Vec::new() };
+        let (own, observed) = (&status.node, (status.node.clone(), status.generation));
         let oldest = view
             .alive_peers()
             .min_by_key(|member| member.generation)
             .map(|member| (Source::Oldest, &member.id));
-        let mut due = vec![(Question::ZoneTag, MINUTES_MS)];
+        let seen = |run: &Run| Question::Seen(observed.clone(), run.clone());
+        let mut due = vec![(Question::ZoneTag, MINUTES_MS), (seen(&observed), MINUTES_MS)];
+        due.extend(self.at_risk.earlier(&observed).map(|run| (seen(run), SERVICES_MS)));
         // Messages push other events out of the feed sooner than out of the node's memory.
         let wants_earlier = self.remembered.events.is_none() || view.feed.has_forgotten();
         due.extend(wants_earlier.then_some((Question::Earlier, MINUTES_MS)));
@@ -213,15 +234,7 @@ impl Around {
 
     /// A write is asked of the observed node: if it comes about, its way is followed. `clock_us` is the node's clock.
     pub fn prepare(&mut self, request: &Request, own: &NodeId, clock_us: u64, now_ms: u64) {
-        let key = match &request.command {
-            Command::Set { key, .. }
-            | Command::Put { key, .. }
-            | Command::Add { key, .. }
-            | Command::Remove { key, .. }
-            | Command::Delete { key }
-            | Command::Increment { key, .. } => key.clone(),
-            Command::Query { .. } | Command::Configure { .. } => return,
-        };
+        let key = request.command.key().to_owned();
         self.prepared = Some((request.id, Measure::new(request.id, key, own.clone(), clock_us, now_ms)));
     }
 
@@ -334,6 +347,11 @@ impl Around {
                 ));
             }
             Question::ZoneTag => self.zone_tag = read(value).ok().or(self.zone_tag.take()),
+            Question::Seen(observed, run) => {
+                if let Ok(SeenView { writes }) = read(value) {
+                    self.at_risk.take(&observed, run, writes, now_ms);
+                }
+            }
             Question::Config => self.config = read(value).ok(),
             Question::Tune(member) => {
                 self.tuned.insert(member, Some(value.map(drop)));
@@ -436,6 +454,9 @@ impl Around {
             Question::Minutes(_, member) => (member.clone(), PeerQuery::Minutes),
             Question::Earlier => (own.clone(), PeerQuery::Trace { after_us: 0 }),
             Question::ZoneTag => (own.clone(), PeerQuery::ZoneTag),
+            Question::Seen(_, (node, generation)) => {
+                (own.clone(), PeerQuery::Seen { node: node.clone(), generation: *generation })
+            }
             Question::Config => (own.clone(), PeerQuery::Config),
             Question::Services | Question::Tune(_) => (own.clone(), PeerQuery::Services),
         };

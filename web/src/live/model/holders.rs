@@ -62,7 +62,7 @@ impl Sought {
     /// What is known of a member.
     pub fn has(&self, view: &View, member: &SeenMember) -> News {
         let (own, changed_ms) = self.own(view);
-        let is_nothing = own.is_empty() && !self.went_last(view);
+        let is_nothing = own.is_empty();
         let is_suspected = member.view.status == Status::Suspect;
         if member.view.is_self
             || (is_in_sync(view, member) && !is_suspected && !self.expires_otherwise(view, member))
@@ -96,11 +96,6 @@ impl Sought {
         })
     }
 
-    /// Did the last change remove the key? Then that is the news which members have or lack.
-    fn went_last(&self, view: &View) -> bool {
-        view.is_latest_gone && view.latest.as_ref() == Some(&self.key)
-    }
-
     /// What the observed node reads, and when it last told of a change.
     fn own(&self, view: &View) -> (Versions, u64) {
         let (mut own, mut changed_ms) = (Versions::new(), self.changed_ms);
@@ -122,15 +117,12 @@ impl Sought {
         let of = |wanted: News| known.iter().filter(move |(_, has)| *has == wanted);
         let (yes, no, all, key) = (of(News::Has).count(), of(News::Lacks).count(), known.len(), &self.key);
         let verb = |count: usize, one: &'static str, many| if count == 1 { one } else { many };
-        let is_gone = self.own(view).0.is_empty();
-        let mut words = if is_gone && self.went_last(view) {
-            format!("“{key}” is gone: {yes} of {all} {} that change", verb(yes, "has", "have"))
-        } else if is_gone {
-            let still = match yes {
+        let mut words = if self.own(view).0.is_empty() {
+            let others = match yes {
                 0 => String::new(),
-                _ => format!("; {yes} still {} what stood there", verb(yes, "reads", "read")),
+                _ => format!("; {yes} {} something there", verb(yes, "reads", "read")),
             };
-            format!("{no} of {all} {} nothing under “{key}”{still}", verb(no, "reads", "read"))
+            format!("{no} of {all} {} nothing under “{key}”{others}", verb(no, "reads", "read"))
         } else {
             format!("{yes} of {all} {} “{key}”", verb(yes, "has", "have"))
         };
@@ -172,7 +164,7 @@ impl Sought {
 }
 
 /// Has it seen the same writes as the observed node?
-fn is_in_sync(view: &View, member: &SeenMember) -> bool {
+pub fn is_in_sync(view: &View, member: &SeenMember) -> bool {
     let own = view.status.as_deref().map(|status| &status.store.hash);
     member.view.report.as_ref().is_some_and(|report| Some(&report.store) == own)
 }
@@ -272,7 +264,7 @@ mod tests {
         assert_eq!(sought.words(&view), "4 of 4 read nothing under “gone”");
         sought.take(id("d"), read("v1"), 3_000);
         assert_eq!(all(&sought, &view), [News::Lacks, News::Lacks, News::Lacks, News::Has]);
-        assert_eq!(sought.words(&view), "3 of 4 read nothing under “gone”; 1 still reads what stood there");
+        assert_eq!(sought.words(&view), "3 of 4 read nothing under “gone”; 1 reads something there");
         view.apply(update(3, status("a", 6), vec![]), 3_500);
         assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Unknown, "its store is another now");
     }
@@ -291,11 +283,15 @@ mod tests {
     }
 
     #[test]
-    fn the_last_change_stays_the_last_through_another_node() {
+    fn the_last_change_stays_the_last_through_another_node_that_may_not_have_it() {
         let mut view = view();
         without(&mut view, 4_000);
-        view.apply(snapshot(9, status("b", 7), vec![]), 9_000);
-        assert!(Sought::new("k".to_owned()).went_last(&view));
+        view.apply(snapshot(9, status("b", 7), vec![own("b")]), 9_000);
+        assert_eq!(view.latest.as_deref(), Some("k"));
+        let sought = Sought::new("k".to_owned());
+        assert_eq!(sought.words(&view), "1 of 1 has “k”");
+        without(&mut view, 9_500);
+        assert_eq!(sought.words(&view), "1 of 1 reads nothing under “k”");
     }
 
     #[test]
@@ -313,9 +309,9 @@ mod tests {
         without(&mut view, 4_000);
         assert_eq!(has(&view), Some(News::Unknown));
         take(&mut view, read("v1"), 4_500);
-        assert_eq!(has(&view), Some(News::Lacks), "it has not heard of the delete");
+        assert_eq!(has(&view), Some(News::Has), "it has not heard of the delete");
         take(&mut view, Ok(Versions::new()), 5_500);
-        assert_eq!(has(&view), Some(News::Has));
+        assert_eq!(has(&view), Some(News::Lacks));
         view.apply(snapshot(9, status("a", 7), vec![]), 9_000);
         view.apply(update(9, status("a", 7), vec![member("d", Status::Alive)]), 9_000);
         assert_eq!(has(&view), Some(News::Unknown), "it may have been written anew while nobody watched");

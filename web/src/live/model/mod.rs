@@ -1,6 +1,7 @@
 //! What the page knows of a live cluster, and what follows from it. Pure: what nodes said and the moment are handed in.
 
 pub mod around;
+pub mod at_risk;
 pub mod feed;
 pub mod flash;
 pub mod history;

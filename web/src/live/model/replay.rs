@@ -74,11 +74,9 @@ impl Gathering {
     }
 }
 
-/// When that was on the observed node's clock. Clocks that are not shown to differ count as equal: a correction by the
-/// error of the reading would put arrivals before their writes.
+/// When that was on the observed node's clock.
 fn here(past: &PastView, record: &TraceRecord) -> Instant {
-    let differs = past.ahead_us.is_some_and(|ahead_us| ahead_us.unsigned_abs() > past.within_us);
-    if differs { Instant::from_micros(past.here_us(record.at.as_micros())) } else { record.at }
+    Instant::from_micros(past.here_us(record.at.as_micros()))
 }
 
 /// What held at a member before the first thing that it remembers: whom it believed to be what, and its links. Of what

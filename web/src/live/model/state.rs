@@ -55,8 +55,6 @@ pub struct View {
     pub entries: Rc<BTreeMap<(String, Kind), Rc<SeenEntry>>>,
     /// The key that was written last, by whomever.
     pub latest: Option<String>,
-    /// Did that change remove it?
-    pub is_latest_gone: bool,
     /// When that was, on the observed node's clock.
     latest_us: Option<u64>,
     /// Its traffic.
@@ -126,7 +124,6 @@ impl View {
                 for Gone { key, kind } in gone {
                     self.around.moved(Some(&key), now_ms);
                     (self.latest, self.latest_us) = (Some(key.clone()), Some(at_us));
-                    self.is_latest_gone = true;
                     if Rc::make_mut(&mut self.entries).remove(&(key, kind)).is_some() {
                         self.revisions.entries += 1;
                     }
@@ -217,7 +214,6 @@ impl View {
             members: Rc::clone(&self.members),
             entries: Rc::clone(&self.entries),
             latest: self.latest.clone(),
-            is_latest_gone: self.is_latest_gone,
             around: self.around.kept(),
             moved_us: self.moved_us,
             at_us: self.at_us,
@@ -243,9 +239,10 @@ impl View {
             (self.latest, self.latest_us) = (None, None);
         }
         if !is_same_node {
-            let measured = self.around.measured.take().filter(|_| is_same_cluster);
-            self.around = Around::default();
-            self.around.measured = measured;
+            let before = std::mem::take(&mut self.around);
+            if is_same_cluster {
+                self.around = before.handed_over();
+            }
             self.revisions.around += 1;
             self.rates = RateSeries::default();
             if self.status.is_some() {
@@ -256,8 +253,7 @@ impl View {
             self.rates.interrupt();
         }
         if !is_same_node || !is_same_life {
-            // This one may lack what the one before has confirmed.
-            self.around.end_measure(now_ms);
+            self.around.end_run(now_ms);
             self.requests.forget_done();
             self.requests.interrupt();
             self.revisions.requests += 1;
@@ -280,6 +276,7 @@ impl View {
         let is_store_moved = self.status.as_ref().is_none_or(|before| before.store != status.store);
         if is_store_moved {
             self.moved_us = at_us;
+            self.around.on_store_moved();
         }
         self.status = Some(Rc::from(status));
         self.revisions.node += 1;
@@ -319,7 +316,6 @@ impl View {
         let at = (view.key.clone(), view.kind);
         if changed_ms.is_some() || view.stamp_us > self.latest_us {
             (self.latest, self.latest_us) = (Some(view.key.clone()), view.stamp_us.or(Some(self.at_us)));
-            self.is_latest_gone = false;
         }
         Rc::make_mut(&mut self.entries).insert(at, Rc::new(SeenEntry { view, changed_ms }));
     }

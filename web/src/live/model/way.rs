@@ -1,10 +1,11 @@
 //! The way of the page's latest write, in words: who had it from whom, and of whoever lacks it, why, as far as that is
 //! known. It derives and words; it asks nobody.
 
-use crate::format::{age, counted};
+use crate::format::counted;
+use crate::live::model::holders::is_in_sync;
 use crate::live::model::measure::after;
 use crate::live::model::measure::{Arrival, Measure};
-use crate::live::model::state::View;
+use crate::live::model::state::{SeenMember, View};
 use rumormill_core::{Event, NodeId, Status, TraceEvent};
 use std::collections::VecDeque;
 
@@ -85,17 +86,13 @@ fn status(view: &View, id: &NodeId) -> Option<Status> {
 }
 
 fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
-    // What a member said before the page moved may no longer hold.
-    let arrival =
-        measure.members.get(id).map(|told| if measure.ended_ms.is_some() { &Arrival::Waiting } else { told });
-    let through = view.node().unwrap_or(&measure.origin);
+    let (through, is_followed) = (view.node().unwrap_or(&measure.origin), measure.ended_ms.is_none());
     // A write that loses against a later one changes nothing, and leaves no trace.
-    let report = view.members.get(id).and_then(|member| member.view.report.as_ref());
-    if let (Some(report), Some(own), Some(wrote_us), None) =
-        (report, &view.status, measure.wrote_us, measure.ended_ms)
-        && report.at_us > wrote_us
-        && report.store == own.store.hash
-    {
+    let has_seen = |member: &SeenMember| {
+        let told_us = member.view.report.as_ref().map(|report| report.at_us);
+        is_in_sync(view, member) && measure.wrote_us.is_some() && told_us > measure.wrote_us
+    };
+    if is_followed && view.members.get(id).is_some_and(|member| has_seen(member)) {
         return format!("{id} is in sync with {through}: it has this write or one that replaced it.");
     }
     let state = match status(view, id) {
@@ -106,12 +103,13 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     };
     let is_active = status(view, id).is_none_or(Status::is_active);
     let has_address = view.members.get(id).is_some_and(|member| member.view.address.is_some());
-    let told = match arrival {
+    let told = match measure.members.get(id) {
+        // What a member said before the page moved may no longer hold.
+        Some(_) if !is_followed => Some("the page no longer follows this write".to_owned()),
         Some(Arrival::Lacking) => {
-            Some(format!("it was asked {} after the write", age(measure.age_ms(now_ms))))
+            Some("when it was last asked, it had noted no change of the key".to_owned())
         }
         Some(Arrival::Unknown(why)) => Some(why.clone()),
-        Some(_) if measure.ended_ms.is_some() => Some("the page no longer follows this write".to_owned()),
         Some(_) => Some("it was not asked yet".to_owned()),
         None if !is_active => None,
         None if has_address => Some("it is not among those that are asked".to_owned()),
@@ -120,12 +118,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     let cut_off = is_active.then(|| unlinked(measure, view, id, now_ms)).flatten();
     let reasons = [state, told, cut_off, denied(measure, view, id)];
     let reasons: Vec<String> = reasons.into_iter().flatten().collect();
-    let lead = match arrival {
-        Some(Arrival::Lacking) => format!("{id} has not got it"),
-        _ if !is_active => format!("{id} is not known to have it"),
-        _ => format!("Whether {id} has it is not known"),
-    };
-    format!("{lead}: {}.", reasons.join("; "))
+    format!("{id} is not known to have it: {}.", reasons.join("; "))
 }
 
 /// That nobody who has the write has a link with a member, if that is known of each of them.
@@ -237,8 +230,11 @@ mod tests {
     #[test]
     fn of_who_lacks_it_only_what_is_known_is_told() {
         let alive = view(Status::Alive);
-        assert_eq!(of("d", &alive), "d has not got it: it was asked 12 s after the write.");
-        assert_eq!(of("e", &alive), "Whether e has it is not known: it was not asked yet.");
+        assert_eq!(
+            of("d", &alive),
+            "d is not known to have it: when it was last asked, it had noted no change of the key."
+        );
+        assert_eq!(of("e", &alive), "e is not known to have it: it was not asked yet.");
         assert!(of("d", &view(Status::Suspect)).contains("a suspects it"));
         assert!(of("d", &view(Status::Down)).contains("a holds it to be down"));
     }
@@ -252,7 +248,9 @@ mod tests {
         view.apply(snapshot(6_000_000, again, vec![own("a"), in_sync]), 2_000);
         let measure = view.around.measured.as_ref().expect("what was told stays");
         assert!(measure.due(3_000).is_empty());
-        assert!(of_member(measure, &view, &id("d"), 3_000).starts_with("Whether d has it is not known"));
+        assert!(
+            of_member(measure, &view, &id("d"), 3_000).starts_with("d is not known to have it: the page no")
+        );
     }
 
     #[test]

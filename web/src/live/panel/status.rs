@@ -77,17 +77,15 @@ pub(in crate::live) fn trouble(
     };
     let kept = shown.map_or_else(String::new, |node| format!(" What {node} said last is kept below."));
     html! {
-        <div class="live-trouble">
-            <Notice tone={Tone::Warn} title={trouble.title()} testid="live-trouble">
-                <p>{ trouble.explain(&address.label(), &page::origin()) }{ kept }</p>
-                <p class="live-retry">
-                    { icon(IconName::Restart) }
-                    <span class="num" data-testid="live-retry">{ wait }</span>
-                    <Button label="Try now" testid="live-now" onclick={on_now.clone()}
-                        disabled={connection.retry_in_ms(now_ms).is_none()} />
-                </p>
-            </Notice>
-        </div>
+        <Notice tone={Tone::Warn} title={trouble.title()} testid="live-trouble">
+            <p>{ trouble.explain(&address.label(), &page::origin()) }{ kept }</p>
+            <p class="live-retry">
+                { icon(IconName::Restart) }
+                <span class="num" data-testid="live-retry">{ wait }</span>
+                <Button label="Try now" testid="live-now" onclick={on_now.clone()}
+                    disabled={connection.retry_in_ms(now_ms).is_none()} />
+            </p>
+        </Notice>
     }
 }
 

@@ -2,7 +2,11 @@
 //! of their names.
 
 use crate::draw::{
-    broadcast_tree::BroadcastTree, figure::Cluster, layout::Layout, nodes::Message, scene::Scene,
+    broadcast_tree::BroadcastTree,
+    figure::Cluster,
+    layout::Layout,
+    nodes::{Message, News},
+    scene::Scene,
 };
 use crate::live::model::knowledge::MemberRow;
 use crate::live::model::measure::{Arrival, Measure};
@@ -60,6 +64,15 @@ pub(in crate::live) fn tree_of_strategy(view: &View) -> Option<BroadcastTree> {
 
 pub(super) fn index(rows: &[MemberRow], id: &NodeId) -> Option<u32> {
     rows.binary_search_by(|row| row.id.cmp(id)).ok().map(|at| at as u32)
+}
+
+/// Green is who is known to have this very write. One that was restarted since may have lost it.
+pub(super) fn colour_by_write(rows: &mut [MemberRow], view: &View, measure: &Measure) {
+    let holders = measure.holders();
+    for row in rows {
+        let is_same_run = view.members[&row.id].view.generation.0 <= measure.after_us() / 1_000;
+        row.has = Some(if is_same_run && holders.contains(&&row.id) { News::Has } else { News::Unknown });
+    }
 }
 
 /// All but the zones, which rows do not tell.

@@ -69,6 +69,23 @@ fn the_way_of_a_write_leads_from_who_wrote_it() {
 }
 
 #[test]
+fn a_write_colours_those_who_had_it_unless_they_were_restarted_since() {
+    let restarted = MemberView { generation: rumormill_core::Generation(6), ..member("c", Status::Alive) };
+    let members = vec![own("a"), member("b", Status::Alive), restarted, member("d", Status::Alive)];
+    let (mut rows, mut view) = (rows_of(members.clone()), View::default());
+    view.apply(snapshot(1, status("a", 5), members), 0);
+    let mut measure =
+        Measure::new(1, "k".to_owned(), id("a"), 0, 0).among(["b", "c", "d"].into_iter().map(id), 0);
+    for name in ["a", "b", "c"] {
+        let told = ArrivalView { at_us: Some(5_000), from: Some(id("a")), ahead_us: Some(0), within_us: 1 };
+        measure.take(&id(name), Ok(told));
+    }
+    colour_by_write(&mut rows, &view, &measure);
+    let has: Vec<_> = rows.iter().filter_map(|row| row.has).collect();
+    assert_eq!(has, [News::Has, News::Has, News::Unknown, News::Unknown]);
+}
+
+#[test]
 fn names_stand_where_there_is_room() {
     let rows = rows(&[("a-rather-long-name", Status::Alive), ("c", Status::Alive)]);
     let ring = Figure::new(ViewKind::Ring, cluster(&rows, None, None), (520.0, 300.0));

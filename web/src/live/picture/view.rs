@@ -8,7 +8,7 @@ use crate::browser::{Listener, canvas::place_of, page};
 use crate::draw::figure::Figure;
 use crate::draw::scene::{Hit, Scene};
 use crate::draw::space_time::{Clock, Diagram};
-use crate::draw::{layout::Point, nodes::News, painter::Painter, shapes::Layer, views::ViewKind};
+use crate::draw::{layout::Point, painter::Painter, shapes::Layer, views::ViewKind};
 use crate::format::{counted, span};
 use crate::live::model::knowledge::{self, MemberRow};
 use crate::live::model::lanes::{LANES_MAX, Lanes};
@@ -169,13 +169,7 @@ impl PictureView {
         self.rows = view.members.values().map(|member| knowledge::row(member, &view, now_ms)).collect();
         // This view is about one write, the others are about a key.
         if let Some(measure) = view.around.measured.as_ref().filter(|_| props.view_kind == ViewKind::Way) {
-            let holders = measure.holders();
-            for row in &mut self.rows {
-                // One that was restarted since may have lost it.
-                let is_same_run = view.members[&row.id].view.generation.0 <= measure.after_us() / 1_000;
-                row.has =
-                    Some(if is_same_run && holders.contains(&&row.id) { News::Has } else { News::Unknown });
-            }
+            input::colour_by_write(&mut self.rows, &view, measure);
         }
         let from_us = view.node_clock_us(now_ms).saturating_sub(props.window_us + SPARE_US);
         self.lanes = (props.view_kind == ViewKind::SpaceTime)
