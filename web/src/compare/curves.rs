@@ -64,6 +64,8 @@ impl Component for Curves {
                             } else {
                                 <span class="compare-missed num">{ missed(cell) }</span>
                             }
+                        } else if self.failed.is_none() {
+                            <span>{ "Trying it…" }</span>
                         }
                     </div>
                 }) }

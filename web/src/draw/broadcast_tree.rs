@@ -15,10 +15,10 @@ pub enum BroadcastTree {
 
 impl BroadcastTree {
     /// The strategy's, if it has one. Between zones the way depends on which links there are.
-    pub fn of(tuning: &Tuning, zones: usize) -> Option<Self> {
+    pub fn of(tuning: &Tuning, has_zones: bool) -> Option<Self> {
         match tuning.strategy {
             Strategy::Tree => Some(Self::Fixed((*tuning).into())),
-            Strategy::Hybrid => (zones <= 1).then_some(Self::FromFirst),
+            Strategy::Hybrid => (!has_zones).then_some(Self::FromFirst),
             Strategy::Random | Strategy::Plumtree => None,
         }
     }
@@ -35,7 +35,7 @@ impl BroadcastTree {
         }
     }
 
-    /// Where so many nodes stand, by depth. A node keeps its place whoever is up.
+    /// Where so many nodes stand, by depth.
     pub fn layout(self, count: u32, width: f32, height: f32) -> Layout {
         match self {
             Self::Fixed(tree) => Layout::tree(count, tree, width, height),
@@ -71,7 +71,7 @@ mod tests {
     fn each_but_the_first_is_told_once_where_ranges_are_told() {
         let told: Vec<u32> = BroadcastTree::FromFirst.edges(120).into_iter().map(|(_, node)| node).collect();
         assert_eq!(told, (1..120).collect::<Vec<_>>());
-        let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() }, 2);
+        let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() }, true);
         assert_eq!(tree.map(|tree| tree.edges(120).len()), Some(238), "two children each, with cycles");
     }
 }

@@ -95,8 +95,11 @@ pub(super) fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
 pub(super) fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let Some(tree) = cluster.tree else { return way(cluster, size) };
     let mut layout = cluster.in_rows(size, &|count, width, height| tree.layout(count, width, height));
-    for (place, (node, _)) in layout.nodes.clone().into_iter().zip(&cluster.tree_order) {
-        layout.nodes[*node as usize] = place;
+    // Who forwards nothing has no place in the tree: the others move up.
+    let (active, others): (Vec<(u32, bool)>, _) =
+        cluster.tree_order.iter().partition(|(_, forwards)| *forwards);
+    for (place, (node, _)) in layout.nodes.clone().into_iter().zip([active, others].concat()) {
+        layout.nodes[node as usize] = place;
     }
     let mut figure = Figure::with_edges(layout, &cluster.tree_edges());
     (figure.back, figure.lines) = figure.lines.iter().partition(|(from, to)| to.y <= from.y);
@@ -142,6 +145,15 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn in_a_tree_each_stands_below_its_sender_whoever_is_down() {
+        let tree_order = (0..50).map(|node| (node, node != 7)).collect();
+        let (names, tree) = (vec!["n".into(); 50], Some(BroadcastTree::FromFirst));
+        let cluster = Cluster { names, name_chars_max: 6, tree, tree_order, ..Cluster::default() };
+        let figure = Figure::new(ViewKind::Tree, cluster, (900.0, 500.0));
+        assert_eq!((figure.lines.len(), figure.back.len()), (48, 0));
+    }
 
     #[test]
     fn a_figure_is_laid_out_again_only_when_something_has_changed() {

@@ -48,7 +48,7 @@ impl Layout {
         }
     }
 
-    /// The tree of so many nodes, by depth: node 0 at the top. A node keeps its place whoever is up.
+    /// The tree of so many nodes, by depth: node 0 at the top.
     pub fn tree(count: u32, tree: Tree, width: f32, height: f32) -> Self {
         let mut levels: Vec<Level> = Vec::new();
         let (mut first, mut slots) = (0_u64, 1_u64);

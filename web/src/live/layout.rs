@@ -63,7 +63,7 @@ impl Live {
                         { self.members_panel(ctx, model, revisions, ages_ms) }
                     }
                     <div class="lab-side">
-                    <KeysPanel model={model.clone()} revision={(revisions.entries, revisions.requests)}
+                    <KeysPanel model={model.clone()} present={self.session.model().clone()} revision={(revisions.entries, revisions.requests)}
                         now_ms={ages_ms} {can_write} {on_ask} sought={self.sought.clone()}
                         on_seek={link.callback(Msg::Seek)} ways={self.ways(ctx, view)} is_wide={self.is_wide} on_wide={link.callback(|()| Msg::Wide)} />
                     if self.beside == Beside::Members {

@@ -62,8 +62,8 @@ pub struct Facts {
     pub span_us: u64,
     /// How long a round is, in microseconds.
     pub round_us: u64,
-    /// Do times count from its first record, because they were those of a clock?
-    pub from_first: bool,
+    /// Where times were those of a clock, they count from its first record: when that was, in microseconds since 1970.
+    pub first_us: Option<u64>,
     /// Is it of real nodes? They have a clock each, and trace messages only at times.
     pub is_live: bool,
     /// What was not read or is not in it, and what that means; a sentence each.
@@ -134,7 +134,7 @@ impl Recording {
             messages: ways.ways.len() as u64,
             span_us: records.last().map_or(0, |record| record.at.as_micros()),
             round_us: round_us(&records),
-            from_first,
+            first_us: from_first.then_some(first_us),
             is_live: !cast.tells_lives,
             gaps: gaps(&read, &records, &cast, &ways, in_order, too_late),
         };

@@ -305,7 +305,7 @@ fn one_node_s_trace_shows_what_it_heard_and_says_what_it_cannot() {
     ];
     let mut recording = opened(&format!("[{}]", lines.join(",")));
     let facts = recording.facts();
-    assert!(facts.from_first && facts.span_us == 400_000 && facts.own == 1);
+    assert!(facts.first_us.is_some() && facts.span_us == 400_000 && facts.own == 1);
     let gaps = facts.gaps.join(" ");
     for part in ["12 early events", "recorded at 1 of 2 nodes", "holds no messages"] {
         assert!(gaps.contains(part), "{part}: {gaps}");

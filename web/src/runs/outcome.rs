@@ -55,13 +55,6 @@ impl Progress {
         self.complete.is_some()
     }
 
-    /// Is nothing under way that could bring it to anybody else? After a cut that may change: nodes that meet again compare
-    /// what they have.
-    pub fn is_stuck(&self) -> bool {
-        let Spread { since_us, informed, up, owed, repairs, .. } = self.frame.spread;
-        since_us.is_some() && informed < up && !owed && !repairs
-    }
-
     /// What came of it.
     pub fn outcome(&self, seed: u64) -> Outcome {
         let now = || outcome(&self.frame.spread, self.series.samples());
@@ -113,7 +106,7 @@ mod tests {
         let mut run = Progress::default();
         let spread = Spread { since_us: Some(500), informed: 4, up: 10, owed: true, ..Spread::default() };
         run.take(frame(vec![sample(400, 0, 90), sample(500, 0, 100), sample(500, 1, 130)], spread), 0);
-        assert!(!run.is_complete() && !run.is_stuck());
+        assert!(!run.is_complete());
         let complete = Spread { informed: 10, complete_us: Some(800), ..spread };
         run.take(frame(vec![sample(700, 4, 200), sample(800, 10, 250), sample(900, 10, 999)], complete), 0);
         assert!(run.is_complete());
@@ -129,7 +122,7 @@ mod tests {
         let mut run = Progress::default();
         let spread = Spread { since_us: Some(0), informed: 7, up: 10, ..Spread::default() };
         run.take(frame(vec![sample(0, 1, 0), sample(50, 7, 80), sample(90, 7, 300)], spread), 0);
-        assert!(run.is_stuck() && !run.is_complete(), "nothing repairs it");
+        assert!(!run.is_complete());
         let outcome = run.outcome(1);
         assert_eq!((outcome.took_us, outcome.missed, outcome.bytes), (None, 3, 80));
         assert_eq!(outcome.steps, [(0, 0.1), (50, 0.7)]);

@@ -11,9 +11,6 @@ const WRITE_US: u64 = 500_000;
 /// After so many intervals without success a run is over. A guess: several times what ten thousand nodes need.
 const INTERVALS_MAX: u64 = 60;
 
-/// So many intervals nodes may take to meet again after a cut. A guess: they look for each other in each.
-const INTERVALS_TO_SETTLE: u64 = 10;
-
 /// So long a run goes on in any case, in microseconds.
 const LENGTH_MIN_US: u64 = 20_000_000;
 
@@ -65,11 +62,6 @@ impl Plan {
     /// When the script has done the last thing: before that no run is over.
     pub fn script_end_us(&self) -> u64 {
         self.script.iter().map(|(at_us, _)| *at_us).max().unwrap_or(0)
-    }
-
-    /// When nodes that a cut had parted must have met again: from then on a run in which nothing is under way is over.
-    pub fn settled_us(&self) -> u64 {
-        self.script_end_us() + self.scenario.tuning.interval_us.as_micros() * INTERVALS_TO_SETTLE
     }
 }
 

@@ -116,8 +116,7 @@ impl Queue {
         slot.waits = false;
         slot.progress.take(frame, self.plans[plan].write_us());
         let (now_us, of) = (slot.progress.frame.now_us, &self.plans[plan]);
-        let is_over = slot.progress.is_complete() && now_us >= of.script_end_us()
-            || slot.progress.is_stuck() && now_us >= of.settled_us();
+        let is_over = slot.progress.is_complete() && now_us >= of.script_end_us();
         if !is_over && now_us < of.end_us() {
             return false;
         }

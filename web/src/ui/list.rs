@@ -80,9 +80,38 @@ impl List {
 
 /// A name on one line. Where it has no room, it loses its middle.
 pub fn one_line(name: &str) -> Html {
-    // Cut in two, a name with both directions of writing would read in another order.
-    let is_plain = !name.chars().any(|letter| ('\u{590}'..'\u{900}').contains(&letter));
-    let cut = name.char_indices().rev().nth(TAIL - 1).filter(|(at, _)| *at > TAIL && is_plain);
-    let (head, tail) = name.split_at(cut.map_or(name.len(), |(at, _)| at));
-    html! { <span class="one-line" title={name.to_owned()}><bdi>{ head }</bdi>{ tail }</span> }
+    let (head, tail) = name.split_at(tail_start(name).unwrap_or(name.len()));
+    let first = name.chars().find(|letter| letter.is_alphabetic());
+    html! {
+        <span class="one-line" title={name.to_owned()} dir={first.is_some_and(is_right_to_left).then_some("rtl")}>
+            <bdi>{ head }</bdi><span dir="auto">{ tail }</span>
+        </span>
+    }
+}
+
+fn is_right_to_left(letter: char) -> bool {
+    ('\u{590}'..'\u{900}').contains(&letter)
+}
+
+/// Where the end of a long name begins. With both directions of writing, a word that is cut in two would read in another
+/// order: there it begins with a word.
+fn tail_start(name: &str) -> Option<usize> {
+    let is_plain = !name.chars().any(is_right_to_left);
+    let is_cut = |at: &usize| is_plain || name[..*at].ends_with(|letter: char| letter.is_ascii_punctuation());
+    let starts = name.char_indices().rev().take(TAIL).map(|(at, _)| at);
+    starts.filter(is_cut).last().filter(|_| name.chars().count() > 2 * TAIL)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_name_keeps_its_end_and_words_from_right_to_left_stay_whole() {
+        let tail = |name: &'static str| tail_start(name).map(|at| &name[at..]);
+        assert_eq!(tail("config/production/json/item-0013"), Some("son/item-0013"));
+        assert_eq!(tail("config/production/flags/עברית/פריט-0867"), Some("פריט-0867"));
+        assert_eq!(tail("config/production/flags/אנציקלופדיההגדולה"), None);
+        assert_eq!(tail("config/color"), None);
+    }
 }

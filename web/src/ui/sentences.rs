@@ -88,6 +88,10 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     for line in lines.filter(|line| line.topic.is_highlight()) {
         let together_us = if line.topic == Topic::Member { BELIEVED_US } else { LEARNED_US };
         let is_common = line.topic == Topic::Member || line.text.contains(" from ");
+        if let Some(key) = line.text.find('“').filter(|_| !is_common).map(|at| &line.text[at..]) {
+            // What is learned after another write of a key is no more of the same.
+            told.retain(|done, _| !done.ends_with(key));
+        }
         let node = line.node.as_ref().filter(|_| is_common);
         let done = node.and_then(|node| line.text.strip_prefix(node.as_str()));
         // Each learned it from somebody else.
@@ -108,6 +112,8 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     let words = |(line, others): (&Line, u32)| match others {
         0 => line.clone(),
         1 => Line { text: format!("{} · one more like it", line.text), ..line.clone() },
+        // So many are not all kept.
+        100.. => Line { text: format!("{} · over 99 more like it", line.text), ..line.clone() },
         _ => Line { text: format!("{} · {others} more like it", line.text), ..line.clone() },
     };
     kept.into_iter().rev().take(count).map(words).collect()
@@ -434,6 +440,23 @@ mod tests {
             filter.edit(FilterEdit::Toggle(topic));
             assert!(Topic::ALL.into_iter().all(|other| filter.shows(other) == (other == topic)));
         }
+    }
+
+    #[test]
+    fn two_writes_of_a_key_are_not_gathered_into_one() {
+        let line = |(at_us, did): (u64, &str)| Line {
+            number: at_us,
+            at_us,
+            topic: Topic::Change,
+            node: Some(id("n1")),
+            other: None,
+            message: None,
+            text: format!("n1 {did}"),
+        };
+        let (wrote, learned) = ("was asked: set on “k”", "learned of a change to “k” from n2");
+        let lines: Vec<_> = (0..).zip([wrote, learned, learned, wrote, learned]).map(line).collect();
+        let told: Vec<_> = gathered(lines.iter(), 9).into_iter().map(|line| line.at_us).collect();
+        assert_eq!(told, [4, 3, 1, 0]);
     }
 
     #[test]

@@ -32,6 +32,17 @@ async fn the_page_pauses_goes_back_and_follows_again() {
     is_at(&browser, "following").await;
     browser.text("[data-testid=live-value-color]", |text| text == "red").await;
 
+    // An edit is checked against the present, also while the page is paused.
+    click(&browser, "live-play").await;
+    is_at(&browser, "paused").await;
+    click(&browser, "live-edit-color").await;
+    cluster.send(0, Method::PUT, "keys/color", &json!({ "value": "theirs" })).await;
+    // Nothing on a paused page shows that the change has come; it has, one sign of life later.
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    click(&browser, "live-write-send").await;
+    browser.text("[data-testid=live-write-error]", |text| text.contains("reads theirs")).await;
+    click(&browser, "live-play").await;
+
     // As far back as the page knows nobody had written.
     click(&browser, "live-steps").await;
     click(&browser, "live-to-start").await;

@@ -1,7 +1,7 @@
 //! What the user does to the cluster: which operation it is, at which node, or what is missing for it. Pure. What an
 //! operation means to the simulator is told in `operation`.
 
-use crate::lab::model::action::{Side, Trial};
+use crate::lab::model::action::{Side, Trial, ViewKind};
 use crate::lab::model::faults::{Effect, Fault};
 use crate::lab::model::presets::{REAL_TIME, SLOW};
 use crate::lab::model::state::View;
@@ -44,6 +44,10 @@ impl View {
             (Trial::Write, Some(node)) => {
                 let (key, value) = (self.form.key.clone(), self.form.value.clone());
                 self.form.propose();
+                // The tree is drawn from the first node, and this write begins elsewhere.
+                if self.view_kind == ViewKind::Tree && !self.view_kind_is_own {
+                    self.view_kind = ViewKind::Way;
+                }
                 self.perform(Operation::Write { node, key, value })
             }
         };

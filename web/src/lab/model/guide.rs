@@ -25,7 +25,7 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
             format!("{} knows something new. {then}", view.called(0))
         }
         Operation::Write { .. } if spread.cut => {
-            "Only this half can hear of it. Now heal the network.".to_owned()
+            "Only this side can hear of it. Now heal the network.".to_owned()
         }
         Operation::Write { node, .. } if !is_complete => {
             format!("{} knows something new.", view.called(*node))
@@ -42,9 +42,9 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
         Operation::Crash(node) => {
             format!("{} is down. Now write something new: it finds its way around.", view.called(*node))
         }
-        Operation::Cut(_) => "Nothing passes between the two halves. Now write something new.".to_owned(),
-        Operation::Heal if spread.converged => "The halves are one cluster again.".to_owned(),
-        Operation::Heal => "The halves compare what they know.".to_owned(),
+        Operation::Cut(_) => "Nothing passes between the two sides. Now write something new.".to_owned(),
+        Operation::Heal if spread.converged => "The two sides are one cluster again.".to_owned(),
+        Operation::Heal => "The two sides compare what they know.".to_owned(),
         _ => return None,
     })
 }

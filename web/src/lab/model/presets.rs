@@ -189,7 +189,7 @@ fn loss() -> Preset {
             "loss",
             "20 % loss",
             "The bare tree sends each thing once, and one message in five is lost, so whole branches do not hear \
-               of it: nobody compares what they hold. Choose Hybrid while it runs: random push-pull fills the holes.",
+               of it. Nodes compare what they hold only when they make a link, which is left to luck. Choose Hybrid while it runs: random push-pull fills the holes.",
         )
     }
 }

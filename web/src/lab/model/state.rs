@@ -395,7 +395,7 @@ impl View {
 
     /// The tree along which news is forwarded, if the strategy has one.
     pub fn tree(&self) -> Option<BroadcastTree> {
-        BroadcastTree::of(&self.scenario.as_ref()?.tuning, self.zone_count())
+        BroadcastTree::of(&self.scenario.as_ref()?.tuning, self.zone_count() > 1)
     }
 
     /// The moment at the right end of the time bar.

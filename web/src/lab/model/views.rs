@@ -108,7 +108,7 @@ impl View {
             ViewKind::Grid if self.view_kind_is_own => None,
             ViewKind::Grid => Some(format!("{} nodes: shown as a grid", group(u64::from(nodes)))),
             ViewKind::Tree if self.tree().is_some() => {
-                Some(format!("The tree that a write at {} would take", self.called(0)))
+                Some("The way that a write at the top would take".to_owned())
             }
             ViewKind::Tree => Some("Who passes news on to whom, starting at the writer".to_owned()),
             ViewKind::Way if self.spread.since_us.is_none() => {

@@ -48,7 +48,7 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
                 } else if let Some(inside) = &detail.inside {
                     { within(view, on, detail, inside) }
                 } else {
-                    <Empty title="It is not running">{ "Its store and beliefs went with it. Restart it to see it join again." }</Empty>
+                    <Empty title="It is not running">{ "Restart it to see it join again." }</Empty>
                 }
                 { insight_panel::opinions(&detail.opinions) }
             </div>
@@ -133,7 +133,7 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
             count if recorded => {
                 format!("Writes: {}. What they say is not in a recording.", group(u64::from(count)))
             }
-            0 => "Nothing new: the receiver has it all.".to_owned(),
+            0 => "No write.".to_owned(),
             1 => "1 write. What it said is not kept any more.".to_owned(),
             more => format!("{} writes. What they said is not kept any more.", group(u64::from(more))),
         };

@@ -7,6 +7,8 @@ use crate::lab::model::pace::{SPEED_MAX, SPEED_MIN, speed_words};
 use crate::lab::model::scrub::{STEP_US, branch_label, forks, value_text};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Branch, Spread};
+use crate::live::model::words::zone;
+use crate::replay::panel::time_of_day;
 use crate::ui::time_bar::{Step, StepButton, TimeBar, mark, scale, slider};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
@@ -30,15 +32,21 @@ pub fn time_bar(
     let covered = html! {
         <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the latest: " }<b data-testid="covered">{ covered(&view.spread) }</b>
             if view.replay.is_some() && view.spread.up < view.nodes() { { " (of those that are up)" } }
+            if let Some(theory) = theory {
+                <span title={theory.to_owned()}><i class="key key-theory"></i>{ "theory" }</span>
+            }
         </p>
     };
+    let on_clocks = view.replay.as_ref().and_then(|recorded| time_of_day(recorded, view.now_us));
+    let on_clocks =
+        on_clocks.map(|time| html! { <small class="muted">{ format!(" {time} {}", zone()) }</small> });
     TimeBar {
         prefix: "",
         state,
         scale: Html::from_iter([course(view, chart, theory, on), branches(view, on)]),
         play: (label, icon, ButtonKind::Primary),
         on_play: on.reform(|()| Action::PlayPause),
-        clock: html! { <><span class="sr-only">{ "Time " }</span>{ seconds(view.now_us) }</> },
+        clock: html! { <><span class="sr-only">{ "Time " }</span>{ seconds(view.now_us) }{ on_clocks }</> },
         shows_steps: view.steps,
         on_show_steps: on.reform(|()| Action::Steps),
         can_go_back: view.now_us > 0,

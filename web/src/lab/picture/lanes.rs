@@ -30,12 +30,24 @@ const TOP: f32 = 44.0;
 pub fn diagram(subject: &Subject<'_>) -> Diagram {
     let Subject { lanes, frame, now_us, .. } = *subject;
     let place = |node: u32| lanes.iter().position(|lane| *lane == node);
+    let done = || subject.operations.iter().filter(|(at_us, _)| *at_us <= now_us);
+    let lives = |of: u32| -> Vec<(u64, Phase)> {
+        let turn = |(at_us, operation): &(u64, Operation)| match *operation {
+            Operation::Crash(node) if node == of => Some((*at_us, Phase::Down)),
+            Operation::Leave(node) if node == of => Some((*at_us, Phase::Left)),
+            Operation::Restart(node) | Operation::RestartWithData(node) if node == of => {
+                Some((*at_us, Phase::Up))
+            }
+            _ => None,
+        };
+        done().filter_map(turn).collect()
+    };
     let lane = |(at, &node): (usize, &u32)| {
         let believed = subject.beliefs.map(|beliefs| beliefs.get(node as usize).copied().flatten());
         let learned_us = subject.learned.get(at).copied().flatten().filter(|at_us| *at_us <= now_us);
         Lane {
             name: subject.names.get(node as usize).cloned().unwrap_or_default(),
-            phases: phases(frame.marks.get(node as usize), believed, learned_us),
+            phases: phases(frame.marks.get(node as usize), believed, learned_us, &lives(node)),
             end: believed.map(State::from),
         }
     };
@@ -49,7 +61,6 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
             is_lost: flight.lost,
         })
     };
-    let done = || subject.operations.iter().filter(|(at_us, _)| *at_us <= now_us);
     let crash = |(at_us, operation): &(u64, Operation)| match operation {
         Operation::Crash(node) => Some((place(*node)?, *at_us, State::Down, News::Lacks)),
         _ => None,
@@ -64,26 +75,35 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
         messages: frame.landed.iter().chain(&frame.flights).filter_map(message).collect(),
         signs: done().filter_map(crash).collect(),
         borders: done().filter_map(border).collect(),
+        unknown: Some((frame.landed_from_us, "messages not kept")).filter(|(until_us, _)| *until_us > 0),
         now_us,
         top: TOP,
         ..Diagram::default()
     }
 }
 
-/// What a node was: only what it is now is known, and when it learned the write.
+/// What a node was, by its crashes and restarts. Of a belief, and of an end that nobody recorded, only the present is known.
 fn phases(
     mark: Option<&Mark>,
     believed: Option<Option<Status>>,
     learned_us: Option<u64>,
+    lives: &[(u64, Phase)],
 ) -> Vec<(u64, Phase)> {
-    let is_up = match believed {
-        Some(status) => status.is_some_and(Status::is_active),
-        None => mark.is_some_and(|mark| mark.state.is_up()),
+    let (is_up, lives) = match believed {
+        Some(status) => (status.is_some_and(Status::is_active), &[][..]),
+        None => (mark.is_some_and(|mark| mark.state.is_up()), lives),
     };
-    if !is_up {
+    if !is_up && lives.last().is_none_or(|(_, phase)| *phase == Phase::Up) {
         return vec![(0, Phase::Down)];
     }
-    std::iter::once((0, Phase::Up)).chain(learned_us.map(|at_us| (at_us, Phase::Fresh))).collect()
+    let mut phases = [&[(0, Phase::Up)], lives].concat();
+    if let Some(learned_us) = learned_us {
+        let after = phases.partition_point(|(at_us, _)| *at_us <= learned_us);
+        phases.insert(after, (learned_us, Phase::Fresh));
+        // It still has the write, so it was restarted with its data.
+        phases[after..].iter_mut().filter(|(_, it)| *it == Phase::Up).for_each(|(_, it)| *it = Phase::Fresh);
+    }
+    phases
 }
 
 #[cfg(test)]
@@ -112,7 +132,12 @@ mod tests {
             names: &[],
             learned: &[Some(500_000), None, Some(2_000_000)],
             frame,
-            operations: &[(100, Operation::Crash(5)), (200, Operation::Heal), (2_000_000, Operation::Heal)],
+            operations: &[
+                (100, Operation::Crash(5)),
+                (200, Operation::Heal),
+                (300, Operation::Restart(5)),
+                (2_000_000, Operation::Heal),
+            ],
             now_us: 1_000_000,
             beliefs,
         })
@@ -124,7 +149,10 @@ mod tests {
         assert_eq!(diagram.messages.len(), 1, "node 3 has no lane");
         assert_eq!((diagram.messages[0].lanes, diagram.messages[0].came_us), ((0, 2), Some(300_000)));
         assert_eq!(diagram.lanes[0].phases, [(0, Phase::Up), (500_000, Phase::Fresh)]);
-        assert_eq!(diagram.lanes[2].phases, [(0, Phase::Up)], "that is to come");
+        let outage = [(0, Phase::Up), (100, Phase::Down), (300, Phase::Up)];
+        assert_eq!(diagram.lanes[2].phases, outage, "the write is to come");
+        assert_eq!(diagram.unknown, None);
+        assert_eq!(of(&Frame { landed_from_us: 7, ..frame() }, None).unknown, Some((7, "messages not kept")));
         assert_eq!((diagram.signs.len(), diagram.borders.len()), (1, 1));
     }
 

@@ -11,13 +11,13 @@ use crate::lab::wire::protocol::{
     Course, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, Inside, Look, MEMBERS_SHOWN_MAX, Mark, MemberLine,
     NodeState, Row, Spread, Text, Totals,
 };
-use crate::ui::sentences::{self, Line};
+use crate::ui::sentences::{self, Line, Topic};
 use rumormill_core::store::{Entry, Reading};
 use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
 use rumormill_sim::{Latency, NodeView, Sim, Watch};
 use std::collections::BTreeSet;
 
-/// Most highlights handed over at once, and most of all other records: more than anyone can read.
+/// Most highlights of a topic handed over at once, and most of all other records: more than anyone can read.
 const HIGHLIGHTS_MAX: usize = 200;
 const PLAIN_MAX: usize = 150;
 
@@ -56,6 +56,7 @@ pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
         flights,
         flights_unseen: under_way.saturating_sub(FLIGHTS_MAX) as u32,
         landed: look_views::landed(sim, look),
+        landed_from_us: run.landed_from_us(),
         spread: spread(run, cut.len() as u32),
         samples,
         done,
@@ -113,12 +114,13 @@ fn text(timeline: &mut Timeline, look: &Look) -> Text {
 /// What happened in sentences: the newest highlights and the newest of the rest, in order, since highlights must not
 /// drown in messages.
 pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
-    let mut room = [PLAIN_MAX, HIGHLIGHTS_MAX];
+    let (mut plain, mut highlights) = (PLAIN_MAX, [HIGHLIGHTS_MAX; Topic::ALL.len()]);
     let mut kept: Vec<&TraceRecord> = records
         .iter()
         .rev()
         .filter(|record| {
-            let room = &mut room[usize::from(sentences::topic(&record.event).is_highlight())];
+            let topic = sentences::topic(&record.event);
+            let room = if topic.is_highlight() { &mut highlights[topic as usize] } else { &mut plain };
             let fits = *room > 0;
             *room -= usize::from(fits);
             fits

@@ -5,7 +5,7 @@ use crate::format::seconds;
 use crate::lab::wire::insight::{Reason, Why};
 use rumormill_core::event::{Fate, TraceEvent};
 use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy, TraceRecord};
-use rumormill_sim::{Sim, Watch};
+use rumormill_sim::{InFlight, Sim, Watch};
 use std::cell::OnceCell;
 
 /// A message with state that did not reach a node.
@@ -49,7 +49,7 @@ pub fn why(sim: &Sim, clues: &Clues, watch: &Watch, node: u32) -> Option<Why> {
     if watch.learned(node).is_some() {
         return None;
     }
-    let case = Case { sim, clues, watch, senders: OnceCell::new() };
+    let case = Case { sim, clues, watch, senders: OnceCell::new(), cut_off: OnceCell::new() };
     let (reason, because) = case.reason(node, 0);
     let next = case.next(node, reason);
     Some(Why { reason, because, next })
@@ -71,6 +71,8 @@ struct Case<'a> {
     watch: &'a Watch,
     /// Who sends to each node at once; found only if it is needed.
     senders: OnceCell<Vec<Vec<u32>>>,
+    /// To whom the write cannot come, not even by way of others.
+    cut_off: OnceCell<Vec<u32>>,
 }
 
 /// How far up a tree the cause is looked for.
@@ -93,6 +95,26 @@ impl<'a> Case<'a> {
         (0..self.sim.nodes()).filter(|&node| self.has(node) && self.engine(node).is_some())
     }
 
+    /// Those who run and have the write, or are about to get it.
+    fn sources(&self) -> impl Iterator<Item = u32> {
+        let is_news = |flight: &InFlight| !self.has(flight.to) && self.engine(flight.to).is_some();
+        let flights = self.sim.in_flight().filter(move |flight| is_news(flight) && self.brings(flight));
+        self.holders().chain(flights.map(|flight| flight.to))
+    }
+
+    fn find_cut_off(&self) -> Vec<u32> {
+        if !self.sim.has_cuts() {
+            return Vec::new();
+        }
+        let mut reached: Vec<u32> = self.sources().collect();
+        let mut others: Vec<u32> =
+            (0..self.sim.nodes()).filter(|node| self.engine(*node).is_some()).collect();
+        while let Some(from) = reached.pop() {
+            reached.extend(others.extract_if(.., |node| !self.sim.is_cut(from, *node)));
+        }
+        others
+    }
+
     fn reason(&self, node: u32, up: u32) -> (Reason, String) {
         let name = self.name(node);
         let view = self.sim.node(node);
@@ -105,17 +127,17 @@ impl<'a> Case<'a> {
                 ["The process of ", name, " is paused: what reaches it waits."].concat(),
             );
         }
-        if self.holders().next().is_none() {
+        if let Some(flight) = self.under_way(node) {
+            let (kind, from) = (flight.kind.as_str(), self.name(flight.from));
+            return (Reason::UnderWay, format!("A {kind} from {from} with it is on its way to {name}."));
+        }
+        if self.sources().next().is_none() {
             return (
                 Reason::Forgotten,
                 "Nobody who is running has it: it went with the nodes that crashed.".into(),
             );
         }
-        if let Some(flight) = self.under_way(node) {
-            let (kind, from) = (flight.kind.as_str(), self.name(flight.from));
-            return (Reason::UnderWay, format!("A {kind} from {from} with it is on its way to {name}."));
-        }
-        if self.holders().all(|holder| self.sim.is_cut(holder, node)) {
+        if self.cut_off.get_or_init(|| self.find_cut_off()).contains(&node) {
             return (
                 Reason::Cut,
                 format!("Everyone who has it is on the other side of the cut from {name}."),
@@ -169,13 +191,13 @@ impl<'a> Case<'a> {
         (Reason::NotChosen, format!("Nobody who has it has chosen {name} yet."))
     }
 
-    fn under_way(&self, node: u32) -> Option<rumormill_sim::InFlight> {
-        self.sim.in_flight().find(|flight| {
-            flight.to == node
-                && flight.lost.is_none()
-                && flight.writes > 0
-                && self.sim.carries(flight.id, self.watch)
-        })
+    fn brings(&self, flight: &InFlight) -> bool {
+        flight.lost.is_none() && flight.writes > 0 && self.sim.carries(flight.id, self.watch)
+    }
+
+    fn under_way(&self, node: u32) -> Option<InFlight> {
+        let to_it = self.sim.in_flight().filter(|flight| flight.to == node);
+        to_it.filter(|flight| self.brings(flight)).min_by_key(|flight| flight.arrives_at)
     }
 
     fn next(&self, node: u32, reason: Reason) -> String {
@@ -184,7 +206,9 @@ impl<'a> Case<'a> {
         match reason {
             Reason::Down => return format!("Restart {name}: it asks the others when it joins again."),
             Reason::Paused => return format!("Resume {name}: what waits is handled then."),
-            Reason::Forgotten => return "Nothing: write it again.".into(),
+            Reason::Forgotten => {
+                return "Nothing, unless one of them restarts with its data: write it again.".into();
+            }
             Reason::UnderWay => {
                 let left = self.under_way(node).map_or(0, |flight| flight.arrives_at.since(now).as_micros());
                 return format!("It arrives in {}.", seconds(left));
@@ -212,11 +236,12 @@ impl<'a> Case<'a> {
             }
             _ => {}
         }
-        let is_hybrid = self.engine(node).is_some_and(|it| it.config().tuning.strategy == Strategy::Hybrid);
-        let takes_over = if is_hybrid && reason == Reason::Upstream {
-            "That node, or whoever finds its link broken and takes over. Failing that: "
-        } else {
-            ""
+        let takes_over = match (reason, self.engine(node).map(|it| it.config().tuning.strategy)) {
+            (Reason::Upstream, Some(Strategy::Hybrid)) => {
+                "That node, or whoever finds its link broken and takes over. Failing that: "
+            }
+            (Reason::Upstream | Reason::NoLink, _) => "That node, as soon as it can. Failing that: ",
+            _ => "",
         };
         [takes_over, &self.repair(node)].concat()
     }
@@ -227,7 +252,8 @@ impl<'a> Case<'a> {
         let Some(engine) = self.engine(node) else { return String::new() };
         let tuning = engine.config().tuning;
         if !tuning.strategy.repairs() {
-            return "Nothing: the bare tree sends each thing once and never compares. Choose Hybrid, or write again."
+            return "Only luck: the bare tree sends each thing once, and compares states only when a link is made. Choose Hybrid, \
+                    or write again."
                 .into();
         }
         let is_active = |id| engine.members().status(id).is_some_and(Status::is_active);

@@ -88,7 +88,7 @@ fn it_was_lost_by_chance() {
         1,
         Reason::Lost,
         "The rumor that n00 sent to n01 was lost by chance at 0.5",
-        "never compares",
+        "only when a link is made",
     );
     played.check(3, Reason::Upstream, "n01, which sends to n03, lacks it too: The rumor that n00", "Hybrid");
 }
@@ -132,4 +132,45 @@ fn it_went_with_the_node_that_wrote_it() {
     played.write(0);
     played.act(Act::Crash { node: 0 });
     played.check(5, Reason::Forgotten, "Nobody who is running has it", "write it again");
+}
+
+/// Whatever is said to come, or not to come, is held against what the run does then.
+#[test]
+fn what_is_foretold_comes_true() {
+    let troubles = [
+        vec![],
+        vec![Act::Crash { node: 0 }],
+        vec![Act::CutOneWay { from: 0, to: 1 }, Act::CutOneWay { from: 0, to: 12 }],
+        vec![Act::Partition { groups: vec![(0..8).collect(), (8..15).collect()] }],
+    ];
+    let (mut never, mut timed) = (0, 0);
+    for strategy in [Strategy::Tree, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree] {
+        for (trouble, loss_ppm) in troubles.iter().flat_map(|it| [(it, 0), (it, 200_000)]) {
+            let mut played = Played::new(strategy, FREE, loss_ppm);
+            played.write(0);
+            trouble.iter().for_each(|act| played.act(act.clone()));
+            let mut said = Vec::new();
+            for _ in 0..400 {
+                said.extend(
+                    (0..15).filter_map(|node| Some((node, played.sim.now(), played.why(node)?.next))),
+                );
+                played.run(25);
+            }
+            for (node, at, next) in said {
+                let learned = played.sim.latest().and_then(|watch| watch.learned(node)).map(|it| it.at);
+                let case = format!("{strategy}, {trouble:?}, {loss_ppm} ppm, node {node} at {at:?}: {next}");
+                if next.starts_with("Nothing") {
+                    never += 1;
+                    assert_eq!(learned, None, "{case}");
+                } else if let Some(learned) = learned.filter(|_| next.starts_with("It arrives")) {
+                    timed += 1;
+                    assert!(
+                        next.contains(&seconds(learned.since(at).as_micros())),
+                        "{case}, not at {learned:?}"
+                    );
+                }
+            }
+        }
+    }
+    assert!(never > 1_000 && timed > 100, "{never}, {timed}");
 }

@@ -89,6 +89,8 @@ pub struct Frame {
     pub flights_unseen: u32,
     /// Messages that have arrived or would have, if the look asks for lanes.
     pub landed: Vec<Flight>,
+    /// Messages that arrived before this moment are not kept.
+    pub landed_from_us: u64,
     /// How it stands with the latest write.
     pub spread: Spread,
     /// Points of the charts since the last frame.

@@ -141,13 +141,11 @@ pub struct Around {
 }
 
 impl Around {
-    /// Another run is observed, which may lack what the one before has confirmed. What was told of the latest write stays;
-    /// nobody is asked about it any more.
-    pub fn end_run(&mut self, now_ms: u64) {
+    /// What was told of the latest write stays; nobody is asked about it any more.
+    pub fn end_measure(&mut self, now_ms: u64) {
         if let Some(measure) = &mut self.measured {
             Rc::make_mut(measure).ended_ms.get_or_insert(now_ms);
         }
-        self.at_risk.ask_anew();
     }
 
     /// What of it holds through another node of the same cluster.
@@ -200,22 +198,24 @@ impl Around {
     pub fn due_remembered(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
         let Some(status) = &view.status else { return Vec::new() };
         let (own, observed) = (&status.node, (status.node.clone(), status.generation));
-        let oldest = view
-            .alive_peers()
-            .min_by_key(|member| member.generation)
-            .map(|member| (Source::Oldest, &member.id));
+        let mut peers: Vec<_> = view.alive_peers().collect();
+        let oldest = [Source::Oldest, Source::SecondOldest].map(|source| {
+            let at = (0..peers.len()).min_by_key(|at| peers[*at].generation)?;
+            Some((source, &peers.remove(at).id))
+        });
         let seen = |run: &Run| Question::Seen(observed.clone(), run.clone());
         let mut due = vec![(Question::ZoneTag, MINUTES_MS), (seen(&observed), MINUTES_MS)];
         due.extend(self.at_risk.earlier(&observed).map(|run| (seen(run), SERVICES_MS)));
         // Messages push other events out of the feed sooner than out of the node's memory.
         let wants_earlier = self.remembered.events.is_none() || view.feed.has_forgotten();
         due.extend(wants_earlier.then_some((Question::Earlier, MINUTES_MS)));
-        for (source, id) in oldest.into_iter().chain([(Source::Observed, own)]) {
+        for (source, id) in oldest.into_iter().flatten().chain([(Source::Observed, own)]) {
             due.push((
                 Question::Incidents(source, id.clone()),
                 if id == own { SERVICES_MS } else { PATIENCE_MS },
             ));
-            due.extend(wants.minutes.then(|| (Question::Minutes(source, id.clone()), MINUTES_MS)));
+            let wants_minutes = wants.minutes && source != Source::SecondOldest;
+            due.extend(wants_minutes.then(|| (Question::Minutes(source, id.clone()), MINUTES_MS)));
         }
         self.ask_due(due, own, now_ms)
     }

@@ -100,7 +100,7 @@ fn a_write_that_comes_about_is_followed_to_the_members() {
     assert!(around.written(2, &Reply::Gone { changed: true }, &view.members));
     // Through another node of the cluster it can still be read, and nobody is asked by another clock.
     let mut other = Around { measured: around.measured.clone(), ..Around::default() };
-    other.end_run(1_100);
+    other.end_measure(1_100);
     assert!(other.measured.is_some());
     assert_eq!(asks(&other.due(&view, Wants::default(), 1_100)), [("a", PeerQuery::Services)]);
     let arrival = |after_us| PeerQuery::Arrival { key: "c".to_owned(), after_us };

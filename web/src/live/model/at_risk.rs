@@ -1,10 +1,11 @@
 //! Writes that a node has confirmed and that may have ended with it. Each run of a node numbers its writes, and every node
 //! knows up to which number it has them. So the page notes how far the observed node has come, and asks the next one. Pure.
 
-use crate::live::model::state::View;
+use crate::live::model::state::{Entries, View};
 use crate::live::model::way::listed;
 use rumormill_core::ordered::Map;
-use rumormill_core::{Generation, NodeId, Status, TraceEvent};
+use rumormill_core::{Generation, NodeId, Status};
+use std::rc::Rc;
 
 /// A node that has just started fetches what the others have: it may lack writes for so long without a warning, in
 /// milliseconds. A guess: three rounds.
@@ -20,8 +21,10 @@ pub type Run = (NodeId, Generation);
 struct Writes {
     /// How many the run has made, at least.
     made: u32,
-    /// How many of them the observed node has, and since when it says that it lacks some, on the page's clock.
-    here: Option<(u32, u64)>,
+    /// What it read when the page last heard from it, and when that was, on its clock.
+    last: (Rc<Entries>, u64),
+    /// Since when the observed node says that it lacks some of them, on the page's clock.
+    lacked_ms: Option<u64>,
 }
 
 /// The runs that the page has observed, until the present one has their writes.
@@ -39,17 +42,20 @@ impl AtRisk {
     /// The observed run has said up to which write of a run it has all.
     pub fn take(&mut self, observed: &Run, run: Run, seen: u32, now_ms: u64) {
         if run == *observed {
-            self.runs.insert(run, Writes { made: seen, here: None });
+            self.runs.insert(run, Writes { made: seen, ..Writes::default() });
         } else if let Some(writes) = self.runs.get_mut(&run).filter(|writes| seen < writes.made) {
-            writes.here = Some((seen, writes.here.map_or(now_ms, |(_, since_ms)| since_ms)));
+            writes.lacked_ms.get_or_insert(now_ms);
         } else {
             self.runs.remove(&run);
         }
     }
 
-    /// Another run is observed: what the one before had says nothing of it.
-    pub fn ask_anew(&mut self) {
-        self.runs.values_mut().for_each(|writes| writes.here = None);
+    /// Another run is observed than this one, which read these entries then. What it had says nothing of the next.
+    pub fn leave(&mut self, run: &Run, entries: &Rc<Entries>, at_us: u64) {
+        self.runs.values_mut().for_each(|writes| writes.lacked_ms = None);
+        if let Some(writes) = self.runs.get_mut(run) {
+            writes.last = (Rc::clone(entries), at_us);
+        }
     }
 
     /// The user has read the warning about a run.
@@ -60,18 +66,18 @@ impl AtRisk {
     /// The runs whose writes the observed node lacks, and that cannot send them; each with its warning.
     pub fn warnings(&self, view: &View, now_ms: u64) -> Vec<(Run, String)> {
         let warning = |(run, writes): (&Run, &Writes)| {
-            let ((node, generation), (seen, since_ms), own) = (run, writes.here?, view.node()?);
+            let ((node, generation), since_ms, own) = (run, writes.lacked_ms?, view.node()?);
             let member = view.members.get(node).map(|member| &member.view);
             let is_running =
                 member.is_some_and(|it| it.generation == *generation && it.status == Status::Alive);
             if is_running || now_ms.saturating_sub(since_ms) < PATIENCE_MS {
                 return None;
             }
-            let keys = last_keys(view, run, (writes.made - seen) as usize);
-            let keys = if keys.is_empty() { keys } else { format!(" Its last writes went to {keys}.") };
+            let keys = changed_keys(&writes.last, &view.entries);
+            let keys = if keys.is_empty() { keys } else { format!(" Not as {node} last showed: {keys}.") };
             let words = if member.is_some_and(|member| member.generation > *generation) {
                 format!(
-                    "{own} lacks writes that {node} made before it was restarted.{keys} Unless another member has them, \
+                    "{own} lacks writes from before the restart of {node}.{keys} Unless another member has them, \
                      they are lost."
                 )
             } else {
@@ -86,25 +92,16 @@ impl AtRisk {
     }
 }
 
-/// The keys of so many last writes of a run, as far as the page was told of them.
-fn last_keys(view: &View, (node, generation): &Run, count: usize) -> String {
-    let next = view.members.get(node).map(|member| member.view.generation).filter(|next| next > generation);
-    let during_ms = generation.0..next.map_or(u64::MAX, |next| next.0);
-    let records = view.feed.lines().rev().filter_map(|line| line.record());
-    let written = records.filter_map(|record| match &record.event {
-        TraceEvent::Wrote { key, .. }
-            if record.node.as_ref() == Some(node) && during_ms.contains(&(record.at.as_micros() / 1_000)) =>
-        {
-            Some(format!("“{key}”"))
-        }
-        _ => None,
-    });
-    let mut keys: Vec<String> = Vec::new();
-    for key in written.take(count) {
-        if !keys.contains(&key) {
-            keys.push(key);
-        }
-    }
+/// The keys that read otherwise than they did at a moment, but for registers that were written since.
+fn changed_keys((before, at_us): &(Rc<Entries>, u64), now: &Entries) -> String {
+    let has_changed = |at: &&_| {
+        let (before, now) = (before.get(*at).map(|it| &it.view), now.get(*at).map(|it| &it.view));
+        let is_newer = now.is_some_and(|now| now.stamp_us > before.map_or(Some(*at_us), |it| it.stamp_us));
+        !is_newer && before.map(|it| &it.version) != now.map(|it| &it.version)
+    };
+    let all = before.keys().chain(now.keys().filter(|at| !before.contains_key(at)));
+    let keys: Vec<String> =
+        all.filter(has_changed).take(KEYS_MAX + 1).map(|(key, _)| format!("“{key}”")).collect();
     let more = (keys.len() > KEYS_MAX).then_some("others");
     listed(&keys.iter().map(String::as_str).take(KEYS_MAX).chain(more).collect::<Vec<_>>())
 }
@@ -112,10 +109,9 @@ fn last_keys(view: &View, (node, generation): &Run, count: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{id, member, own, snapshot, status};
+    use crate::live::fixtures::{entry, id, member, own, snapshot, status};
     use crate::live::model::around::Wants;
-    use rumormill_api::{Command, MemberView, PeerQuery, Reply, ServerMessage, StatusView};
-    use rumormill_core::{Instant, TraceRecord, store::Key};
+    use rumormill_api::{Command, EntryView, MemberView, PeerQuery, Reply, ServerMessage, StatusView};
     use serde_json::json;
 
     /// The observed node answers that it has so many writes of a's run 7, and none of any other. The warnings then.
@@ -133,23 +129,30 @@ mod tests {
         view.around.at_risk.warnings(view, now_ms).into_iter().map(|(_, words)| words).collect()
     }
 
+    /// A node with these keys, each written at such a time.
+    fn holding(status: StatusView, a: MemberView, keys: [(&str, u64); 3]) -> ServerMessage {
+        let entries =
+            keys.map(|(key, us)| EntryView { stamp_us: Some(us), version: us.to_string(), ..entry(key, 0) });
+        ServerMessage::Snapshot {
+            at_us: 9,
+            status: Box::new(status),
+            members: vec![a],
+            entries: entries.into(),
+            badge: None,
+        }
+    }
+
     /// The page has seen a make three writes.
     fn written() -> View {
         let mut view = View::default();
-        view.apply(snapshot(1, status("a", 3), vec![own("a")]), 0);
-        let records = ["old", "color", "port"].map(|key| TraceRecord {
-            at: Instant::from_micros(8_000),
-            node: Some(id("a")),
-            event: TraceEvent::Wrote { key: Key::new(key).expect("a valid key"), what: "set".to_owned() },
-        });
-        view.apply(ServerMessage::Trace { records: records.into(), dropped: 0 }, 0);
+        view.apply(holding(status("a", 3), own("a"), [("old", 1), ("color", 5), ("port", 5)]), 0);
         assert!(warnings(&mut view, 3, 0).is_empty());
         view
     }
 
     fn go_on_through(view: &mut View, node: &str, of_a: Status, now_ms: u64) {
         let a = MemberView { generation: Generation(7), ..member("a", of_a) };
-        view.apply(snapshot(9_000, status(node, 1), vec![own(node), a]), now_ms);
+        view.apply(holding(status(node, 1), a, [("old", 1), ("deleted", 2), ("port", 20)]), now_ms);
     }
 
     #[test]
@@ -159,13 +162,13 @@ mod tests {
         assert!(warnings(view, 1, 1_000).is_empty(), "they may be under way");
         let said = warnings(view, 1, 4_000).concat();
         assert!(
-            said.starts_with("b lacks writes that a made. Its last writes went to “port” and “color”."),
+            said.starts_with("b lacks writes that a made. Not as a last showed: “color” and “deleted”."),
             "{said}"
         );
         go_on_through(view, "c", Status::Down, 5_000);
         assert!(view.around.at_risk.warnings(view, 9_000).is_empty(), "c has not been asked");
         warnings(view, 2, 9_000);
-        assert!(warnings(view, 2, 12_000).concat().contains("went to “port”."));
+        assert!(warnings(view, 2, 12_000).concat().starts_with("c lacks"));
         assert!(warnings(view, 3, 13_000).is_empty());
     }
 
@@ -183,6 +186,6 @@ mod tests {
         view.apply(snapshot(9_000, again, vec![MemberView { generation, ..own("a") }]), 1_000);
         warnings(view, 2, 1_000);
         let said = warnings(view, 2, 4_000).concat();
-        assert!(said.starts_with("a lacks writes that a made before it was restarted."), "{said}");
+        assert!(said.starts_with("a lacks writes from before the restart of a."), "{said}");
     }
 }

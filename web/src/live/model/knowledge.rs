@@ -79,11 +79,6 @@ pub enum Knowledge {
 }
 
 impl Knowledge {
-    /// Did it say, since the newest write came here, that it has seen something else?
-    pub fn is_told_since(self) -> bool {
-        matches!(self, Self::Behind(_) | Self::Ahead(_) | Self::Differs | Self::ReadsOtherwise)
-    }
-
     pub fn words(self) -> String {
         let writes = |count: u64| if count == 1 { "1 write".to_owned() } else { format!("{count} writes") };
         match self {

@@ -1,5 +1,5 @@
 //! What nodes remember of the time before the page was opened: incidents, minutes, and the last events. The observed node
-//! knows nothing of the time before its start, or of its own troubles; the other member that has run longest fills that in.
+//! knows nothing of the time before its start, or of its own troubles; the two other members that have run longest fill that in.
 //! Pure.
 
 use crate::format::age;
@@ -18,15 +18,17 @@ pub enum Source {
     Observed,
     /// The other member that has run longest.
     Oldest,
+    /// The next one: it knows the troubles of that one.
+    SecondOldest,
 }
 
 /// The answers, by [`Source`].
 #[derive(Debug, Clone, Default)]
 pub struct Remembered {
     /// Incidents; none from a node that has not told, or is too old to.
-    pub incidents: [Option<Rc<Vec<IncidentView>>>; 2],
+    pub incidents: [Option<Rc<Vec<IncidentView>>>; 3],
     /// Who told them.
-    pub witnesses: [Option<NodeId>; 2],
+    pub witnesses: [Option<NodeId>; 3],
     /// Minutes, oldest first.
     pub minutes: [Rc<Vec<MinuteView>>; 2],
     /// What happened at the observed node before what the feed holds, oldest first; none before it told.
@@ -37,25 +39,8 @@ impl Remembered {
     /// Each incident once: those that last, then the others, the newest first.
     pub fn incidents(&self) -> Vec<IncidentView> {
         let mut all = self.incidents[0].as_deref().cloned().unwrap_or_default();
-        let own = all.len();
-        for other in self.incidents[1].iter().flat_map(|told| told.iter()) {
-            match all[..own].iter_mut().find(|ours| is_same(ours, other)) {
-                Some(ours) => {
-                    // A node that was frozen notices late.
-                    let is_late = other.since_us + APART_US < ours.since_us
-                        && other.state == ours.state
-                        && other.until_us.is_none_or(|us| us > ours.since_us + APART_US);
-                    if ours.began_earlier || is_late {
-                        (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
-                    }
-                    if ours.reason.is_empty() {
-                        ours.reason.clone_from(&other.reason);
-                    }
-                }
-                // How things stand now is the observed node's to say.
-                None if other.until_us.is_some() => all.push(other.clone()),
-                None => {}
-            }
+        for told in self.incidents[1..].iter().flatten() {
+            merge(&mut all, told);
         }
         sort_by(&mut all, |a, b| (is_open(b), b.since_us).cmp(&(is_open(a), a.since_us)));
         all
@@ -70,8 +55,10 @@ impl Remembered {
 
     /// An incident in a sentence, without the time at which it began.
     pub fn sentence(&self, incident: &IncidentView, now_us: u64) -> String {
-        let is_own = self.incidents[0].iter().flat_map(|own| own.iter()).any(|own| is_same(own, incident));
-        sentence(incident, self.witnesses[usize::from(!is_own)].as_ref(), now_us)
+        let knows =
+            |told: &Option<Rc<Vec<_>>>| told.iter().flat_map(|it| it.iter()).any(|it| is_same(it, incident));
+        let witness = self.incidents.iter().position(knows).and_then(|at| self.witnesses[at].as_ref());
+        sentence(incident, witness, now_us)
     }
 
     /// The minutes of the observed node, and before them those of the other one.
@@ -81,6 +68,30 @@ impl Remembered {
             .iter()
             .filter(move |minute| minute.until_us + APART_US < first_us)
             .chain(&*self.minutes[0])
+    }
+}
+
+/// Adds what one more member remembers.
+fn merge(all: &mut Vec<IncidentView>, told: &[IncidentView]) {
+    let own = all.len();
+    for other in told {
+        match all[..own].iter_mut().find(|ours| is_same(ours, other)) {
+            Some(ours) => {
+                // A node that was frozen notices late.
+                let is_late = other.since_us + APART_US < ours.since_us
+                    && other.state == ours.state
+                    && other.until_us.is_none_or(|us| us > ours.since_us + APART_US);
+                if ours.began_earlier || is_late {
+                    (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
+                }
+                if ours.reason.is_empty() {
+                    ours.reason.clone_from(&other.reason);
+                }
+            }
+            // How things stand now is the observed node's to say.
+            None if other.until_us.is_some() => all.push(other.clone()),
+            None => {}
+        }
     }
 }
 
@@ -144,8 +155,9 @@ mod tests {
         let cut = |node| {
             Some(Rc::new(vec![IncidentView { then: Some("alive".into()), ..down(node, 10, Some(30), "") }]))
         };
-        let witnesses = ["a", "b"].map(|name| Some(id(name)));
-        let remembered = Remembered { incidents: ["b", "a"].map(cut), witnesses, ..Remembered::default() };
+        let witnesses = ["a", "b", "c"].map(|name| Some(id(name)));
+        let remembered =
+            Remembered { incidents: ["b", "a", "b"].map(cut), witnesses, ..Remembered::default() };
         let said: Vec<_> = remembered.incidents().iter().map(|it| remembered.sentence(it, 0)).collect();
         assert_eq!(
             said,
@@ -160,7 +172,8 @@ mod tests {
             IncidentView { began_earlier: true, ..down("c", 100, None, "") },
             down("d", 110, Some(125), ""),
         ];
-        let mut remembered = Remembered { incidents: [Some(Rc::new(own)), None], ..Remembered::default() };
+        let mut remembered =
+            Remembered { incidents: [Some(Rc::new(own)), None, None], ..Remembered::default() };
         let said = |remembered: &Remembered| {
             remembered.incidents().iter().map(|it| remembered.sentence(it, 130_000_000)).collect::<Vec<_>>()
         };
@@ -178,6 +191,13 @@ mod tests {
             "a was down for 20 s, then restarted",
         ];
         assert_eq!(said(&remembered), expected);
+        remembered.incidents[2] =
+            Some(Rc::new(vec![down("a", 81, Some(100), ""), down("b", 20, Some(30), "")]));
+        assert_eq!(
+            said(&remembered)[3..],
+            ["b was down for 10 s, then restarted"],
+            "b cannot tell of itself"
+        );
         remembered.incidents[0] = Some(Rc::new(vec![down("c", 100, None, "")]));
         assert_eq!(said(&remembered)[0], expected[0], "it was frozen meanwhile");
     }

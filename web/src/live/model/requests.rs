@@ -18,6 +18,12 @@ pub struct Asked {
     pub fate: Fate,
 }
 
+impl Asked {
+    pub fn is_done(&self) -> bool {
+        matches!(self.fate, Fate::Done { .. } | Fate::Gone { .. })
+    }
+}
+
 #[derive(Debug, Clone, PartialEq)]
 pub enum Fate {
     Pending,
@@ -79,7 +85,7 @@ impl Requests {
 
     /// Drops the receipts of what was done.
     pub fn forget_done(&mut self) {
-        self.asked.retain(|asked| !matches!(asked.fate, Fate::Done { .. } | Fate::Gone { .. }));
+        self.asked.retain(|asked| !asked.is_done());
     }
 
     /// The remembered requests, newest first.
@@ -95,6 +101,24 @@ impl Requests {
 /// What a person typed as a value: JSON if it reads as such, else the text itself.
 pub fn value_from(typed: &str) -> Value {
     serde_json::from_str(typed).unwrap_or_else(|_| Value::String(typed.to_owned()))
+}
+
+/// What is said of a value that [`may_be_rounded`].
+pub const ROUNDED: &str =
+    "The page rounds numbers to 17 digits; the command line and the HTTP API keep them all.";
+
+/// Does it hold a number that has used up the digits of a float? Whole numbers of 64 bits are exact.
+pub fn may_be_rounded(value: &Value) -> bool {
+    match value {
+        Value::Number(number) => {
+            let text = number.to_string();
+            number.is_f64()
+                && text.bytes().take_while(|sign| *sign != b'e').filter(u8::is_ascii_digit).count() > 15
+        }
+        Value::Array(values) => values.iter().any(may_be_rounded),
+        Value::Object(fields) => fields.values().any(may_be_rounded),
+        Value::Null | Value::Bool(_) | Value::String(_) => false,
+    }
 }
 
 /// A value as one would type it: the other way round.
@@ -190,6 +214,15 @@ mod tests {
         check("true", json!(true));
         check("", json!(""));
         check(" two \n lines\n", json!(" two \n lines\n"));
+    }
+
+    #[test]
+    fn a_number_with_more_digits_than_the_page_keeps_is_noticed() {
+        let is_rounded = |typed| may_be_rounded(&value_from(typed));
+        assert!(
+            is_rounded(r#"{"id":[123456789012345678901234567890]}"#) && is_rounded("3.14159265358979323846")
+        );
+        assert!(!is_rounded("[12345678901234567890, 1.5e300, 0.25]"));
     }
 
     #[test]

@@ -31,6 +31,8 @@ pub struct SeenEntry {
     pub changed_ms: Option<u64>,
 }
 
+pub type Entries = BTreeMap<(String, Kind), Rc<SeenEntry>>;
+
 /// Counts the changes of each part, so that what is drawn from it is drawn anew only when it changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Revisions {
@@ -52,7 +54,7 @@ pub struct View {
     /// All members that the observed node knows. What does not change is shared with what is kept of earlier.
     pub members: Rc<Map<NodeId, Rc<SeenMember>>>,
     /// All its entries, by key; two nodes may have given one key two kinds at once.
-    pub entries: Rc<BTreeMap<(String, Kind), Rc<SeenEntry>>>,
+    pub entries: Rc<Entries>,
     /// The key that was written last, by whomever.
     pub latest: Option<String>,
     /// When that was, on the observed node's clock.
@@ -235,6 +237,9 @@ impl View {
         let is_same_cluster = before.is_some_and(|before| before.cluster == status.cluster);
         let is_same_node = is_same_cluster && before.is_some_and(|before| before.node == status.node);
         let is_same_life = before.is_some_and(|before| before.generation == status.generation);
+        if let Some(before) = before.filter(|_| !is_same_node || !is_same_life) {
+            self.around.at_risk.leave(&(before.node.clone(), before.generation), &self.entries, self.at_us);
+        }
         if !is_same_cluster {
             (self.latest, self.latest_us) = (None, None);
         }
@@ -253,7 +258,8 @@ impl View {
             self.rates.interrupt();
         }
         if !is_same_node || !is_same_life {
-            self.around.end_run(now_ms);
+            // This one may lack what the one before has confirmed.
+            self.around.end_measure(now_ms);
             self.requests.forget_done();
             self.requests.interrupt();
             self.revisions.requests += 1;

@@ -22,7 +22,12 @@ fn members(view: &View) -> impl Iterator<Item = &MemberView> {
     view.members.values().map(|member| &member.view)
 }
 
-pub fn names(view: &View) -> Vec<&str> {
+pub fn are_several(view: &View) -> bool {
+    let mut zones = members(view).map(|member| zone(member, view));
+    zones.next().is_some_and(|first| zones.any(|other| other != first))
+}
+
+fn names(view: &View) -> Vec<&str> {
     let mut names: Vec<&str> = members(view).map(|member| zone(member, view)).collect();
     sort(&mut names);
     names.dedup();

@@ -2,6 +2,7 @@
 //! are sent all that the form shows. What each node answers is shown.
 
 use crate::lab::wire::setup::{Edit, Field, Setup};
+use crate::live::model::words::short;
 use crate::live::panel::write_form::receipt;
 use crate::live::session::Model;
 use crate::ui::settings::Form;
@@ -128,7 +129,7 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
         props.members.len()
     );
     html! {
-        <Dialog title={format!("Configuration of {}", status.node)} testid="live-configure" onclose={props.onclose.clone()}>
+        <Dialog title={format!("Configuration of {}", short(&status.node))} testid="live-configure" onclose={props.onclose.clone()}>
             { form.strategy() }
             { form.gossip_and_limiter() }
             if let Some(value) = now.log.clone() {

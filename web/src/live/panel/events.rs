@@ -6,13 +6,13 @@ use crate::live::model::feed::{Feed, LINES_MAX, Line, What};
 use crate::live::model::message::Message;
 use crate::live::model::state::View;
 use crate::live::model::time::Turn;
-use crate::live::model::{remembered, words};
+use crate::live::model::{remembered, way::listed, words};
 use crate::live::panel::message_panel::message;
 use crate::live::place::{Live, Msg};
 use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
 use crate::ui::sentences::{self, Filter, FilterEdit, Topic};
 use crate::ui::{Button, ButtonKind, IconName};
-use rumormill_core::{Event, TraceEvent};
+use rumormill_core::{Event, NodeId, TraceEvent};
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -99,6 +99,8 @@ fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     // What a node said that is silent does not go on by itself.
     let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };
     let all = remembered.incidents();
+    let mut witnesses: Vec<&str> = remembered.witnesses.iter().flatten().map(NodeId::as_str).collect();
+    witnesses.dedup();
     let lines = all.iter().zip(0..).filter_map(|(incident, key)| {
         let (time, text) = (words::when(incident.since_us, now_us), remembered.sentence(incident, now_us));
         let kind = if remembered::is_open(incident) { "ongoing" } else { "over" };
@@ -110,6 +112,7 @@ fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
                 <p class="muted">{ format!("{} has seen no member or service fail since it started, {} ago.", status.node, age(status.uptime_ms)) }</p>
             } else {
                 <ol>{ for lines }</ol>
+                <p class="sub">{ format!("From the memory of {}.", listed(&witnesses)) }</p>
             }
         </div>
     }

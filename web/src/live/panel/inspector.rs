@@ -41,7 +41,7 @@ pub(in crate::live) fn inspector(
                 <span class="muted">{ contact(&row) }</span>
             </p>
             { trouble(&row, &view) }
-            if let Some(measure) = &view.around.measured {
+            if let Some(measure) = view.around.measured.as_ref().filter(|it| it.ended_ms.is_none()) {
                 <p class="inspector-write" data-testid="live-inspector-write">
                     { "Written from here, " }<b class="mono">{ shown_key(&measure.key) }</b>{ wrote_at(measure) }{ ": " }
                     { way::of_member(measure, &view, &row.id, now_ms) }

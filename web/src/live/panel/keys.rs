@@ -3,7 +3,7 @@
 
 use crate::format::{age, counted};
 use crate::lab::model::story;
-use crate::live::model::requests::{shown, shown_key};
+use crate::live::model::requests::{ROUNDED, may_be_rounded, shown, shown_key};
 use crate::live::model::state::{SeenEntry, View};
 use crate::live::model::words;
 use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, in_order, write_form};
@@ -31,7 +31,10 @@ const CONFIRM_WITHIN_MS: u32 = 20_000;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct KeysProps {
+    /// The moment that is shown.
     pub model: Model,
+    /// What a write replaces, whichever moment is shown.
+    pub present: Model,
     /// Counts the changes of the entries and of the requests.
     pub revision: (u64, u64),
     /// The page's clock, for ages.
@@ -84,7 +87,7 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let found = view.entries.values().filter(|entry| list.finds(&[&entry.view.key]));
     html! {
         <Panel title={if count == 0 { "Keys".to_owned() } else { counted(count, "key", "keys") }} testid="live-keys" class="live-keys" {actions}>
-            { write_form(&draft, &props.model, props.can_write, &props.on_ask) }
+            { write_form(&draft, &props.present, props.can_write, &props.on_ask) }
             <div class="live-keys-list" tabindex="0" role="region" aria-label="Entries">
                 if count == 0 {
                     <Empty title="No keys yet">
@@ -180,6 +183,9 @@ fn entry_row(
                         <p class="sub">{ type_word(seen) }{ (!written.is_empty()).then(|| format!(", written {written}")) }{ expiry }</p>
                     }
                     { whole(seen, text, props) }
+                    if may_be_rounded(&seen.value) {
+                        <p class="sub">{ ROUNDED }</p>
+                    }
                 </td></tr>
             }
         </>
@@ -225,6 +231,8 @@ fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     let Some(values) = seen.value.as_array().filter(|_| is_conflict || seen.kind == Kind::Set) else {
         return whole;
     };
+    // Keeping one value replaces all that stand there now, which a past moment may not show.
+    let is_outdated = is_conflict && props.present.view.borrow().register(&seen.key) != Some(seen);
     let part = |(at, value): (usize, &Value)| {
         let (verb, ask) = match is_conflict {
             true => ("Keep", Command::Put { key: seen.key.clone(), value: value.clone() }),
@@ -235,7 +243,7 @@ fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
         html! {
             <li>
                 <bdi class="entry-value mono">{ &text }</bdi>
-                <button type="button" class="link-button" {onclick} disabled={!props.can_write}
+                <button type="button" class="link-button" {onclick} disabled={!props.can_write || is_outdated}
                     aria-label={format!("{verb} {text}")} data-testid={format!("live-part-{}-{at}", seen.key)}>{ verb }</button>
             </li>
         }

@@ -91,9 +91,11 @@ fn knows(row: &MemberRow) -> Html {
     if !row.health.is_active() {
         return "–".into();
     }
+    // Who agrees that nothing stands under a key lacks nothing.
+    let agrees = matches!(row.knowledge, Knowledge::InSync | Knowledge::Itself);
     html! {
         <>
-            if let Some(has) = row.has {
+            if let Some(has) = row.has.filter(|has| *has != News::Lacks || !agrees) {
                 <span data-testid="live-has" data-has={has_word(has)}>{ has_mark(has) }</span>{ ", " }
             }
             <span class={knowledge_class(row.knowledge)}>{ row.knowledge.words() }</span>

@@ -6,6 +6,7 @@ use crate::format::{age, counted};
 use crate::live::dial::connection::{Connection, Phase};
 use crate::live::model::knowledge::{self, Health, Knowledge, MemberRow, Spread};
 use crate::live::model::state::View;
+use crate::live::model::words::short;
 use crate::ui::{Button, IconName, Notice, SourceBar, Tone, icon};
 use rumormill_api::Protection;
 use rumormill_core::{NodeId, Status};
@@ -115,7 +116,8 @@ fn facts(view: &View) -> AttrValue {
         Protection::None => " · insecure: no key keeps strangers out",
         Protection::Key | Protection::Loopback => "",
     };
-    format!("as seen by {} · cluster {} · {members} · {keys}{strangers}", status.node, status.cluster).into()
+    format!("as seen by {} · cluster {} · {members} · {keys}{strangers}", short(&status.node), status.cluster)
+        .into()
 }
 
 fn chip(connection: &Connection, view: &View, rows: &[MemberRow], now_ms: u64) -> (AttrValue, Tone) {
@@ -143,25 +145,21 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
         let mut those = rows.iter().filter(|row| row.health == health);
         match (those.next(), those.count()) {
             (None, _) => {}
-            (Some(row), 0) => {
-                unwell.push_str(&format!(", {} is {word}", crate::live::model::words::short(&row.id)))
-            }
+            (Some(row), 0) => unwell.push_str(&format!(", {} is {word}", short(&row.id))),
             (Some(_), more) => unwell.push_str(&format!(", {} {word}", more + 1)),
         }
     }
     let tone = |good| if unwell.is_empty() { good } else { Tone::Warn };
-    let is_overdue = |row: &MemberRow| {
-        row.health.is_active()
-            && row.knowledge == Knowledge::Outdated
-            && row.report_age_ms > Some(REPORT_DUE_MS)
+    // They are asked each second: until then nobody can say how many have a write.
+    let is_in_time = |row: &MemberRow| match row.knowledge {
+        Knowledge::Itself | Knowledge::InSync => true,
+        Knowledge::Outdated => row.report_age_ms <= Some(REPORT_DUE_MS),
+        _ => false,
     };
     match knowledge::spread(rows) {
         Spread::Unknown => (format!("Live{unwell}").into(), tone(Tone::Good)),
         Spread::Converged { of } => (format!("Live · all {of} in sync{unwell}").into(), tone(Tone::Good)),
-        // They are asked each second: until then nobody can say how many have it.
-        Spread::Spreading { .. }
-            if !rows.iter().any(|row| row.knowledge.is_told_since() || is_overdue(row)) =>
-        {
+        Spread::Spreading { .. } if rows.iter().filter(|row| row.health.is_active()).all(is_in_time) => {
             (format!("Live · a write is spreading{unwell}").into(), tone(Tone::Busy))
         }
         Spread::Spreading { informed, of } => {
@@ -207,6 +205,11 @@ mod tests {
         );
         rows.iter_mut().for_each(|row| row.report_age_ms = Some(500));
         assert_eq!(said(&mut rows, Knowledge::Outdated), "Live · a write is spreading");
+        assert_eq!(
+            said(&mut rows, Knowledge::Unknown),
+            "Live · 1 of 2 known in sync",
+            "no write is known of"
+        );
         assert_eq!(said(&mut rows, Knowledge::Behind(1)), "Live · 1 of 2 known in sync");
     }
 }

@@ -1,7 +1,9 @@
 //! The form that asks the node to set a key or to add to a counter, and what came of the latest requests. It checks
 //! what can be checked without the node; everything else the node decides.
 
-use crate::live::model::requests::{Asked, Fate, shown, shown_key, typed, value_from};
+use crate::live::model::requests::{
+    Asked, Fate, ROUNDED, may_be_rounded, shown, shown_key, typed, value_from,
+};
 use crate::live::model::shortcuts::WRITE_ID;
 use crate::live::model::state::View;
 use crate::live::session::Model;
@@ -17,7 +19,7 @@ use yew::prelude::*;
 /// The `id` of the field for the value.
 pub(in crate::live) const CONTENT_ID: &str = "live-write-content";
 
-/// How many of the latest requests are shown.
+/// How many of the latest requests are shown: the last one, and others while they are not done.
 const FATES_MAX: usize = 3;
 
 /// Up to this length key and value stand side by side.
@@ -78,6 +80,16 @@ impl Draft {
         view.register(&self.meant_key(view)).is_some_and(|entry| entry.kind == Kind::MultiValue)
     }
 
+    /// What is wrong with it, if a slip would turn JSON into a text.
+    fn slip(&self, view: &View) -> Option<String> {
+        let entry = view.register(&self.meant_key(view)).filter(|entry| entry.kind == Kind::Register)?;
+        let was_json = self.verb == Verb::Set && (entry.value.is_object() || entry.value.is_array());
+        let why = serde_json::from_str::<Value>(&self.content)
+            .err()
+            .filter(|_| was_json && is_like_json(&self.content))?;
+        Some(format!("This is not valid JSON: {why}. To store a text, write it as a JSON text in quotes."))
+    }
+
     /// How long the value has left that this would replace. One that expired while it was edited must not stay for ever.
     fn left_ms(&self, view: &View, now_ms: u64) -> Option<u64> {
         view.register(&self.meant_key(view))
@@ -103,29 +115,22 @@ impl Draft {
         if key.is_empty() {
             return Err("Name a key first, for example config/color.".to_owned());
         }
-        let is_multi_value = self.is_multi_value(view);
+        let (is_multi_value, slip) = (self.is_multi_value(view), self.slip(view));
         let Self { verb, content, stood, .. } = self;
         match verb {
             Verb::Set => {
                 let now = view.register(&key).map(|entry| &entry.value);
                 let is_mine = stood.is_none() || view.requests.is_pending();
                 if !is_mine && stood.as_ref() != now {
-                    let reads = now.map_or("is gone".to_owned(), |now| format!("reads {}", shown(now)));
+                    let reads = now.map_or("is gone.".to_owned(), |now| format!("reads {}", shown(now)));
                     *stood = now.cloned();
                     return Err(format!(
-                        "{} has changed meanwhile and {reads}. Press Set again to write yours.",
-                        shown_key(&key)
+                        "This key has changed meanwhile. Press Set again to write yours. It {reads}"
                     ));
                 }
                 let value = value_from(content);
-                let was_json = !is_multi_value && now.is_some_and(|now| now.is_object() || now.is_array());
-                if was_json
-                    && is_like_json(content)
-                    && let Err(why) = serde_json::from_str::<Value>(content)
-                {
-                    return Err(format!(
-                        "This is not valid JSON: {why}. To store a text, write it as a JSON text in quotes."
-                    ));
+                if let Some(words) = slip {
+                    return Err(words);
                 }
                 if is_multi_value {
                     *stood = stood.is_some().then(|| Value::Array(vec![value.clone()]));
@@ -195,7 +200,7 @@ pub(super) fn write_form(
         })
     };
     let ((draft, error), view) = (state.get().clone(), model.view.borrow());
-    let has_lines = draft.has_lines();
+    let (has_lines, fates) = (draft.has_lines(), view.requests.iter().take(FATES_MAX).enumerate());
     let is_long = has_lines || draft.key.len().max(draft.content.len()) > SHORT_BYTES_MAX;
     let left_s = draft.left_ms(&view, model.now_ms()).map(|ms| ms.div_ceil(1_000).to_string());
     let (ttl_s, is_multi_value) = (draft.ttl_s.clone().or(left_s), draft.is_multi_value(&view));
@@ -231,7 +236,7 @@ pub(super) fn write_form(
                 <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ words }</p>
             } else {
                 <p class="field-hint" id="live-write-help">
-                    { help(&draft, can_write, is_multi_value) }
+                    { draft.slip(&view).unwrap_or_else(|| help(&draft, can_write, is_multi_value)) }
                     if may_expire {
                         { " " }<button type="button" class="link-button" data-testid="live-expire"
                             onclick={on_ttl.reform(|_| "60".to_owned())}>{ "Let it expire" }</button>
@@ -239,7 +244,7 @@ pub(super) fn write_form(
                 </p>
             }
             <ul class="fates" data-testid="live-fates">
-                { for view.requests.iter().take(FATES_MAX).map(fate) }
+                { for fates.filter(|(at, asked)| *at == 0 || !asked.is_done()).map(|(_, asked)| fate(asked)) }
             </ul>
         </form>
     }
@@ -249,10 +254,14 @@ fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
     if !can_write {
         return "Nothing can be written while there is no connection.".to_owned();
     }
+    let value = value_from(&draft.content);
+    if draft.verb != Verb::Add && may_be_rounded(&value) {
+        return ROUNDED.to_owned();
+    }
     if draft.has_lines() {
         return "Ctrl and Enter together send it.".to_owned();
     }
-    let (is_blank, what) = (draft.content.trim().is_empty(), type_words(&value_from(&draft.content)));
+    let (is_blank, what) = (draft.content.trim().is_empty(), type_words(&value));
     match draft.verb {
         Verb::Add => "Increments of all members add up; a negative number subtracts.".to_owned(),
         _ if is_blank && draft.key.trim().is_empty() => {

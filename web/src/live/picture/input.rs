@@ -59,7 +59,7 @@ pub(super) enum Motion {
 
 /// The tree that the observed node's strategy has, if it follows from the member list.
 pub(in crate::live) fn tree_of_strategy(view: &View) -> Option<BroadcastTree> {
-    BroadcastTree::of(&view.status.as_deref()?.tuning, zones::names(view).len())
+    BroadcastTree::of(&view.status.as_deref()?.tuning, zones::are_several(view))
 }
 
 pub(super) fn index(rows: &[MemberRow], id: &NodeId) -> Option<u32> {
