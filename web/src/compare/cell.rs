@@ -20,10 +20,12 @@ pub(super) fn took(cell: &Cell) -> String {
     cell.took_us.map_or_else(|| "never".to_owned(), span)
 }
 
-pub(super) fn missed(cell: &Cell) -> String {
-    match cell.runs - cell.complete {
-        0 => String::new(),
-        all if all == cell.runs => format!("Misses {} of {}", cell.missed, nodes(cell.up)),
-        some => format!("{some} of {} runs missed {}", cell.runs, nodes(cell.missed as u32)),
-    }
+/// How the worst of its runs went.
+pub(super) fn worst(cell: &Cell) -> Html {
+    let words = match (cell.band.unluckiest.1, cell.runs - cell.complete) {
+        (Some(us), _) => format!("at worst {}", span(us)),
+        (None, all) if all == cell.runs => format!("Misses {} of {}", cell.missed, nodes(cell.up)),
+        (None, some) => format!("{some} of {} runs missed {}", cell.runs, nodes(cell.missed as u32)),
+    };
+    html! { <span class={classes!("compare-worst", "num", (cell.complete < cell.runs).then_some("compare-missed"))}>{ words }</span> }
 }

@@ -2,8 +2,7 @@
 
 use super::answer::cell;
 use super::cases::{Case, SEEDS};
-use super::cell::{curve, end_us, missed, took};
-use crate::format::span;
+use super::cell::{curve, end_us, took, worst};
 use crate::lab::wire::setup::Setup;
 use crate::runs::{Heard, Workers};
 use rumormill_core::Strategy;
@@ -59,11 +58,7 @@ impl Component for Curves {
                         if let Some(cell) = cell {
                             { curve(cell, end_us) }
                             <b class="num">{ took(cell) }</b>
-                            if let Some(worst_us) = cell.band.unluckiest.1 {
-                                <span class="num">{ format!("at worst {}", span(worst_us)) }</span>
-                            } else {
-                                <span class="compare-missed num">{ missed(cell) }</span>
-                            }
+                            { worst(cell) }
                         } else if self.failed.is_none() {
                             <span>{ "Trying it…" }</span>
                         }

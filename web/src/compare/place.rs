@@ -2,7 +2,7 @@
 
 use super::answer::{Cell, Cells, answer, cells};
 use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, plans, read, write};
-use super::cell::{curve, end_us, missed, took};
+use super::cell::{curve, end_us, took, worst};
 use crate::browser::page;
 use crate::format::{bytes, span};
 use crate::lab::model::handover::Handover;
@@ -253,7 +253,7 @@ fn shown(
             { curve(cell, end_us) }
             <b class="num">{ took(cell) }</b>
             <span class="num">{ bytes(cell.bytes) }</span>
-            <span class="compare-missed num">{ missed(cell) }</span>
+            { worst(cell) }
         </button>
     }
 }

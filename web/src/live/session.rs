@@ -171,6 +171,9 @@ impl Session {
         }
         if !send(socket, request, ttl_ms) {
             view.requests.interrupt();
+        } else if let Some(status) = view.status.clone() {
+            // The node may end right after it has confirmed the write.
+            send(socket, view.around.ask_made(&status, now_ms), None);
         }
         true
     }

@@ -12,7 +12,7 @@ use crate::live::model::replay::Gathering;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_api::{
     Command, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
-    SeenView, ServiceList, ServiceView,
+    SeenView, ServiceList, ServiceView, StatusView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Instant, NodeId, Status, TraceEvent, TraceRecord};
@@ -153,10 +153,10 @@ impl Around {
         Self { measured: self.measured, at_risk: self.at_risk, ..Self::default() }
     }
 
-    /// The observed node's store has changed, perhaps by a write of its own: it is asked for their number at once.
-    pub fn on_store_moved(&mut self) {
-        self.asked_ms
-            .retain(|question, _| !matches!(question, Question::Seen(observed, run) if observed == run));
+    /// Asks how many writes the observed run has made.
+    pub fn ask_made(&mut self, status: &StatusView, now_ms: u64) -> Request {
+        let run = (status.node.clone(), status.generation);
+        self.ask(Question::Seen(run.clone(), run), &status.node, now_ms)
     }
 
     /// What is to be asked now.
@@ -204,7 +204,11 @@ impl Around {
             Some((source, &peers.remove(at).id))
         });
         let seen = |run: &Run| Question::Seen(observed.clone(), run.clone());
-        let mut due = vec![(Question::ZoneTag, MINUTES_MS), (seen(&observed), MINUTES_MS)];
+        let mut due = vec![(Question::ZoneTag, MINUTES_MS)];
+        // Any change of its store may be a write of its own.
+        let is_outdated =
+            self.asked_ms.get(&seen(&observed)).is_none_or(|asked_ms| *asked_ms <= view.moved_ms);
+        due.extend(is_outdated.then(|| (seen(&observed), 0)));
         due.extend(self.at_risk.earlier(&observed).map(|run| (seen(run), SERVICES_MS)));
         // Messages push other events out of the feed sooner than out of the node's memory.
         let wants_earlier = self.remembered.events.is_none() || view.feed.has_forgotten();

@@ -70,6 +70,8 @@ pub struct View {
     pub revisions: Revisions,
     /// The observed node's clock when its store was first told to be as it is now.
     pub moved_us: u64,
+    /// The page's clock then.
+    pub moved_ms: u64,
     /// The observed node's clock when it last told of itself.
     at_us: u64,
     /// The page's clock then.
@@ -281,8 +283,7 @@ impl View {
         // What the others know is told against what this node knows, so it changes with that.
         let is_store_moved = self.status.as_ref().is_none_or(|before| before.store != status.store);
         if is_store_moved {
-            self.moved_us = at_us;
-            self.around.on_store_moved();
+            (self.moved_us, self.moved_ms) = (at_us, now_ms);
         }
         self.status = Some(Rc::from(status));
         self.revisions.node += 1;
