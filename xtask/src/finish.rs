@@ -1,6 +1,6 @@
 //! What Trunk runs after each build of the page (`Trunk.toml`). It writes the script that starts the page's program as a
-//! Web Worker. In a release each file also gets compressed copies beside it, for servers that send those. It changes no
-//! file but `index.html`.
+//! Web Worker. In a release it also joins the style sheets, and lays compressed copies beside each file, for servers that
+//! send those.
 
 use anyhow::{Context, Result, ensure};
 use flate2::{Compression, write::GzEncoder};
@@ -8,6 +8,7 @@ use std::{
     env,
     ffi::OsStr,
     fs,
+    hash::{DefaultHasher, Hash, Hasher},
     io::Write as _,
     path::{Path, PathBuf},
 };
@@ -25,6 +26,7 @@ pub(crate) fn run() -> Result<()> {
     let folder = PathBuf::from(variable("TRUNK_STAGING_DIR")?);
     write_worker(&folder)?;
     if variable("TRUNK_PROFILE")? == "release" {
+        join_styles(&folder)?;
         compress_all(&folder)?;
     }
     Ok(())
@@ -47,6 +49,33 @@ fn write_worker(folder: &Path) -> Result<()> {
     let text = fs::read_to_string(&page)?;
     ensure!(text.contains(WORKER), "index.html names no {WORKER}");
     Ok(fs::write(page, text.replace(WORKER, &name))?)
+}
+
+/// One style sheet without comments takes one request, and a third fewer bytes than the several. Each of those is linked on
+/// a line of its own.
+fn join_styles(folder: &Path) -> Result<()> {
+    let page = folder.join("index.html");
+    let text = fs::read_to_string(&page)?;
+    let (links, mut lines): (Vec<&str>, Vec<&str>) =
+        text.lines().partition(|line| line.contains("stylesheet"));
+    let mut joined = String::new();
+    for link in links {
+        let name =
+            link.split('"').find(|part| part.ends_with(".css")).context("a link names no style sheet")?;
+        let style = fs::read_to_string(folder.join(name))?;
+        joined.extend(style.split("/*").map(|part| part.split_once("*/").map_or(part, |(_, after)| after)));
+        fs::remove_file(folder.join(name))?;
+    }
+    let mut hasher = DefaultHasher::new();
+    joined.hash(&mut hasher);
+    let name = format!("./style-{:016x}.css", hasher.finish());
+    fs::write(folder.join(&name), joined)?;
+    let link = format!(r#"    <link rel="stylesheet" href="{name}" />"#);
+    lines.insert(
+        text.lines().position(|line| line.contains("stylesheet")).context("the page has no style")?,
+        &link,
+    );
+    Ok(fs::write(page, lines.join("\n"))?)
 }
 
 /// Lays compressed copies beside every file that gets smaller by it.
@@ -122,6 +151,21 @@ mod tests {
         let read = |name| fs::read_to_string(folder.join(name)).unwrap();
         assert_eq!(read("index.html"), "<link href='./worker-1f.js'>");
         assert!(read("worker-1f.js").contains("./page-1f_bg.wasm"));
+        fs::remove_dir_all(folder).unwrap();
+    }
+
+    #[test]
+    fn style_sheets_are_joined_in_their_order_and_without_comments() {
+        let folder = built();
+        let link = |name| format!("<link rel=\"stylesheet\" href=\"./{name}.css\"/>\n");
+        fs::write(folder.join("index.html"), format!("<head>\n{}{}</head>", link("b"), link("a"))).unwrap();
+        fs::write(folder.join("b.css"), "/* First. */b {}").unwrap();
+        fs::write(folder.join("a.css"), "a {/* Second. */}").unwrap();
+        join_styles(&folder).unwrap();
+        let page = fs::read_to_string(folder.join("index.html")).unwrap();
+        let names: Vec<_> = page.split('"').filter(|part| part.ends_with(".css")).collect();
+        assert_eq!((names.len(), folder.join("a.css").exists()), (1, false));
+        assert_eq!(fs::read_to_string(folder.join(names[0])).unwrap(), "b {}a {}");
         fs::remove_dir_all(folder).unwrap();
     }
 
