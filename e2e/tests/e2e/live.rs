@@ -256,7 +256,7 @@ async fn a_write_that_ended_with_its_node_is_said_to_be_lost() {
     kill(&cluster, 0).await;
     drop(frozen);
     connect_to(&browser, &address(&cluster, 1)).await;
-    let warning = "n2 lacks writes that n1 made. Not as n1 last showed: “only-here”.";
+    let warning = "n2 lacks writes that n1 made. n1 last showed yes under “only-here”.";
     browser.text("[data-testid=live-at-risk]", |text| text.contains(warning)).await;
     assert_eq!(cluster.get(1, "keys/only-here").await, None);
     with_axe(&browser).await;

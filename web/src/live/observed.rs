@@ -41,7 +41,7 @@ impl Live {
             notice((*title).into(), why.to_string(), "live-unmade", link.callback(|()| Msg::Unmade))
         });
         let trouble = status::trouble(connection, view.node(), now_ms, &link.callback(|()| Msg::Now));
-        let at_risk = view.around.at_risk.warnings(view, now_ms).into_iter().map(|(run, words)| {
+        let at_risk = view.around.at_risk.warnings(view).into_iter().map(|(run, words)| {
             let onclose = link.callback(move |()| Msg::AcceptLoss(run.clone()));
             notice("Writes may be lost".into(), words, "live-at-risk", onclose)
         });

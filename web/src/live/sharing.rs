@@ -121,7 +121,7 @@ impl Live {
         html! {
             <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
                 { part("A link to this view", "Whoever opens it looks through the same node, with the same view and selection, \
-                    if the node can be reached from there.", link) }
+                    if the node can be reached from there and lets them in.", link) }
                 { part("Files", "Picture: what is drawn, as PNG. Members, and the node’s traffic second by second: tables as CSV. \
                     Recording: what the members remember, a line of JSON each, to be replayed.", offers(&files, sharing.unsaved.as_ref(), &on)) }
             </Dialog>

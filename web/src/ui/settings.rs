@@ -91,7 +91,7 @@ pub fn explained(strategy: Strategy) -> &'static str {
     match strategy {
         Strategy::Random => "Each interval, every node compares its state with others, chosen at random.",
         Strategy::Tree => {
-            "News goes at once to one's children in the tree. States are compared only when a link is made."
+            "News goes at once to one's children in the tree. Its rounds compare no states, so what is lost may come late, or never."
         }
         Strategy::Hybrid => {
             "The writer tells a few nodes, and each of them tells its share of the rest. Random comparisons repair what was lost."

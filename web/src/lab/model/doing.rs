@@ -23,6 +23,7 @@ impl View {
             return Vec::new();
         }
         (self.refused, self.on_way) = (None, false);
+        self.link_note = None;
         vec![Command::Do { operations, look: self.look() }]
     }
 

@@ -188,8 +188,8 @@ fn loss() -> Preset {
         ..preset(
             "loss",
             "20 % loss",
-            "The bare tree sends each thing once, and one message in five is lost, so whole branches do not hear \
-               of it. Nodes compare what they hold only when they make a link, which is left to luck. Choose Hybrid while it runs: random push-pull fills the holes.",
+            "The bare tree sends each thing once, and one message in five is lost, so whole branches miss \
+               it. Its rounds compare no states, so they hear late, or never. Choose Hybrid while it runs: random push-pull fills the holes.",
         )
     }
 }
@@ -203,8 +203,9 @@ fn tokens() -> Preset {
         ..preset(
             "tokens",
             "Too few tokens",
-            "Each node may send 12 messages in 4 seconds, and twelve writes come within two. Sends that are denied are not \
-               lost: they wait, several changes share one message, and go out with the next window's tokens.",
+            "Each node gets 12 tokens every 4 seconds, and twelve writes come within two. News and questions take a token; \
+               greetings and answers to probes take none. What is denied is not lost: it waits, several changes share one message, \
+               and go out with the next tokens.",
         )
     }
 }
@@ -277,9 +278,8 @@ fn slow() -> Preset {
         ..preset(
             "slow",
             "Slow node",
-            "n01 handles everything 800 ms late, and the left half of the tree hears of the write through it. Watch \
-             the right side turn green long before: one slow node near the top holds up all below it, but for the leaves, \
-             to which the other side sends too.",
+            "n01 handles everything 800 ms late, so its half of the tree waits while the other half turns green. But the \
+               leaves send on to nodes further up: the write comes from below, and n01 has it last. “Way of the write” shows that.",
         )
     }
 }
@@ -520,6 +520,8 @@ mod tests {
         let has = |node: usize| early.marks[node].news == crate::draw::nodes::News::Has;
         assert!([2, 5, 6, 11, 12, 13, 14].into_iter().all(has), "the right side has it");
         assert!(![1, 3, 4, 7, 8, 9, 10].into_iter().any(has), "the left side has not");
+        let late = run.at(2_850, 1);
+        assert_eq!((late.spread.informed, late.marks[1].news), (30, crate::draw::nodes::News::Lacks));
         assert_eq!(run.at(6_000, 1).spread.informed, 31);
     }
 

@@ -77,7 +77,7 @@ impl Standing {
             Self::Converged => "All nodes that are up hold exactly the same.",
             Self::Partitioned => "The network is cut: nothing passes between its parts until it is healed.",
             Self::Diverged => {
-                "Some nodes lack a write, and nothing is under way to them. The bare tree repairs only when a link is made."
+                "Some nodes lack a write, and nothing is under way to them. With the bare tree it may come late, or never."
             }
         }
     }

@@ -61,7 +61,7 @@ pub fn node_table(view: &View, on: &Callback<Action>) -> Html {
                 <p class="field-hint">{ "Counts are of what was recorded: keys that changed, also deleted ones, and messages that were traced." }</p>
             }
             <div class="table-frame" tabindex="0" role="region" aria-label="All nodes">
-                <Table caption="All nodes, as they are" testid="node-table" {columns}>
+                <Table caption="All nodes" testid="node-table" {columns}>
                     { for view.rows.iter().map(|row| {
                         let selected = view.selected == Some(row.node);
                         let believed = believer.map(|(_, beliefs)| beliefs.get(row.node as usize).copied().flatten());

@@ -95,11 +95,13 @@ impl<'a> Case<'a> {
         (0..self.sim.nodes()).filter(|&node| self.has(node) && self.engine(node).is_some())
     }
 
-    /// Those who run and have the write, or are about to get it.
+    /// Those who run and have the write, or may be about to get it.
     fn sources(&self) -> impl Iterator<Item = u32> {
         let is_news = |flight: &InFlight| !self.has(flight.to) && self.engine(flight.to).is_some();
         let flights = self.sim.in_flight().filter(move |flight| is_news(flight) && self.brings(flight));
-        self.holders().chain(flights.map(|flight| flight.to))
+        // It may wait where a process stands still, or is slow.
+        let waiting = self.sim.iter().filter(|view| view.up && (view.paused || !view.delay.is_zero()));
+        self.holders().chain(flights.map(|flight| flight.to)).chain(waiting.map(|view| view.index))
     }
 
     fn find_cut_off(&self) -> Vec<u32> {
@@ -126,6 +128,10 @@ impl<'a> Case<'a> {
                 Reason::Paused,
                 ["The process of ", name, " is paused: what reaches it waits."].concat(),
             );
+        }
+        if !view.delay.is_zero() {
+            let late = seconds(view.delay.as_micros());
+            return (Reason::Slow, format!("{name} is slow: what reaches it waits there for {late}."));
         }
         if let Some(flight) = self.under_way(node) {
             let (kind, from) = (flight.kind.as_str(), self.name(flight.from));
@@ -188,7 +194,7 @@ impl<'a> Case<'a> {
                 _ => (Reason::Upstream, format!("{parent}, which sends to {name}, lacks it too: {because}")),
             };
         }
-        (Reason::NotChosen, format!("Nobody who has it has chosen {name} yet."))
+        (Reason::NotChosen, format!("No message with it is on its way to {name}."))
     }
 
     fn brings(&self, flight: &InFlight) -> bool {
@@ -238,9 +244,10 @@ impl<'a> Case<'a> {
         }
         let takes_over = match (reason, self.engine(node).map(|it| it.config().tuning.strategy)) {
             (Reason::Upstream, Some(Strategy::Hybrid)) => {
-                "That node, or whoever finds its link broken and takes over. Failing that: "
+                "That node if it can, or whoever finds its link broken and takes over. Failing that: "
             }
             (Reason::Upstream | Reason::NoLink, _) => "That node, as soon as it can. Failing that: ",
+            (Reason::Slow, _) => "What was sent to it, once it gets round to that. Failing that: ",
             _ => "",
         };
         [takes_over, &self.repair(node)].concat()
@@ -252,8 +259,7 @@ impl<'a> Case<'a> {
         let Some(engine) = self.engine(node) else { return String::new() };
         let tuning = engine.config().tuning;
         if !tuning.strategy.repairs() {
-            return "Only luck: the bare tree sends each thing once, and compares states only when a link is made. Choose Hybrid, \
-                    or write again."
+            return "It may come late, or never: the rounds of the bare tree compare no states. Choose Hybrid, or write again."
                 .into();
         }
         let is_active = |id| engine.members().status(id).is_some_and(Status::is_active);
@@ -275,7 +281,7 @@ impl<'a> Case<'a> {
         }
         let wait = engine.next_round().since(self.sim.node(node).clock);
         format!(
-            "The next round of {name}, in {}, asks a random member; {good} of the {others} it may choose have it.",
+            "The next round of {name}, in {}, asks a random member if its limiter allows; {good} of the {others} it may choose have it.",
             seconds(wait.as_micros())
         )
     }

@@ -88,7 +88,7 @@ fn it_was_lost_by_chance() {
         1,
         Reason::Lost,
         "The rumor that n00 sent to n01 was lost by chance at 0.5",
-        "only when a link is made",
+        "late, or never",
     );
     played.check(3, Reason::Upstream, "n01, which sends to n03, lacks it too: The rumor that n00", "Hybrid");
 }
@@ -123,7 +123,10 @@ fn nobody_has_chosen_it() {
     played.write(0);
     let why = played.why(5).expect("it lacks the write");
     assert_eq!(why.reason, Reason::NotChosen);
-    assert!(why.next.contains("asks a random member; 1 of the 14 it may choose have it"), "{why:?}");
+    assert!(
+        why.next.contains("asks a random member if its limiter allows; 1 of the 14 it may choose have it"),
+        "{why:?}"
+    );
 }
 
 #[test]
@@ -140,6 +143,8 @@ fn what_is_foretold_comes_true() {
     let troubles = [
         vec![],
         vec![Act::Crash { node: 0 }],
+        vec![Act::Slow { node: 1, delay_us: Duration::from_millis(800) }],
+        vec![Act::Slow { node: 1, delay_us: Duration::from_millis(800) }, Act::Crash { node: 0 }],
         vec![Act::CutOneWay { from: 0, to: 1 }, Act::CutOneWay { from: 0, to: 12 }],
         vec![Act::Partition { groups: vec![(0..8).collect(), (8..15).collect()] }],
     ];

@@ -38,7 +38,9 @@ pub enum Reason {
     NoLink,
     /// Whoever sends to the node lacks it too.
     Upstream,
-    /// Nobody who has it has chosen the node yet.
+    /// The node handles everything late.
+    Slow,
+    /// None of these: no message with it is under way to the node.
     NotChosen,
 }
 

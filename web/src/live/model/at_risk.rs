@@ -1,10 +1,11 @@
 //! Writes that a node has confirmed and that may have ended with it. Each run of a node numbers its writes, and every node
 //! knows up to which number it has them. So the page notes how far the observed node has come, and asks the next one. Pure.
 
+use crate::live::model::requests::shown;
 use crate::live::model::state::{Entries, View};
 use crate::live::model::way::listed;
 use rumormill_core::ordered::Map;
-use rumormill_core::{Generation, NodeId, Status};
+use rumormill_core::{Generation, Kind, NodeId, Status};
 use std::rc::Rc;
 
 /// A node that has just started fetches what the others have: it may lack writes for so long without a warning, in
@@ -13,6 +14,9 @@ const PATIENCE_MS: u64 = 3_000;
 
 /// Most keys that a warning names.
 const KEYS_MAX: usize = 3;
+
+/// Most letters of a value in it.
+const VALUE_CHARS_MAX: usize = 40;
 
 /// A node between a start and its end.
 pub type Run = (NodeId, Generation);
@@ -25,6 +29,8 @@ struct Writes {
     last: (Rc<Entries>, u64),
     /// Since when the observed node says that it lacks some of them, on the page's clock.
     lacked_ms: Option<u64>,
+    /// What read otherwise when it had lacked them for long enough. What others change later has nothing to do with them.
+    changed: Option<Vec<(String, Kind)>>,
 }
 
 /// The runs that the page has observed, until the present one has their writes.
@@ -52,9 +58,22 @@ impl AtRisk {
 
     /// Another run is observed than this one, which read these entries then. What it had says nothing of the next.
     pub fn leave(&mut self, run: &Run, entries: &Rc<Entries>, at_us: u64) {
-        self.runs.values_mut().for_each(|writes| writes.lacked_ms = None);
+        self.runs.values_mut().for_each(|writes| (writes.lacked_ms, writes.changed) = (None, None));
         if let Some(writes) = self.runs.get_mut(run) {
             writes.last = (Rc::clone(entries), at_us);
+        }
+    }
+
+    /// Notes what has changed with the writes that are lacked for too long. The observed node reads these entries.
+    pub fn compare(&mut self, entries: &Entries, now_ms: u64) {
+        for writes in self.runs.values_mut().filter(|writes| writes.changed.is_none()) {
+            if writes.lacked_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) >= PATIENCE_MS) {
+                let before = &writes.last.0;
+                let all = before.keys().chain(entries.keys().filter(|at| !before.contains_key(at)));
+                writes.changed = Some(
+                    all.filter(|at| writes.has_changed(at, entries)).take(KEYS_MAX + 1).cloned().collect(),
+                );
+            }
         }
     }
 
@@ -64,17 +83,17 @@ impl AtRisk {
     }
 
     /// The runs whose writes the observed node lacks, and that cannot send them; each with its warning.
-    pub fn warnings(&self, view: &View, now_ms: u64) -> Vec<(Run, String)> {
+    pub fn warnings(&self, view: &View) -> Vec<(Run, String)> {
         let warning = |(run, writes): (&Run, &Writes)| {
-            let ((node, generation), since_ms, own) = (run, writes.lacked_ms?, view.node()?);
+            let ((node, generation), changed, own) = (run, writes.changed.as_ref()?, view.node()?);
             let member = view.members.get(node).map(|member| &member.view);
             let is_running =
                 member.is_some_and(|it| it.generation == *generation && it.status == Status::Alive);
-            if is_running || now_ms.saturating_sub(since_ms) < PATIENCE_MS {
+            if is_running {
                 return None;
             }
-            let keys = changed_keys(&writes.last, &view.entries);
-            let keys = if keys.is_empty() { keys } else { format!(" Not as {node} last showed: {keys}.") };
+            let keys = writes.last_shown(changed, &view.entries);
+            let keys = if keys.is_empty() { keys } else { format!(" {node} last showed {keys}.") };
             let words = if member.is_some_and(|member| member.generation > *generation) {
                 format!(
                     "{own} lacks writes from before the restart of {node}.{keys} Unless another member has them, \
@@ -92,18 +111,29 @@ impl AtRisk {
     }
 }
 
-/// The keys that read otherwise than they did at a moment, but for registers that were written since.
-fn changed_keys((before, at_us): &(Rc<Entries>, u64), now: &Entries) -> String {
-    let has_changed = |at: &&_| {
-        let (before, now) = (before.get(*at).map(|it| &it.view), now.get(*at).map(|it| &it.view));
+impl Writes {
+    /// Does an entry read otherwise than it last did at the run? A register that was written since does not count.
+    fn has_changed(&self, at: &(String, Kind), now: &Entries) -> bool {
+        let (before, at_us) = &self.last;
+        let (before, now) = (before.get(at).map(|it| &it.view), now.get(at).map(|it| &it.view));
         let is_newer = now.is_some_and(|now| now.stamp_us > before.map_or(Some(*at_us), |it| it.stamp_us));
         !is_newer && before.map(|it| &it.version) != now.map(|it| &it.version)
-    };
-    let all = before.keys().chain(now.keys().filter(|at| !before.contains_key(at)));
-    let keys: Vec<String> =
-        all.filter(has_changed).take(KEYS_MAX + 1).map(|(key, _)| format!("“{key}”")).collect();
-    let more = (keys.len() > KEYS_MAX).then_some("others");
-    listed(&keys.iter().map(String::as_str).take(KEYS_MAX).chain(more).collect::<Vec<_>>())
+    }
+
+    /// What the run last read under those of these keys that still read otherwise.
+    fn last_shown(&self, changed: &[(String, Kind)], now: &Entries) -> String {
+        let mut words = Vec::new();
+        for at in changed.iter().take(KEYS_MAX).filter(|at| self.has_changed(at, now)) {
+            let mut value =
+                self.last.0.get(at).map_or("nothing".to_owned(), |entry| shown(&entry.view.value));
+            if let Some((end, _)) = value.char_indices().nth(VALUE_CHARS_MAX) {
+                value.replace_range(end.., "…");
+            }
+            words.push(format!("{value} under “{}”", at.0));
+        }
+        let more = (changed.len() > KEYS_MAX).then_some("more that differs");
+        listed(&words.iter().map(String::as_str).chain(more).collect::<Vec<_>>())
+    }
 }
 
 #[cfg(test)]
@@ -126,7 +156,7 @@ mod tests {
                 view.apply(ServerMessage::Answer { id: request.id, reply }, now_ms);
             }
         }
-        view.around.at_risk.warnings(view, now_ms).into_iter().map(|(_, words)| words).collect()
+        view.around.at_risk.warnings(view).into_iter().map(|(_, words)| words).collect()
     }
 
     /// A node with these keys, each written at such a time.
@@ -162,11 +192,15 @@ mod tests {
         assert!(warnings(view, 1, 1_000).is_empty(), "they may be under way");
         let said = warnings(view, 1, 4_000).concat();
         assert!(
-            said.starts_with("b lacks writes that a made. Not as a last showed: “color” and “deleted”."),
+            said.starts_with(
+                "b lacks writes that a made. a last showed 0 under “color” and nothing under “deleted”."
+            ),
             "{said}"
         );
+        Rc::make_mut(&mut view.entries).remove(&("old".to_owned(), Kind::Register));
+        assert_eq!(warnings(view, 1, 5_000).concat(), said, "somebody else has deleted that");
         go_on_through(view, "c", Status::Down, 5_000);
-        assert!(view.around.at_risk.warnings(view, 9_000).is_empty(), "c has not been asked");
+        assert!(view.around.at_risk.warnings(view).is_empty(), "c has not been asked");
         warnings(view, 2, 9_000);
         assert!(warnings(view, 2, 12_000).concat().starts_with("c lacks"));
         assert!(warnings(view, 3, 13_000).is_empty());

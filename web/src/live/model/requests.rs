@@ -105,7 +105,7 @@ pub fn value_from(typed: &str) -> Value {
 
 /// What is said of a value that [`may_be_rounded`].
 pub const ROUNDED: &str =
-    "The page rounds numbers to 17 digits; the command line and the HTTP API keep them all.";
+    "A number here may be rounded: the page keeps 15 to 17 digits, the command line and the HTTP API all.";
 
 /// Does it hold a number that has used up the digits of a float? Whole numbers of 64 bits are exact.
 pub fn may_be_rounded(value: &Value) -> bool {
@@ -235,6 +235,8 @@ mod tests {
         check(json!(8080), "8080");
         check(json!("8080"), "\"8080\"");
         check(json!(-5), "-5");
+        check(json!(225.133_787_479_639_98), "225.13378747963998");
+        check(json!(1.602_176_634e-19), "1.602176634e-19");
         check(json!(true), "true");
         check(json!("true"), "\"true\"");
         check(json!(12_345_678_901_234_567_890_u64), "12345678901234567890");

@@ -144,6 +144,7 @@ impl View {
                 self.heard_ms = now_ms;
                 self.revisions.around += 1;
                 let account = self.around.answer(id, reply, now_ms);
+                self.around.at_risk.compare(&self.entries, now_ms);
                 self.drop_forgotten();
                 if !account.records.is_empty() {
                     self.feed.add_account(account);

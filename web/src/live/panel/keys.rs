@@ -1,7 +1,7 @@
 //! The entries of the observed node's store: keys, values, who wrote them and when, and the ways to change them. It
 //! shows what the node says; a value only changes here once the node says so.
 
-use crate::format::{age, counted};
+use crate::format::{age, counted, group};
 use crate::lab::model::story;
 use crate::live::model::requests::{ROUNDED, may_be_rounded, shown, shown_key};
 use crate::live::model::state::{SeenEntry, View};
@@ -54,6 +54,15 @@ pub(in crate::live) struct KeysProps {
     pub on_wide: Callback<()>,
 }
 
+impl KeysProps {
+    /// Can an entry be deleted or settled? Not if a past moment is shown, and something else stands there now.
+    fn can_replace(&self, seen: &EntryView) -> bool {
+        let present = self.present.view.borrow();
+        let now = present.entries.get(&(seen.key.clone(), seen.kind));
+        self.can_write && now.is_some_and(|now| now.view.version == seen.version)
+    }
+}
+
 #[component]
 pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let list = use_list("live-entries");
@@ -85,8 +94,13 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     };
     let columns = ["Key", "Type", "Value", "Written", "Actions"].map(Column::text).to_vec();
     let found = view.entries.values().filter(|entry| list.finds(&[&entry.view.key]));
+    let title = match found.clone().count() {
+        _ if count == 0 => "Keys".to_owned(),
+        all if all == count => counted(count, "key", "keys"),
+        some => format!("{} of {}", group(some as u64), group(count as u64)),
+    };
     html! {
-        <Panel title={if count == 0 { "Keys".to_owned() } else { counted(count, "key", "keys") }} testid="live-keys" class="live-keys" {actions}>
+        <Panel {title} testid="live-keys" class="live-keys" {actions}>
             { write_form(&draft, &props.present, props.can_write, &props.on_ask) }
             <div class="live-keys-list" tabindex="0" role="region" aria-label="Entries">
                 if count == 0 {
@@ -169,7 +183,7 @@ fn entry_row(
                 <td class="sub num"><div class="one-line">{ &written }</div></td>
                 <td class="cell-act">
                     if doomed.as_ref() == Some(&seen.key) {
-                        { is_sure(&seen.key, props, doomed) }
+                        { is_sure(seen, props, doomed) }
                     } else {
                         { who }{ act }
                         { button("Delete", IconName::Close, "delete", choose(doomed, Some(seen.key.clone()))) }
@@ -207,7 +221,12 @@ fn is_conflict(seen: &EntryView) -> bool {
 }
 
 /// A deleted key is gone at every node, and nobody can bring it back: so it takes two clicks.
-fn is_sure(key: &str, props: &KeysProps, doomed: &Chosen) -> Html {
+fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen) -> Html {
+    let (key, is_possible) = (&seen.key, props.can_replace(seen));
+    let title = match is_possible || !props.can_write {
+        true => format!("Delete {key} at every node"),
+        false => "It has changed since this moment: go back to live first".to_owned(),
+    };
     let (ask, on_ask, on_done) =
         (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), choose(doomed, None));
     let onclick = Callback::from(move |()| {
@@ -216,8 +235,8 @@ fn is_sure(key: &str, props: &KeysProps, doomed: &Chosen) -> Html {
     });
     html! {
         <>
-            <Button label="Delete" kind={ButtonKind::Danger} title={format!("Delete {key} at every node")}
-                disabled={!props.can_write} {onclick} testid="live-delete-sure" />
+            <Button label="Delete" kind={ButtonKind::Danger} {title}
+                disabled={!is_possible} {onclick} testid="live-delete-sure" />
             <Button label={format!("Keep {key}")} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
                 onclick={choose::<()>(doomed, None)} testid="live-delete-keep" />
         </>
@@ -231,8 +250,6 @@ fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     let Some(values) = seen.value.as_array().filter(|_| is_conflict || seen.kind == Kind::Set) else {
         return whole;
     };
-    // Keeping one value replaces all that stand there now, which a past moment may not show.
-    let is_outdated = is_conflict && props.present.view.borrow().register(&seen.key) != Some(seen);
     let part = |(at, value): (usize, &Value)| {
         let (verb, ask) = match is_conflict {
             true => ("Keep", Command::Put { key: seen.key.clone(), value: value.clone() }),
@@ -243,7 +260,7 @@ fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
         html! {
             <li>
                 <bdi class="entry-value mono">{ &text }</bdi>
-                <button type="button" class="link-button" {onclick} disabled={!props.can_write || is_outdated}
+                <button type="button" class="link-button" {onclick} disabled={!props.can_replace(seen)}
                     aria-label={format!("{verb} {text}")} data-testid={format!("live-part-{}-{at}", seen.key)}>{ verb }</button>
             </li>
         }

@@ -96,11 +96,15 @@ pub(in crate::live) fn announcement(connection: &Connection, view: &View, now_ms
         (Phase::Waiting { .. }, Some(trouble), _) => format!("{}. Reconnecting.", trouble.title()).into(),
         (Phase::Live { .. }, _, Some(node)) => {
             let rows = knowledge::rows(view, now_ms);
-            let bad: Vec<_> =
-                rows.iter().filter(|row| row.health == Health::Down).map(|row| row.id.as_str()).collect();
-            let alive = rows.iter().filter(|row| row.health.is_active()).count();
-            let down = if bad.is_empty() { String::new() } else { format!("; down: {}", bad.join(", ")) };
-            format!("Live, as seen by {node}: {alive} of {} members alive{down}.", rows.len()).into()
+            let alive = rows.iter().filter(|row| row.health.is_active() && row.health != Health::Suspect);
+            let all = rows.iter().filter(|row| row.health != Health::Left);
+            format!(
+                "Live, as seen by {node}: {} of {} members alive{}.",
+                alive.count(),
+                all.count(),
+                unwell(&rows)
+            )
+            .into()
         }
         (Phase::Idle, _, Some(_)) => "Disconnected.".into(),
         _ => AttrValue::Static(""),
@@ -139,7 +143,8 @@ fn chip(connection: &Connection, view: &View, rows: &[MemberRow], now_ms: u64) -
     }
 }
 
-fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
+/// Who is suspected or down, each behind a comma.
+fn unwell(rows: &[MemberRow]) -> String {
     let mut unwell = String::new();
     for (health, word) in [(Health::Suspect, "suspected"), (Health::Down, "down")] {
         let mut those = rows.iter().filter(|row| row.health == health);
@@ -149,6 +154,11 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
             (Some(_), more) => unwell.push_str(&format!(", {} {word}", more + 1)),
         }
     }
+    unwell
+}
+
+fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
+    let unwell = unwell(rows);
     let tone = |good| if unwell.is_empty() { good } else { Tone::Warn };
     // They are asked each second: until then nobody can say how many have a write.
     let is_in_time = |row: &MemberRow| match row.knowledge {
@@ -158,6 +168,7 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
     };
     match knowledge::spread(rows) {
         Spread::Unknown => (format!("Live{unwell}").into(), tone(Tone::Good)),
+        Spread::Converged { of: 1 } => (format!("Live · alone{unwell}").into(), tone(Tone::Good)),
         Spread::Converged { of } => (format!("Live · all {of} in sync{unwell}").into(), tone(Tone::Good)),
         Spread::Spreading { .. } if rows.iter().filter(|row| row.health.is_active()).all(is_in_time) => {
             (format!("Live · a write is spreading{unwell}").into(), tone(Tone::Busy))

@@ -53,6 +53,8 @@ pub(in crate::live) struct Draft {
     stood_ms: Option<u64>,
     /// Empty for a value that stays; none for one that expires when the present one does.
     ttl_s: Option<String>,
+    /// Was it said that a number in it may be rounded?
+    knows_of_rounding: bool,
 }
 
 impl Draft {
@@ -64,7 +66,7 @@ impl Draft {
         }
         let value = if entry.kind == Kind::MultiValue { &entry.value[0] } else { &entry.value };
         let (content, stood) = (typed(value), Some(entry.value.clone()));
-        Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ttl_s: None }
+        Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ..Self::default() }
     }
 
     fn has_lines(&self) -> bool {
@@ -116,6 +118,10 @@ impl Draft {
             return Err("Name a key first, for example config/color.".to_owned());
         }
         let (is_multi_value, slip) = (self.is_multi_value(view), self.slip(view));
+        let is_rounded = self.verb != Verb::Add && may_be_rounded(&value_from(&self.content));
+        if is_rounded && !std::mem::replace(&mut self.knows_of_rounding, true) {
+            return Err(format!("{ROUNDED} Press again to write it."));
+        }
         let Self { verb, content, stood, .. } = self;
         match verb {
             Verb::Set => {
@@ -254,14 +260,10 @@ fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
     if !can_write {
         return "Nothing can be written while there is no connection.".to_owned();
     }
-    let value = value_from(&draft.content);
-    if draft.verb != Verb::Add && may_be_rounded(&value) {
-        return ROUNDED.to_owned();
-    }
     if draft.has_lines() {
-        return "Ctrl and Enter together send it.".to_owned();
+        return "Enter begins a new line; with Ctrl it sends.".to_owned();
     }
-    let (is_blank, what) = (draft.content.trim().is_empty(), type_words(&value));
+    let (is_blank, what) = (draft.content.trim().is_empty(), type_words(&value_from(&draft.content)));
     match draft.verb {
         Verb::Add => "Increments of all members add up; a negative number subtracts.".to_owned(),
         _ if is_blank && draft.key.trim().is_empty() => {
@@ -393,6 +395,13 @@ mod tests {
         assert!(draft(Verb::Set, "k", r#"{"id":1,}"#).ask(&view).is_err_and(|why| why.contains("column 9")));
         assert!(draft(Verb::Set, "k", "plain").ask(&view).is_ok());
         assert!(draft(Verb::Set, "other", "[draft] title").ask(&view).is_ok());
+    }
+
+    #[test]
+    fn a_number_that_may_be_rounded_is_written_only_at_the_second_press() {
+        let mut draft = draft(Verb::Set, "k", "[123456789012345678901234]");
+        assert!(draft.ask(&View::default()).is_err_and(|why| why.starts_with(ROUNDED)));
+        assert!(draft.ask(&View::default()).is_ok());
     }
 
     #[test]
