@@ -3,7 +3,7 @@
 
 use rumormill_api::{IncidentList, IncidentView};
 use rumormill_core::{Duration, Event, Generation, Health, Instant, Members, NodeId, Status};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// How many are kept. Those that are over go first. A guess: more than anybody reads.
 const KEPT_MAX: usize = 256;
@@ -15,7 +15,9 @@ const CAUSE_WITHIN: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
     kept: Vec<(IncidentView, Generation)>,
-    /// Of whom the node has just heard for the first time: the events of its services follow.
+    /// The runs of the members that are in no trouble.
+    runs: BTreeMap<NodeId, Generation>,
+    /// Of whom the node has just heard for the first time, or again: the events of its services follow.
     newcomer: Option<(NodeId, Instant)>,
     /// The links that failed last, oldest first.
     failed: VecDeque<(NodeId, Instant, String)>,
@@ -26,9 +28,17 @@ impl Incidents {
     pub(crate) fn on_event(&mut self, event: &Event, members: &Members, now: Instant) {
         match event {
             Event::Member { id, status, was, .. } => {
-                self.newcomer = was.is_none().then(|| (id.clone(), now));
+                let is_new = was.is_none_or(|was| !was.is_active() && status.is_active());
+                self.newcomer = is_new.then(|| (id.clone(), now));
                 let status = if *status == Status::Leaving { Status::Left } else { *status };
                 let is_trouble = !matches!(status, Status::Alive | Status::Joining);
+                let run = members.member(id).map(|member| member.generation).unwrap_or_default();
+                let before =
+                    if is_trouble { self.runs.remove(id) } else { self.runs.insert(id.clone(), run) };
+                // A restart can be over before anybody misses the member.
+                if let Some(before) = before.filter(|before| *before != run && !is_trouble) {
+                    self.begin((id, None), Status::Down.as_str(), before, now);
+                }
                 // Whoever was down and counts as having left was forgotten: that ends an incident and begins none.
                 let is_forgotten = status == Status::Left && matches!(was, Some(Status::Down | Status::Left));
                 self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
@@ -97,9 +107,18 @@ impl Incidents {
             let then = if service.is_none() && *run != generation { "restarted" } else { state };
             (open.until_us, open.then) = (Some(now.as_micros()), Some(then.to_owned()));
         }
-        if !is_trouble {
-            return;
+        if is_trouble {
+            self.begin(subject, state, generation, now);
         }
+    }
+
+    fn begin(
+        &mut self,
+        (node, service): (&NodeId, Option<&str>),
+        state: &str,
+        generation: Generation,
+        now: Instant,
+    ) {
         if self.kept.len() == KEPT_MAX {
             self.kept.remove(self.kept.iter().position(|(it, _)| it.until_us.is_some()).unwrap_or(0));
         }
@@ -171,7 +190,18 @@ mod tests {
             &[(1, Alive), (1, Suspect), (1, Alive), (1, Leaving), (1, Left)],
             &["suspect (refused) 1..2 alive", "left () 3.."],
         );
+        check(&[(1, Alive), (1, Alive), (2, Alive)], &["down () 2..2 restarted"]);
         check(&[(1, Down), (1, Left)], &["down (refused) <0..1 left"]);
+    }
+
+    #[test]
+    fn of_a_service_whose_node_is_back_it_is_not_known_since_when_it_is_down() {
+        let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        play(&mut incidents, "c", &[(1, Status::Alive), (1, Status::Down), (1, Status::Alive)]);
+        let members = [Member::new(node.clone(), Generation(1), Status::Alive, None)].into_iter().collect();
+        let down = Event::Service { node, name: "web".into(), health: Some(Health::Down), reason: "".into() };
+        incidents.on_event(&down, &members, Instant::from_micros(2));
+        assert!(incidents.list().incidents.last().is_some_and(|it| it.service.is_some() && it.began_earlier));
     }
 
     #[test]
