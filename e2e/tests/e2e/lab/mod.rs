@@ -34,7 +34,7 @@ async fn a_cut_parts_the_nodes_a_heal_unites_them_and_who_crashes_is_missed() {
     click(&browser, "node-close").await;
     click(&browser, "try-cut").await;
     rounds(&browser, 2).await;
-    status(&browser, "Partitioned, 25 of 50 have the latest").await;
+    status(&browser, "Partitioned, 25 of 50 have it").await;
     click(&browser, "try-heal").await;
     rounds(&browser, 2).await;
     status(&browser, "Converged, 50 of 50").await;

@@ -293,7 +293,7 @@ fn ocean() -> Preset {
         ..preset(
             "ocean",
             "Across an ocean",
-            "The nodes stand in two zones, far apart. The write at 2 s crosses once, and then spreads over there. Drag a node out of \
+            "The nodes stand in two zones, far apart. One rumor takes the write at 2 s across, and it spreads over there. Drag a node out of \
              its zone and write again: the further it stands, the later it hears.",
         )
     }
@@ -311,7 +311,7 @@ fn mass_restart() -> Preset {
             "Mass restart",
             "Thirty of forty nodes crash at 3 s and start again a second later with nothing: no members, no data. They \
              join through the first nodes and ask for what they lack, and all forty have the value again within two \
-             seconds.",
+             seconds of the restart.",
         )
     }
 }

@@ -60,7 +60,8 @@ impl Standing {
             Self::Settling => format!("Settling, {informed} of {up} have the latest"),
             Self::Converged => format!("Converged, {up} of {up}"),
             Self::Partitioned if spread.since_us.is_none() => "Partitioned".to_owned(),
-            Self::Partitioned => format!("Partitioned, {informed} of {up} have the latest"),
+            Self::Partitioned => format!("Partitioned, {informed} of {up} have it"),
+            Self::Diverged if informed == up => "Diverged: some lack an older write".to_owned(),
             Self::Diverged => format!("Diverged, {informed} of {up}"),
         }
     }
@@ -115,14 +116,14 @@ mod tests {
     fn every_standing_has_its_words() {
         check(|_| {}, Standing::Spreading, "Spreading 74 of 100");
         check(|s| s.since_us = None, Standing::Quiet, "Quiet");
-        check(|s| s.cut = true, Standing::Partitioned, "Partitioned, 74 of 100 have the latest");
+        check(|s| s.cut = true, Standing::Partitioned, "Partitioned, 74 of 100 have it");
         let converged = |s: &mut Spread| (s.informed, s.converged, s.paths_cut) = (100, true, 1);
         check(converged, Standing::Converged, "Converged, 100 of 100, 1 path cut");
         check(|s| s.paths_cut = 3, Standing::Spreading, "Spreading 74 of 100, 3 paths cut");
         check(
             |s| (s.cut, s.paths_cut) = (true, 2),
             Standing::Partitioned,
-            "Partitioned, 74 of 100 have the latest, 2 paths cut",
+            "Partitioned, 74 of 100 have it, 2 paths cut",
         );
         check(|s| (s.informed, s.converged) = (100, true), Standing::Converged, "Converged, 100 of 100");
         check(|s| s.informed = 100, Standing::Settling, "Settling, 100 of 100 have the latest");

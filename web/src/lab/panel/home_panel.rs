@@ -37,7 +37,10 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
         <Panel title={preset.map_or_else(|| props.own_name.clone(), |preset| preset.title.to_owned())} testid="home" scrolls=true class="lab-home">
             <div class="stack">
                 if let Some(preset) = &preset {
-                    <p class="preset-text" data-testid="preset-text">{ preset.text }</p>
+                    <p class="preset-text" data-testid="preset-text">
+                        if preset.setup != props.setup { <b>{ "With its own settings: " }</b> }
+                        { preset.text }
+                    </p>
                 }
                 <div class="trials">
                     { attempt("Write something new", IconName::Write, "try-write", "Some node gets a new value", Trial::Write) }

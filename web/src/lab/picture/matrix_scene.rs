@@ -5,6 +5,7 @@ use crate::draw::layout::Point;
 use crate::draw::names::widest_px;
 use crate::draw::nodes::{News, Node, State, nodes};
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
+use crate::format::seconds;
 use crate::lab::wire::protocol::{Known, Mark, Matrix, WriteLine};
 use rumormill_core::Status;
 
@@ -117,7 +118,10 @@ impl Board<'_> {
                 let center = cells.center(block * cells.rows_per_block, column);
                 let text = match self.writes.map(|writes| writes.get(column as usize)) {
                     None => self.name(column),
-                    Some(Some(write)) if cells.wide >= 56.0 => short(&write.key),
+                    Some(Some(write)) if cells.wide >= 56.0 => {
+                        labels.push((Point::new(center.x, TOP - 7.0), seconds(write.at_us)));
+                        short(&write.key)
+                    }
                     Some(Some(write)) => ["#", &write.number.to_string()].concat(),
                     Some(None) => continue,
                 };

@@ -73,7 +73,8 @@ pub(in crate::lab) fn shown(sim: &Sim, look: &Look) -> Shown {
     }
 }
 
-fn links(sim: &Sim) -> Vec<(u32, u32)> {
+/// Who sends what is new to whom.
+pub(super) fn links(sim: &Sim) -> Vec<(u32, u32)> {
     let mut links = Vec::new();
     for view in sim.iter() {
         let Some(engine) = view.engine else { continue };

@@ -1,7 +1,9 @@
 //! Why a node does not know something yet, and what will bring it: one sentence each, from the run itself and from what
 //! was seen lost. Pure; it looks at the simulated cluster and changes nothing.
 
+use crate::draw::layout_rows::parents_over;
 use crate::format::seconds;
+use crate::lab::simulation::look_views::links;
 use crate::lab::wire::insight::{Reason, Why};
 use rumormill_core::event::{Fate, TraceEvent};
 use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy, TraceRecord};
@@ -69,8 +71,8 @@ struct Case<'a> {
     sim: &'a Sim,
     clues: &'a Clues,
     watch: &'a Watch,
-    /// Who sends to each node at once; found only if it is needed.
-    senders: OnceCell<Vec<Vec<u32>>>,
+    /// Who is to send the write to each node; found only if it is needed.
+    senders: OnceCell<Vec<Option<u32>>>,
     /// To whom the write cannot come, not even by way of others.
     cut_off: OnceCell<Vec<u32>>,
 }
@@ -168,28 +170,23 @@ impl<'a> Case<'a> {
     /// Who sends to the node at once, and why that has not happened.
     fn upstream(&self, node: u32, up: u32) -> (Reason, String) {
         let (name, id) = (self.name(node), self.sim.node(node).id);
-        let senders = &self
-            .senders
-            .get_or_init(|| by_ranges(self.sim, self.watch.node).unwrap_or_else(|| senders(self.sim)))
-            [node as usize];
-        if let Some(&from) = senders.iter().find(|&&from| self.has(from)) {
-            let linked = self.engine(from).is_some_and(|engine| engine.linked_peers().contains(id));
-            if !linked {
+        let senders = self.senders.get_or_init(|| senders(self.sim, self.watch.node).unwrap_or_default());
+        let sender = senders.get(node as usize).copied().flatten().filter(|from| *from != node);
+        if let Some(from) = sender.filter(|from| self.has(*from)) {
+            if self.engine(from).is_some_and(|engine| !engine.linked_peers().contains(id)) {
                 return (
                     Reason::NoLink,
                     format!("{} is to send it, but has no link to {name} yet.", self.name(from)),
                 );
             }
-        }
-        let first = senders.iter().find(|&&from| !self.has(from));
-        if let Some(&parent) = first.filter(|_| up < UP_MAX && senders.iter().all(|&from| !self.has(from))) {
+        } else if let Some(parent) = sender.filter(|_| up < UP_MAX) {
             let (reason, because) = self.reason(parent, up + 1);
             let parent = self.name(parent);
             return match reason {
                 // The whole chain waits for the topmost: that is what one wants to know.
                 Reason::Upstream if up > 0 => (Reason::Upstream, because),
                 Reason::Upstream => {
-                    (Reason::Upstream, format!("It has to come by {parent}, and further up {because}"))
+                    (Reason::Upstream, format!("It is to come by {parent}, and further up {because}"))
                 }
                 _ => (Reason::Upstream, format!("{parent}, which sends to {name}, lacks it too: {because}")),
             };
@@ -287,32 +284,22 @@ impl<'a> Case<'a> {
     }
 }
 
-/// For each node, who is to send it a write of this one, where that follows from the writer's member list: with `hybrid`, and
-/// without zones.
-fn by_ranges(sim: &Sim, writer: u32) -> Option<Vec<Vec<u32>>> {
-    let engine =
-        sim.node(writer).engine.filter(|engine| engine.config().tuning.strategy == Strategy::Hybrid)?;
+/// For each node, who is to send it a write of this one. None where that cannot be told: with zones, `hybrid` goes by which
+/// links there are.
+fn senders(sim: &Sim, writer: u32) -> Option<Vec<Option<u32>>> {
+    let engine = sim.node(writer).engine?;
+    if engine.config().tuning.strategy != Strategy::Hybrid {
+        return Some(parents_over(&links(sim), writer, sim.nodes()));
+    }
     let members =
         Some(engine.members()).filter(|all| all.iter().all(|member| member.metadata.tags.is_empty()))?;
     let (first, count) = (members.tree_position(engine.id())?, members.tree_count());
     let at = |distance: u32| sim.index_of(&members.tree_at((first + distance) % count)?.id);
-    let mut senders = vec![Vec::new(); sim.nodes() as usize];
+    let mut senders = vec![None; sim.nodes() as usize];
     for distance in 1..count {
-        senders[at(distance)? as usize].extend(at(rumormill_core::broadcast::sender(distance)));
+        senders[at(distance)? as usize] = at(rumormill_core::broadcast::sender(distance));
     }
     Some(senders)
-}
-
-/// For each node, who sends to it at once.
-fn senders(sim: &Sim) -> Vec<Vec<u32>> {
-    let mut senders = vec![Vec::new(); sim.nodes() as usize];
-    for view in sim.iter() {
-        let targets = view.engine.map(Engine::pushes_to).unwrap_or_default();
-        for target in targets.iter().filter_map(|id| sim.index_of(id)) {
-            senders[target as usize].push(view.index);
-        }
-    }
-    senders
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 use super::*;
 use rumormill_core::{Duration, LimiterConfig, Tuning};
-use rumormill_sim::{Act, Network, Scenario};
+use rumormill_sim::{Act, Latency, Network, Scenario};
 
 /// A run in which a reason can be looked for.
 struct Played {
@@ -62,7 +62,7 @@ fn it_is_under_way() {
     played.write(0);
     played.check(1, Reason::UnderWay, "A rumor from n00 with it is on its way to n01.", "It arrives in 0.0");
     played.check(3, Reason::Upstream, "n01, which sends to n03, lacks it too: A rumor", "bare tree");
-    let further = "It has to come by n03, and further up n01, which sends to n03, lacks it too: A rumor";
+    let further = "It is to come by n03, and further up n01, which sends to n03, lacks it too: A rumor";
     played.check(7, Reason::Upstream, further, "bare tree");
 }
 
@@ -135,6 +135,33 @@ fn it_went_with_the_node_that_wrote_it() {
     played.write(0);
     played.act(Act::Crash { node: 0 });
     played.check(5, Reason::Forgotten, "Nobody who is running has it", "write it again");
+}
+
+#[test]
+fn whoever_is_named_as_a_sender_sends() {
+    let mut named = 0;
+    for (strategy, zones) in [(Strategy::Hybrid, 1), (Strategy::Hybrid, 2), (Strategy::Tree, 1)] {
+        let mut played = Played::new(strategy, FREE, 0);
+        if zones > 1 {
+            let far = Latency::Fixed(Duration::from_millis(300));
+            played.act(Act::Zones { sizes: vec![8, 7], latency: far });
+        }
+        played.run(3_000);
+        played.write(9);
+        let said: Vec<_> = (0..15).filter_map(|node| Some((node, played.why(node)?))).collect();
+        played.run(3_000);
+        let records = played.sim.latest().expect("there was a write");
+        for (node, why) in said.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
+            let from = records.learned(node).expect("it has come").from;
+            let pushes = links(&played.sim).into_iter().filter(|(_, to)| *to == node).map(|(from, _)| from);
+            let senders = pushes.filter(|_| strategy == Strategy::Tree).chain([from]);
+            let sentence = why.because.trim_start_matches("It is to come by ");
+            let mut names = senders.map(|from| played.sim.node(from).id.as_str());
+            assert!(names.any(|name| sentence.starts_with(name)), "{strategy}, {zones}, {node}: {why:?}");
+            named += 1;
+        }
+    }
+    assert!(named > 10, "{named}");
 }
 
 /// Whatever is said to come, or not to come, is held against what the run does then.

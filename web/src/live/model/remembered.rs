@@ -126,6 +126,10 @@ fn sentence(incident: &IncidentView, witness: Option<&NodeId>, now_us: u64) -> S
         ("down", Some("alive")) => {
             format!("{witness} could not reach {who} for {lasted}{why}: a cut or a freeze")
         }
+        ("suspected", Some("alive")) => format!("{witness} suspected {who} for {lasted}{why}"),
+        (_, Some("gone with its node")) => {
+            format!("{who} was {state} for {lasted}{why}, until {witness} lost touch with {node}")
+        }
         (_, None) => format!("{who} has been {state} for {lasted}{why}"),
         (_, Some("left")) => format!("{who} was {state} for {lasted}{why}, then given up"),
         (_, Some(then)) => format!("{who} was {state} for {lasted}{why}, then {then}"),

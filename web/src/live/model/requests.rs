@@ -93,6 +93,7 @@ impl Requests {
         self.asked.iter()
     }
 
+    #[cfg(test)]
     pub fn is_pending(&self) -> bool {
         self.asked.iter().any(|asked| asked.fate == Fate::Pending)
     }

@@ -66,7 +66,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
 
 fn sentence(minute: &MinuteView, now_us: u64) -> String {
     format!(
-        "The minute until {}: {} up at its end, {}, {} sent, {}.",
+        "The minute until {}: {} up at its end, {} new to the node, {} sent, {}.",
         words::when(minute.until_us, now_us),
         counted(minute.members_active as usize, "member", "members"),
         counted(minute.writes as usize, "write", "writes"),

@@ -53,8 +53,8 @@ pub(in crate::live) struct Draft {
     stood_ms: Option<u64>,
     /// Empty for a value that stays; none for one that expires when the present one does.
     ttl_s: Option<String>,
-    /// Was it said that a number in it may be rounded?
-    knows_of_rounding: bool,
+    /// The content of which it was said that a number in it may be rounded.
+    rounded: Option<String>,
 }
 
 impl Draft {
@@ -67,6 +67,12 @@ impl Draft {
         let value = if entry.kind == Kind::MultiValue { &entry.value[0] } else { &entry.value };
         let (content, stood) = (typed(value), Some(entry.value.clone()));
         Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ..Self::default() }
+    }
+
+    /// Another key is typed: its editing begins now.
+    fn name(&mut self, key: String, view: &View) {
+        (self.key, self.stood_ms, self.ttl_s) = (key, None, None);
+        self.stood = view.register(&self.meant_key(view)).map(|entry| entry.value.clone());
     }
 
     fn has_lines(&self) -> bool {
@@ -119,14 +125,16 @@ impl Draft {
         }
         let (is_multi_value, slip) = (self.is_multi_value(view), self.slip(view));
         let is_rounded = self.verb != Verb::Add && may_be_rounded(&value_from(&self.content));
-        if is_rounded && !std::mem::replace(&mut self.knows_of_rounding, true) {
+        if is_rounded && self.rounded.replace(self.content.clone()).as_ref() != Some(&self.content) {
             return Err(format!("{ROUNDED} Press again to write it."));
         }
         let Self { verb, content, stood, .. } = self;
         match verb {
             Verb::Set => {
                 let now = view.register(&key).map(|entry| &entry.value);
-                let is_mine = stood.is_none() || view.requests.is_pending();
+                // A write of this form that is under way, or was refused, does not stand there.
+                let last = view.requests.iter().next().filter(|asked| asked.ask.key() == key);
+                let is_mine = stood.is_none() || last.is_some_and(|asked| !asked.is_done());
                 if !is_mine && stood.as_ref() != now {
                     let reads = now.map_or("is gone.".to_owned(), |now| format!("reads {}", shown(now)));
                     *stood = now.cloned();
@@ -172,25 +180,25 @@ pub(super) fn write_form(
     can_write: bool,
     on_ask: &Callback<Write>,
 ) -> Html {
-    let edited = |edit: fn(&mut Draft, String)| {
-        let state = state.clone();
+    let edited = |edit: fn(&mut Draft, String, &View)| {
+        let (state, model) = (state.clone(), model.clone());
         Callback::from(move |text| {
             state.change(|(draft, error)| {
-                edit(draft, text);
+                edit(draft, text, &model.view.borrow());
                 *error = None;
             })
         })
     };
     let typed = |edit| edited(edit).reform(|event: InputEvent| element::value(&event));
-    let on_key =
-        typed(|draft, key| (draft.key, draft.stood, draft.stood_ms, draft.ttl_s) = (key, None, None, None));
-    let on_kind = edited(|draft, word| {
+    let on_key = typed(Draft::name);
+    let on_kind = edited(|draft, word, view| {
         let (verb, content) = match word.as_str() {
             "add" => (Verb::Add, "1"),
             "insert" => (Verb::Insert, ""),
             _ => (Verb::Set, ""),
         };
-        *draft = Draft { verb, key: draft.key.clone(), content: content.to_owned(), ..Draft::default() };
+        (draft.verb, draft.content) = (verb, content.to_owned());
+        draft.name(draft.key.clone(), view);
     })
     .reform(|word: AttrValue| word.to_string());
     let onsubmit = {
@@ -211,7 +219,7 @@ pub(super) fn write_form(
     let left_s = draft.left_ms(&view, model.now_ms()).map(|ms| ms.div_ceil(1_000).to_string());
     let (ttl_s, is_multi_value) = (draft.ttl_s.clone().or(left_s), draft.is_multi_value(&view));
     let may_expire = ttl_s.is_none() && draft.verb == Verb::Set && !draft.key.is_empty() && !is_multi_value;
-    let on_ttl = edited(|draft, text| draft.ttl_s = Some(text));
+    let on_ttl = edited(|draft, text, _| draft.ttl_s = Some(text));
     let onkeydown = Callback::from(move |event: KeyboardEvent| element::submit_by_enter(&event, has_lines));
     let (kind, content_label, placeholder, verb) = match draft.verb {
         Verb::Set => ("set", "Value", "value", "Set"),
@@ -228,7 +236,7 @@ pub(super) fn write_form(
                     oninput={on_key} autocomplete="off" autocapitalize="off" spellcheck="false"
                     data-testid="live-key" aria-describedby="live-write-help" />
                 <textarea class="input mono" id={CONTENT_ID} rows="1" dir={if is_like_json(&draft.content) { "ltr" } else { "auto" }} aria-label={content_label} {placeholder} value={draft.content.clone()}
-                    oninput={typed(|draft, text| draft.content = text)} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false"
+                    oninput={typed(|draft, text, _| draft.content = text)} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false"
                     inputmode={if kind == "add" { "numeric" } else { "text" }}
                     data-testid="live-content" aria-describedby="live-write-help" />
                 <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!can_write}
@@ -402,6 +410,8 @@ mod tests {
         let mut draft = draft(Verb::Set, "k", "[123456789012345678901234]");
         assert!(draft.ask(&View::default()).is_err_and(|why| why.starts_with(ROUNDED)));
         assert!(draft.ask(&View::default()).is_ok());
+        draft.content = "18446744073709551617".to_owned();
+        assert!(draft.ask(&View::default()).is_err(), "that is another number");
     }
 
     #[test]
@@ -433,7 +443,8 @@ mod tests {
     fn what_somebody_else_has_written_meanwhile_is_told_before_it_is_replaced() {
         let reads = |text: &str| holding(EntryView { value: json!(text), ..entry("color ", 0) });
         let view = reads("green");
-        let mut draft = Draft { stood: Some(json!("blue")), ..draft(Verb::Set, "color ", "red") };
+        let mut draft = draft(Verb::Set, "", "red");
+        draft.name("color ".to_owned(), &reads("blue"));
         let told = draft.ask(&view).expect_err("it reads green now");
         assert!(told.contains("reads green"), "{told}");
         let sent = Command::Set { key: "color ".to_owned(), value: json!("red") };
