@@ -26,7 +26,7 @@ pub struct IncidentView {
     pub reason: String,
     /// When the asked node noticed it, in microseconds since 1970.
     pub since_us: u64,
-    /// Had it begun when the asked node first heard of the member, or heard of it again?
+    /// May it have begun earlier? The asked node had not known the member or the service until then, or had lost touch.
     pub began_earlier: bool,
     /// When it ended; none while it lasts.
     pub until_us: Option<u64>,

@@ -3,7 +3,7 @@
 
 use rumormill_api::{IncidentList, IncidentView};
 use rumormill_core::{Duration, Event, Generation, Health, Instant, Members, NodeId, Status};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// How many are kept. Those that are over go first. A guess: more than anybody reads.
 const KEPT_MAX: usize = 256;
@@ -17,8 +17,8 @@ pub(crate) struct Incidents {
     kept: Vec<(IncidentView, Generation)>,
     /// The runs of the members that are in no trouble.
     runs: BTreeMap<NodeId, Generation>,
-    /// Of whom the node has just heard for the first time, or again: the events of its services follow.
-    newcomer: Option<(NodeId, Instant)>,
+    /// The services whose health is known. Of any other, trouble may have begun before this node heard of it.
+    services: BTreeSet<(NodeId, String)>,
     /// The links that failed last, oldest first.
     failed: VecDeque<(NodeId, Instant, String)>,
 }
@@ -28,8 +28,6 @@ impl Incidents {
     pub(crate) fn on_event(&mut self, event: &Event, members: &Members, now: Instant) {
         match event {
             Event::Member { id, status, was, .. } => {
-                let is_new = was.is_none_or(|was| !was.is_active() && status.is_active());
-                self.newcomer = is_new.then(|| (id.clone(), now));
                 let status = if *status == Status::Leaving { Status::Left } else { *status };
                 let is_trouble = !matches!(status, Status::Alive | Status::Joining);
                 let run = members.member(id).map(|member| member.generation).unwrap_or_default();
@@ -42,6 +40,9 @@ impl Incidents {
                 // Whoever was down and counts as having left was forgotten: that ends an incident and begins none.
                 let is_forgotten = status == Status::Left && matches!(was, Some(Status::Down | Status::Left));
                 self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
+                if was.is_none() {
+                    self.note_began_earlier((id, None));
+                }
                 let cause =
                     self.failed.iter().rfind(|(peer, at, _)| peer == id && now.since(*at) <= CAUSE_WITHIN);
                 if let Some((.., reason)) = cause.cloned() {
@@ -52,8 +53,14 @@ impl Incidents {
             Event::Service { node, name, health, reason } => {
                 let state = health.map_or("withdrawn", Health::as_str);
                 let is_trouble = health.is_some_and(|health| health != Health::Up);
+                let service = (node.clone(), name.to_string());
+                let was_known = self.services.remove(&service);
                 if members.is_active(node) {
                     self.note((node, Some(name)), state, is_trouble, members, now);
+                    if !was_known {
+                        self.note_began_earlier((node, Some(name)));
+                    }
+                    self.services.extend(health.map(|_| service));
                     self.explain((node, Some(name)), reason);
                 } else {
                     self.note((node, Some(name)), "gone with its node", false, members, now);
@@ -80,6 +87,12 @@ impl Incidents {
             .iter_mut()
             .rev()
             .find(|(it, _)| it.until_us.is_none() && it.node == *node && it.service.as_deref() == service)
+    }
+
+    fn note_began_earlier(&mut self, subject: (&NodeId, Option<&str>)) {
+        if let Some((incident, _)) = self.open(subject) {
+            incident.began_earlier = true;
+        }
     }
 
     fn explain(&mut self, subject: (&NodeId, Option<&str>), reason: &str) {
@@ -128,7 +141,7 @@ impl Incidents {
             state: state.to_owned(),
             reason: String::new(),
             since_us: now.as_micros(),
-            began_earlier: self.newcomer == Some((node.clone(), now)),
+            began_earlier: false,
             until_us: None,
             then: None,
         };
@@ -195,13 +208,23 @@ mod tests {
     }
 
     #[test]
-    fn of_a_service_whose_node_is_back_it_is_not_known_since_when_it_is_down() {
+    fn when_a_service_failed_is_known_only_to_who_knew_it_before() {
+        use {Health::*, Status::Alive};
         let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
-        play(&mut incidents, "c", &[(1, Status::Alive), (1, Status::Down), (1, Status::Alive)]);
-        let members = [Member::new(node.clone(), Generation(1), Status::Alive, None)].into_iter().collect();
-        let down = Event::Service { node, name: "web".into(), health: Some(Health::Down), reason: "".into() };
-        incidents.on_event(&down, &members, Instant::from_micros(2));
-        assert!(incidents.list().incidents.last().is_some_and(|it| it.service.is_some() && it.began_earlier));
+        for (status, health) in
+            [(Alive, Down), (Alive, Up), (Alive, Down), (Status::Down, Down), (Alive, Down)]
+        {
+            let members = [Member::new(node.clone(), Generation(1), status, None)].into_iter().collect();
+            let event = Event::Service {
+                node: node.clone(),
+                name: "web".into(),
+                health: Some(health),
+                reason: "".into(),
+            };
+            incidents.on_event(&event, &members, Instant::from_micros(2));
+        }
+        let earlier: Vec<_> = incidents.list().incidents.iter().map(|it| it.began_earlier).collect();
+        assert_eq!(earlier, [true, false, true]);
     }
 
     #[test]
