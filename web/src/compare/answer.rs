@@ -103,7 +103,7 @@ pub fn answer(cells: &Cells) -> Option<String> {
     if let Some((_, row)) = rows().find(|(strategy, row)| *strategy == Strategy::Tree && is_sure(row)) {
         let longest_us = row.iter().filter_map(|cell| Some(cell.band.took_us?[2])).max().unwrap_or_default();
         said += &format!(
-            " The tree alone reached all as well, in a bad run after {}: its rounds repair nothing.",
+            " The tree alone reached all as well, in a bad run after {}: it repairs only by chance.",
             span(longest_us)
         );
     }

@@ -6,7 +6,7 @@ use super::cell::{curve, end_us, took, worst};
 use crate::browser::page;
 use crate::format::{bytes, span};
 use crate::lab::model::handover::Handover;
-use crate::lab::wire::setup::{Errors, Field, Setup};
+use crate::lab::wire::setup::{Errors, Field, Setup, Variation};
 use crate::runs::{Heard, Workers};
 use crate::ui::settings::{explained, number, title};
 use crate::ui::{Announcer, Button, Notice, Tone};
@@ -124,6 +124,7 @@ impl Component for Compare {
         let answer = answer(&self.cells);
         let so_far = if done < all { "So far: " } else { "" };
         let said = answer.clone().filter(|_| done == all).unwrap_or_default();
+        let varies = if self.setup.variation == Variation::Fixed { "is fixed" } else { "varies" };
         let on = ctx.link();
         let field =
             |field| number("compare-", &self.setup, field, on.callback(move |text| Msg::Type(field, text)));
@@ -138,7 +139,7 @@ impl Component for Compare {
                         { field(Field::Nodes) }
                         { field(Field::Latency) }
                         <p class="field-hint" data-testid="compare-progress">
-                            { format!("All nodes stand in one zone, and one writes; how long until all have it? Medians of {SEEDS} runs each") }
+                            { format!("One zone, a latency that {varies}, and one node writes; how long until all have it? Medians of {SEEDS} runs each") }
                             if done < all { { format!(", {done} of {all} done") } }
                             { "." }
                         </p>

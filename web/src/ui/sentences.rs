@@ -111,10 +111,8 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     }
     let words = |(line, others): (&Line, u32)| match others {
         0 => line.clone(),
-        1 => Line { text: format!("{} · one more like it", line.text), ..line.clone() },
-        // So many are not all kept.
-        100.. => Line { text: format!("{} · over 99 more like it", line.text), ..line.clone() },
-        _ => Line { text: format!("{} · {others} more like it", line.text), ..line.clone() },
+        // Not all lines are kept.
+        _ => Line { text: format!("{} · at least {others} more like it", line.text), ..line.clone() },
     };
     kept.into_iter().rev().take(count).map(words).collect()
 }
@@ -478,6 +476,6 @@ mod tests {
             line(20, "n1", "misses n4"),
         ];
         let told: Vec<String> = gathered(lines.iter(), 9).into_iter().map(|line| line.text).collect();
-        assert_eq!(told, ["n1 misses n4", "n3 crashed", "n1 misses n4 · 2 more like it"]);
+        assert_eq!(told, ["n1 misses n4", "n3 crashed", "n1 misses n4 · at least 2 more like it"]);
     }
 }

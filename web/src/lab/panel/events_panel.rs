@@ -34,7 +34,7 @@ pub fn events(view: &View, on: &Callback<Action>) -> Html {
         topics: &Topic::ALL,
         scope: scope.unwrap_or_default(),
         actions: back(on),
-        notes: Html::default(),
+        notes: html! { <p class="field-hint">{ "When much happens, the list keeps only a part, and drops what nodes believed first." }</p> },
         rows: rows.collect(),
         first_hint: (!view.log.has_any(view.now_us)).then_some("Press Play, or step event by event."),
     }

@@ -89,19 +89,19 @@ impl AtRisk {
             let member = view.members.get(node).map(|member| &member.view);
             let is_running =
                 member.is_some_and(|it| it.generation == *generation && it.status == Status::Alive);
-            if is_running {
+            let keys = writes.last_shown(changed, &view.entries);
+            // Where all reads as it did, nothing is missed.
+            if is_running || keys.is_empty() {
                 return None;
             }
-            let keys = writes.last_shown(changed, &view.entries);
-            let keys = if keys.is_empty() { keys } else { format!(" {node} last showed {keys}.") };
             let words = if member.is_some_and(|member| member.generation > *generation) {
                 format!(
-                    "{own} lacks writes from before the restart of {node}.{keys} Unless another member has them, \
+                    "{own} lacks writes from before the restart of {node}. {node} last showed {keys}. Unless another member has them, \
                      they are lost."
                 )
             } else {
                 format!(
-                    "{own} lacks writes that {node} made.{keys} Unless another member has them, they only come back if \
+                    "{own} lacks writes that {node} made. {node} last showed {keys}. Unless another member has them, they only come back if \
                      {node} does, with its data."
                 )
             };

@@ -81,7 +81,7 @@ fn merge(all: &mut Vec<IncidentView>, told: &[IncidentView]) {
                 let is_late = other.since_us + APART_US < ours.since_us
                     && other.state == ours.state
                     && other.until_us.is_none_or(|us| us > ours.since_us + APART_US);
-                if ours.began_earlier || is_late {
+                if (ours.began_earlier && other.since_us < ours.since_us) || is_late {
                     (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
                 }
                 if ours.reason.is_empty() {

@@ -67,7 +67,14 @@ impl Requests {
         let waiting = self.asked.iter_mut().find(|asked| asked.id == id && asked.fate == Fate::Pending);
         if let Some(asked) = waiting {
             let took_ms = now_ms.saturating_sub(asked.at_ms);
+            let is_still_there = |entry: &EntryView| match (&asked.ask, entry.value.as_array()) {
+                (Command::Remove { element, .. }, Some(elements)) => elements.contains(element),
+                _ => false,
+            };
             asked.fate = match outcome {
+                Reply::Done(entry) if is_still_there(&entry) => {
+                    Fate::Refused(format!("it is still there. {ROUNDED}"))
+                }
                 Reply::Done(entry) => Fate::Done { entry, took_ms },
                 Reply::Gone { changed } => Fate::Gone { changed, took_ms },
                 Reply::Shown(_) => Fate::Refused("the node answered something else".to_owned()),
@@ -192,6 +199,15 @@ mod tests {
         requests.interrupt();
         requests.answer(id, Reply::Done(entry()), 5);
         assert_eq!(requests.iter().next().map(|asked| &asked.fate), Some(&Fate::Unknown));
+    }
+
+    #[test]
+    fn an_element_that_stays_was_not_taken_out() {
+        let (mut requests, element) = (Requests::default(), value_from("12345678901234567890123"));
+        let set = EntryView { kind: Kind::Set, value: json!([element]), ..entry() };
+        let id = requests.ask(Command::Remove { key: set.key.clone(), element }, 0).id;
+        requests.answer(id, Reply::Done(set), 1);
+        assert!(requests.iter().all(|asked| matches!(asked.fate, Fate::Refused(_))));
     }
 
     #[test]

@@ -223,9 +223,9 @@ fn is_conflict(seen: &EntryView) -> bool {
 /// A deleted key is gone at every node, and nobody can bring it back: so it takes two clicks.
 fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen) -> Html {
     let (key, is_possible) = (&seen.key, props.can_replace(seen));
-    let title = match is_possible || !props.can_write {
-        true => format!("Delete {key} at every node"),
-        false => "It has changed since this moment: go back to live first".to_owned(),
+    let (label, title) = match is_possible || !props.can_write {
+        true => ("Delete", format!("Delete {key} at every node")),
+        false => ("Changed", "It has changed since this moment: go back to live to delete it".to_owned()),
     };
     let (ask, on_ask, on_done) =
         (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), choose(doomed, None));
@@ -235,9 +235,9 @@ fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen) -> Html {
     });
     html! {
         <>
-            <Button label="Delete" kind={ButtonKind::Danger} {title}
+            <Button {label} kind={ButtonKind::Danger} {title}
                 disabled={!is_possible} {onclick} testid="live-delete-sure" />
-            <Button label={format!("Keep {key}")} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
+            <Button label={format!("Keep {key}")} icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet}
                 onclick={choose::<()>(doomed, None)} testid="live-delete-keep" />
         </>
     }
