@@ -80,7 +80,9 @@ async fn five_nodes_are_alive_and_what_is_written_in_the_page_reaches_them_all()
     let first = "return document.querySelector('[data-testid=live-member]').dataset.member";
     assert_eq!(browser.script(first, vec![]).await, "n5", "who needs attention stands first");
     browser.text("[data-testid=status-chip]", |text| text.contains("n5 is down")).await;
-    browser.text("[data-testid=live-announcer]", |text| text.contains("down: n5")).await;
+    browser
+        .text("[data-testid=live-announcer]", |text| text.contains("4 of 5 members alive, n5 is down"))
+        .await;
     browser.assert_quiet_console().await;
 }
 

@@ -15,13 +15,14 @@ async fn is_kept(browser: &Browser) {
                 "const done = arguments[0];
                 (async () => {
                     const names = (await caches.keys()).filter((name) => name.startsWith('rumormill '));
-                    const count = names.length ? (await (await caches.open(names[0])).keys()).length : 0;
-                    return navigator.serviceWorker.controller ? count : 0;
-                })().then(done, () => done(0));",
+                    const urls = names.length ? (await (await caches.open(names[0])).keys()).map(({ url }) => url) : [];
+                    const has = (end) => urls.some((url) => url.endsWith(end));
+                    return !!navigator.serviceWorker.controller && ['/', '.css', '.js', '.wasm'].every(has);
+                })().then(done, () => done(false));",
                 vec![],
             )
             .await;
-        (kept.ok()?.as_u64()? > 8).then_some(())
+        kept.ok()?.as_bool()?.then_some(())
     })
     .await;
 }
