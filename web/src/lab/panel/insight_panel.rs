@@ -23,6 +23,8 @@ pub(in crate::lab) fn timers(timers: &Timers) -> Html {
                 { more(timers.doubts_unseen, "more are suspected") }
                 if is_quiet {
                     <li class="muted">{ "Nobody owes it an answer, and it suspects nobody" }</li>
+                } else {
+                    <li class="muted">{ "These times change: confirmations shorten a suspicion, and a node that may be slow waits longer" }</li>
                 }
             </ul>
         </section>
@@ -37,7 +39,7 @@ fn awaited(line: &AwaitedLine) -> Html {
     };
     html! {
         <li><b>{ line.id.as_str() }</b>
-            { format!(" has owed an answer for {}, and is suspected in {}{helped}", seconds(line.since_us), seconds(line.left_us)) }
+            { format!(" has owed an answer for {}, and has {} left to give it{helped}", seconds(line.since_us), seconds(line.left_us)) }
         </li>
     }
 }
@@ -47,9 +49,13 @@ fn doubt(line: &DoubtLine) -> Html {
         0 => String::new(),
         count => format!(", confirmed by {count}"),
     };
+    let left = match line.left_us {
+        0 => "its time is over; this node asks it once more before it counts as down".to_owned(),
+        left_us => format!("it has {} left to deny that", seconds(left_us)),
+    };
     html! {
         <li class="line-doubt"><b>{ line.id.as_str() }</b>
-            { format!(" is suspected{confirmed}: it counts as down in {}, unless it denies that", seconds(line.left_us)) }
+            { format!(" is suspected{confirmed}: {left}") }
         </li>
     }
 }

@@ -67,7 +67,7 @@ pub struct AwaitedLine {
     pub id: NodeId,
     /// For how long.
     pub since_us: u64,
-    /// How long until it is suspected.
+    /// How long it has left to give it.
     pub left_us: u64,
     /// How many were asked to help.
     pub helpers: u32,
@@ -77,7 +77,7 @@ pub struct AwaitedLine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoubtLine {
     pub id: NodeId,
-    /// How long until it counts as down.
+    /// How long it has left to deny it.
     pub left_us: u64,
     /// How many confirm the suspicion.
     pub confirmations: u32,

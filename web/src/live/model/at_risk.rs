@@ -29,7 +29,9 @@ struct Writes {
     last: (Rc<Entries>, u64),
     /// Since when the observed node says that it lacks some of them, on the page's clock.
     lacked_ms: Option<u64>,
-    /// What read otherwise when it had lacked them for long enough. What others change later has nothing to do with them.
+    /// Has it lacked them for long enough?
+    is_overdue: bool,
+    /// What read otherwise when they were first overdue. What others change later has nothing to do with them.
     changed: Option<Vec<(String, Kind)>>,
 }
 
@@ -58,7 +60,7 @@ impl AtRisk {
 
     /// Another run is observed than this one, which read these entries then. What it had says nothing of the next.
     pub fn leave(&mut self, run: &Run, entries: &Rc<Entries>, at_us: u64) {
-        self.runs.values_mut().for_each(|writes| (writes.lacked_ms, writes.changed) = (None, None));
+        self.runs.values_mut().for_each(|writes| (writes.lacked_ms, writes.is_overdue) = (None, false));
         if let Some(writes) = self.runs.get_mut(run) {
             writes.last = (Rc::clone(entries), at_us);
         }
@@ -66,8 +68,10 @@ impl AtRisk {
 
     /// Notes what has changed with the writes that are lacked for too long. The observed node reads these entries.
     pub fn compare(&mut self, entries: &Entries, now_ms: u64) {
-        for writes in self.runs.values_mut().filter(|writes| writes.changed.is_none()) {
-            if writes.lacked_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) >= PATIENCE_MS) {
+        for writes in self.runs.values_mut() {
+            writes.is_overdue =
+                writes.lacked_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) >= PATIENCE_MS);
+            if writes.is_overdue && writes.changed.is_none() {
                 let before = &writes.last.0;
                 let all = before.keys().chain(entries.keys().filter(|at| !before.contains_key(at)));
                 writes.changed = Some(
@@ -107,7 +111,7 @@ impl AtRisk {
             };
             Some((run.clone(), words))
         };
-        self.runs.iter().filter_map(warning).collect()
+        self.runs.iter().filter(|(_, writes)| writes.is_overdue).filter_map(warning).collect()
     }
 }
 
@@ -201,8 +205,9 @@ mod tests {
         assert_eq!(warnings(view, 1, 5_000).concat(), said, "somebody else has deleted that");
         go_on_through(view, "c", Status::Down, 5_000);
         assert!(view.around.at_risk.warnings(view).is_empty(), "c has not been asked");
+        Rc::make_mut(&mut view.entries).remove(&("old".to_owned(), Kind::Register));
         warnings(view, 2, 9_000);
-        assert!(warnings(view, 2, 12_000).concat().starts_with("c lacks"));
+        assert_eq!(warnings(view, 2, 12_000).concat(), said.replacen('b', "c", 1));
         assert!(warnings(view, 3, 13_000).is_empty());
     }
 

@@ -126,6 +126,11 @@ fn sentence(incident: &IncidentView, witness: Option<&NodeId>, now_us: u64) -> S
         ("down", Some("alive")) => {
             format!("{witness} could not reach {who} for {lasted}{why}: a cut or a freeze")
         }
+        ("down", Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
+        // It may have run behind a cut for most of that time.
+        ("down", Some("restarted")) => {
+            format!("{witness} could not reach {who} for {lasted}{why}, then it had restarted")
+        }
         ("suspected", Some("alive")) => format!("{witness} suspected {who} for {lasted}{why}"),
         (_, Some("gone with its node")) => {
             format!("{who} was {state} for {lasted}{why}, until {witness} lost touch with {node}")
@@ -191,15 +196,15 @@ mod tests {
         remembered.incidents[1] = Some(Rc::new(oldest));
         let expected = [
             "c has been down for 2 min (refused)",
-            "d was down for 15 s, then restarted",
-            "a was down for 20 s, then restarted",
+            "a member could not reach d for 15 s, then it had restarted",
+            "a member could not reach a for 20 s, then it had restarted",
         ];
         assert_eq!(said(&remembered), expected);
         remembered.incidents[2] =
             Some(Rc::new(vec![down("a", 81, Some(100), ""), down("b", 20, Some(30), "")]));
         assert_eq!(
             said(&remembered)[3..],
-            ["b was down for 10 s, then restarted"],
+            ["a member could not reach b for 10 s, then it had restarted"],
             "b cannot tell of itself"
         );
         remembered.incidents[0] = Some(Rc::new(vec![down("c", 100, None, "")]));

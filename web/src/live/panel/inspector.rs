@@ -58,7 +58,7 @@ pub(in crate::live) fn inspector(
 /// Since when a member is not alive, why, and what to do.
 fn trouble(row: &MemberRow, view: &View) -> Html {
     let (state, advice) = match row.health {
-        Health::Suspect => ("Suspected", "Unless it answers, it counts as down in a few seconds."),
+        Health::Suspect => ("Suspected", "Unless it answers, it will count as down."),
         Health::Down if row.address.is_none() => {
             ("Down", "It is a page in a browser, which was probably closed.")
         }

@@ -254,7 +254,7 @@ fn verdict(measure: &Measure, band: Option<&Band>, is_over: bool, is_guess: bool
     let after = measure::after(last_us, measure.within_us());
     if informed < of {
         let going = match (measure.ended_ms.is_some(), is_over) {
-            (true, _) => "and then the connection to its writer ended",
+            (true, _) => "and then the page stopped following it",
             (_, true) => "and of the others no time is known",
             (_, false) => "the others are asked every second",
         };

@@ -71,7 +71,7 @@ impl Draft {
 
     /// Another key is typed: its editing begins now.
     fn name(&mut self, key: String, view: &View) {
-        (self.key, self.stood_ms, self.ttl_s) = (key, None, None);
+        (self.key, self.stood_ms, self.ttl_s, self.rounded) = (key, None, None, None);
         self.stood = view.register(&self.meant_key(view)).map(|entry| entry.value.clone());
     }
 
@@ -139,7 +139,7 @@ impl Draft {
                     let reads = now.map_or("is gone.".to_owned(), |now| format!("reads {}", shown(now)));
                     *stood = now.cloned();
                     return Err(format!(
-                        "This key has changed meanwhile. Press Set again to write yours. It {reads}"
+                        "This key has changed meanwhile. Press Set again to write yours. The key {reads}"
                     ));
                 }
                 let value = value_from(content);
@@ -412,6 +412,8 @@ mod tests {
         assert!(draft.ask(&View::default()).is_ok());
         draft.content = "18446744073709551617".to_owned();
         assert!(draft.ask(&View::default()).is_err(), "that is another number");
+        draft.name("other".to_owned(), &View::default());
+        assert!(draft.ask(&View::default()).is_err(), "that is another key");
     }
 
     #[test]
