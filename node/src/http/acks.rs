@@ -2,12 +2,11 @@
 //! say that they have it.
 
 use super::peers;
-use crate::clock::is_of_life;
 use crate::handle::{NodeHandle, Stopped};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use rumormill_api::{Role, SeenView};
-use rumormill_core::{Generation, NodeId, Status, Writer};
+use rumormill_core::{NodeId, Status, Writer};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -50,21 +49,6 @@ pub(super) async fn wait(node: &NodeHandle, wanted: u32) -> Result<u32, Stopped>
         reached += u32::from(has_all);
     }
     Ok(reached)
-}
-
-/// Up to which write this node has all that a run of a node has written.
-pub(super) async fn seen_here(
-    node: &NodeHandle,
-    writer: NodeId,
-    run: Generation,
-) -> Result<SeenView, Stopped> {
-    let asked = Writer { node: writer, generation: run };
-    node.call(move |driver| {
-        let store = driver.engine.state();
-        let of_life = store.writers_of(&asked.node).find(|it| is_of_life(it.generation, asked.generation));
-        SeenView { writes: store.seen_up_to(of_life.unwrap_or(&asked)) }
-    })
-    .await
 }
 
 /// Comes back when another node has all these writes, or if it cannot be asked.

@@ -6,6 +6,7 @@
 
 use super::acks::{self, ACKS_MAX};
 use super::condition::{Known, Wanted, tagged};
+use super::peers;
 use super::problem::{self, Asked, Failure, Named, no_such_key, problem};
 use crate::convert::{Entry, plain};
 use crate::handle::{NodeHandle, SLICE, Stopped};
@@ -331,7 +332,7 @@ async fn seen(
     State(node): State<NodeHandle>,
     Path((writer, generation)): Path<(NodeId, u64)>,
 ) -> Result<Json<SeenView>, Failure> {
-    Ok(Json(acks::seen_here(&node, writer, Generation(generation)).await?))
+    Ok(Json(peers::seen_here(&node, writer, Generation(generation)).await?))
 }
 
 fn listed(value: &exact::Json) -> serde_json::Result<Vec<exact::Json>> {

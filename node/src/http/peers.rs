@@ -3,9 +3,10 @@
 //! the cluster knows. Of what an observer made up it passes on two things only: a configuration, which the member checks,
 //! and a key, which is parsed here first.
 
-use super::{acks, config};
+use super::config;
 use crate::client::{Client, ClientError, query_value};
-use crate::handle::NodeHandle;
+use crate::clock::is_of_life;
+use crate::handle::{NodeHandle, Stopped};
 use crate::trace::is_routine;
 use hyper::Method;
 use rumormill_api::{
@@ -13,7 +14,7 @@ use rumormill_api::{
     SeenView, ServiceList, StatusView, exact,
 };
 use rumormill_core::store::Key;
-use rumormill_core::{Event, Kind, NodeId, TraceEvent, TraceRecord};
+use rumormill_core::{Event, Generation, Kind, NodeId, TraceEvent, TraceRecord, Writer};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -57,7 +58,7 @@ fn shown(value: Result<Value, String>) -> Reply {
 }
 
 async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
-    let stopped = |error: crate::handle::Stopped| error.to_string();
+    let stopped = |error: Stopped| error.to_string();
     Ok(match query {
         PeerQuery::Members => json(&MemberList { members: node.members().await.map_err(stopped)? }),
         PeerQuery::Services => json(&ServiceList { services: node.services().await.map_err(stopped)? }),
@@ -69,7 +70,7 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
         }),
         PeerQuery::ZoneTag => node.zone_tag().into(),
         PeerQuery::Seen { node: writer, generation } => {
-            json(&acks::seen_here(node, writer, generation).await.map_err(stopped)?)
+            json(&seen_here(node, writer, generation).await.map_err(stopped)?)
         }
         PeerQuery::Config => {
             Value::Object(config::configuration(node).await.map_err(|failure| failure.detail())?)
@@ -143,6 +144,21 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
             Ok(json(&arrival(records.iter(), &key, after_us, clock)))
         }
     }
+}
+
+/// Up to which write this node has all that a run of a node has written.
+pub(super) async fn seen_here(
+    node: &NodeHandle,
+    writer: NodeId,
+    run: Generation,
+) -> Result<SeenView, Stopped> {
+    let asked = Writer { node: writer, generation: run };
+    node.call(move |driver| {
+        let store = driver.engine.state();
+        let of_life = store.writers_of(&asked.node).find(|it| is_of_life(it.generation, asked.generation));
+        SeenView { writes: store.seen_up_to(of_life.unwrap_or(&asked)) }
+    })
+    .await
 }
 
 /// What is known of a member's clock, against this node's.
