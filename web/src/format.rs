@@ -1,4 +1,7 @@
-//! Numbers, spans and counts as people read them. Pure text; nothing here knows where it is shown.
+//! Numbers, spans, times of day and counts as people read them. Pure text; nothing here knows where it is shown.
+
+use rumormill_core::Instant;
+use std::cell::Cell;
 
 /// A whole number with its thousands apart: `1,204`.
 pub fn group(number: impl Into<i128>) -> String {
@@ -103,9 +106,73 @@ pub fn after(us: u64) -> String {
     }
 }
 
+/// `a, b and c`.
+pub fn listed(names: &[&str]) -> String {
+    match names {
+        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}
+
+thread_local! {
+    /// How far the times that are shown are ahead of UTC, in minutes; none where they are in UTC because the user wants that.
+    static ZONE: Cell<Option<i32>> = const { Cell::new(None) };
+}
+
+/// Shows times so far ahead of UTC from now on, or in UTC.
+pub fn set_zone(minutes: Option<i32>) {
+    ZONE.set(minutes);
+}
+
+/// Which time of day is shown: `UTC`, or how far that of the user is ahead of it.
+pub fn zone() -> String {
+    match ZONE.get() {
+        None => "UTC".to_owned(),
+        Some(minutes) => {
+            let (sign, minutes) = (if minutes < 0 { '−' } else { '+' }, minutes.abs());
+            let rest = if minutes % 60 == 0 { String::new() } else { format!(":{:02}", minutes % 60) };
+            format!("UTC{sign}{}{rest}", minutes / 60)
+        }
+    }
+}
+
+/// The time of day, to the millisecond.
+pub fn time_of_day(at: Instant) -> String {
+    let ahead_ms = i64::from(ZONE.get().unwrap_or_default()) * 60_000;
+    let ms = (at.as_micros() / 1_000).saturating_add_signed(ahead_ms) % 86_400_000;
+    let (hours, minutes, seconds) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1_000 % 60);
+    format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000)
+}
+
+/// The time of day to the second, and which day that was if it was not today.
+pub fn when(at_us: u64, now_us: u64) -> String {
+    let ahead_us = i64::from(ZONE.get().unwrap_or_default()) * 60_000_000;
+    let day = |us: u64| us.saturating_add_signed(ahead_us) / 86_400_000_000;
+    let mut time = time_of_day(Instant::from_micros(at_us));
+    time.truncate("00:00:00".len());
+    match day(now_us).saturating_sub(day(at_us)) {
+        0 => time,
+        1 => format!("{time} yesterday"),
+        days => format!("{time}, {days} days ago"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_time_of_day_is_of_the_nodes_clock() {
+        let at = Instant::from_micros(86_400_000_000 + 3_723_004_567);
+        assert_eq!((time_of_day(at).as_str(), zone().as_str()), ("01:02:03.004", "UTC"));
+        let local = |minutes| {
+            set_zone(Some(minutes));
+            (time_of_day(at), zone())
+        };
+        assert_eq!(local(540), ("10:02:03.004".into(), "UTC+9".into()));
+        assert_eq!(local(-210), ("21:32:03.004".into(), "UTC−3:30".into()));
+        set_zone(None);
+    }
 
     #[test]
     fn ages_round_to_what_can_be_read() {

@@ -40,7 +40,7 @@ impl Sim {
     }
 
     /// The frames that are remembered, in the order in which they arrived or would have.
-    pub fn landed(&self) -> impl DoubleEndedIterator<Item = &InFlight> {
+    pub fn landed(&self) -> impl DoubleEndedIterator<Item = &InFlight> + ExactSizeIterator {
         self.landed.iter().map(|landed| &landed.flight)
     }
 

@@ -41,7 +41,7 @@ impl Component for Curves {
 
     fn view(&self, _: &Context<Self>) -> Html {
         let queue = self.workers.queue();
-        let cells = [0, 1, 2].map(|plan| cell(queue.outcomes(plan)).filter(|_| queue.is_done()));
+        let cells = [0, 1, 2].map(|plan| queue.is_done().then(|| cell(queue.outcomes(plan)))?);
         let end_us = end_us(cells.iter().flatten());
         let about = match &self.failed {
             Some(why) => format!("The comparison stopped: {why}"),

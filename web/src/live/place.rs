@@ -13,7 +13,7 @@ use super::model::message::Message;
 use super::model::shortcuts::Intent;
 use super::model::state::Revisions;
 use super::model::time::{Time, Turn};
-use super::model::{what_if, words};
+use super::model::what_if;
 use super::panel::connect_bar::{ADDRESS_ID, connect_bar};
 use super::panel::events::first_filter;
 use super::panel::help::help;
@@ -23,6 +23,7 @@ use super::place_acts::{RECENTS_KEY, listen_to_keys};
 use super::session::{Session, Word, clock_ms};
 use super::sharing::{RECORDING, Sharing};
 use super::time_bar::Past;
+use crate::format::set_zone;
 use crate::lab::model::handover::Handover;
 use crate::lab::model::view_kind::ViewKind;
 use crate::share::dialog as share;
@@ -462,7 +463,7 @@ impl Component for Live {
 
     fn view(&self, ctx: &Context<Self>) -> Html {
         let now_ms = clock_ms();
-        words::set_zone((!self.is_utc).then(zone_minutes));
+        set_zone((!self.is_utc).then(zone_minutes));
         let connection = self.session.connection();
         let view = self.session.model().view.borrow();
         let link = ctx.link();

@@ -79,8 +79,14 @@ impl Read {
             if line.is_empty() {
                 continue;
             }
-            if number == 1
-                && let Ok(header) = serde_json::from_slice::<TraceHeader>(line)
+            let is_last = lines.peek().is_none();
+            // A file may break off within a letter. The page reads JSON from text only: from bytes too, it is larger.
+            let whole = line.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+            let breaks_off = is_last && str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
+            if whole.len() < line.len() && !breaks_off {
+                self.damage(format!("line {number}: not saved as UTF-8"));
+            } else if number == 1
+                && let Ok(header) = serde_json::from_str::<TraceHeader>(whole)
             {
                 if header.rumormill_trace > TRACE_VERSION {
                     return Err(format!(
@@ -90,30 +96,30 @@ impl Read {
                     ));
                 }
                 self.header = Some(header);
-                continue;
-            }
-            let is_last = lines.peek().is_none();
-            match serde_json::from_slice(line) {
-                Ok(record) => self.take(record),
-                // Whoever still writes the file has not come to the line's end.
-                Err(error) if is_last && error.is_eof() && !self.records.is_empty() => self.breaks_off = true,
-                Err(_) if str::from_utf8(line).is_err() => {
-                    self.damage(format!("line {number}: not saved as UTF-8"));
-                }
-                Err(error) if error.is_syntax() || error.is_eof() => {
-                    self.damage(format!("line {number}: not JSON from column {} on", error.column()));
-                }
-                // The parser counts lines, too, and there is but one.
-                Err(error) => {
-                    let what = error.to_string().replace(" at line 1 column ", " at column ");
-                    self.damage(format!("line {number}: {what}"));
-                }
+            } else {
+                self.line(number, whole, is_last);
             }
             if self.records.is_empty() && self.damaged >= FOREIGN_LINES {
                 break;
             }
         }
         Ok(())
+    }
+
+    fn line(&mut self, number: u64, line: &str, is_last: bool) {
+        match serde_json::from_str(line) {
+            Ok(record) => self.take(record),
+            // Whoever still writes the file has not come to the line's end.
+            Err(error) if is_last && error.is_eof() && !self.records.is_empty() => self.breaks_off = true,
+            Err(error) if error.is_syntax() || error.is_eof() => {
+                self.damage(format!("line {number}: not JSON from column {} on", error.column()));
+            }
+            // The parser counts lines, too, and there is but one.
+            Err(error) => {
+                let what = error.to_string().replace(" at line 1 column ", " at column ");
+                self.damage(format!("line {number}: {what}"));
+            }
+        }
     }
 
     fn list(&mut self, bytes: &[u8]) {
@@ -160,7 +166,7 @@ impl<'de> Visitor<'de> for List<'_> {
         let mut number = 0u64;
         while let Some(item) = items.next_element::<Box<RawValue>>()? {
             number += 1;
-            match serde_json::from_slice(item.get().as_bytes()) {
+            match serde_json::from_str(item.get()) {
                 Ok(record) => self.0.take(record),
                 Err(error) => self.0.damage(format!("record {number}: {error}")),
             }

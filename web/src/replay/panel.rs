@@ -3,8 +3,7 @@
 use super::file::BYTES_MAX;
 use super::recording::Facts as Recorded;
 use crate::browser::files::{self, Given};
-use crate::format::{group, nodes, seconds};
-use crate::live::model::words;
+use crate::format::{group, nodes, seconds, zone};
 use crate::ui::{Button, ButtonKind, Fact, IconName, Panel, fact_list};
 use rumormill_core::Instant;
 use yew::prelude::*;
@@ -95,14 +94,16 @@ fn facts(recorded: &Recorded) -> Vec<Fact> {
     facts.push(("Events", group(recorded.records)));
     facts.push(("Length", seconds(recorded.span_us)));
     if let Some(time) = time_of_day(recorded, 0) {
-        facts.push(("Times", format!("count from its first event, at {time} {}", words::zone())));
+        facts.push(("Times", format!("count from its first event, at {time} {}", zone())));
     }
     facts
 }
 
 /// What the clocks showed at a moment of a recording, if it is of real nodes.
 pub fn time_of_day(recorded: &Recorded, at_us: u64) -> Option<String> {
-    recorded.first_us.map(|first_us| words::time_of_day(Instant::from_micros(first_us.saturating_add(at_us))))
+    recorded
+        .first_us
+        .map(|first_us| crate::format::time_of_day(Instant::from_micros(first_us.saturating_add(at_us))))
 }
 
 /// The recording in a line.

@@ -1,13 +1,12 @@
 //! What a run or a recording puts on the bar of time: the course of the latest write, branches and the speed.
 
 use crate::browser::element;
-use crate::format::{after, group, hops, seconds};
+use crate::format::{after, group, hops, seconds, zone};
 use crate::lab::model::action::Action;
 use crate::lab::model::pace::{SPEED_MAX, SPEED_MIN, speed_words};
 use crate::lab::model::scrub::{STEP_US, branch_label, forks, value_text};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Branch, Spread};
-use crate::live::model::words::zone;
 use crate::replay::panel::time_of_day;
 use crate::ui::time_bar::{Step, StepButton, TimeBar, mark, scale, slider};
 use crate::ui::{Button, ButtonKind, IconName};

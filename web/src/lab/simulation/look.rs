@@ -12,10 +12,10 @@ use crate::lab::wire::protocol::{
     NodeState, Row, Spread, Text, Totals,
 };
 use crate::ui::sentences::{self, Line, Topic};
+use rumormill_core::ordered::Set;
 use rumormill_core::store::{Entry, Reading};
 use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
 use rumormill_sim::{Latency, NodeView, Sim, Watch};
-use std::collections::BTreeSet;
 
 /// Most highlights of a topic handed over at once, and most of all other records: more than anyone can read.
 const HIGHLIGHTS_MAX: usize = 200;
@@ -161,7 +161,7 @@ fn paths(sim: &Sim, cut: &[Path]) -> Vec<Path> {
 }
 
 fn cut_by_themselves(sim: &Sim) -> Vec<Path> {
-    let ways: BTreeSet<(u32, u32)> = sim.cut_ways().collect();
+    let ways: Set<(u32, u32)> = sim.cut_ways().collect();
     cut_paths(ways.iter().copied(), |from, to| ways.contains(&(from, to))).collect()
 }
 

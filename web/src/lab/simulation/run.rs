@@ -72,7 +72,7 @@ impl Run {
     /// When the oldest message arrived that is remembered, if older ones are forgotten.
     pub(in crate::lab) fn landed_from_us(&self) -> u64 {
         let mut landed = self.sim.landed();
-        let is_full = landed.size_hint().0 >= LANDED_MAX as usize;
+        let is_full = landed.len() >= LANDED_MAX as usize;
         landed.next().filter(|_| is_full).map_or(0, |oldest| oldest.arrives_at.as_micros())
     }
 

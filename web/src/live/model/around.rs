@@ -10,12 +10,13 @@ use crate::live::model::message::{Looked, Message};
 use crate::live::model::remembered::{Remembered, Source};
 use crate::live::model::replay::Gathering;
 use crate::live::model::state::{SeenMember, View};
+use crate::live::model::traces::Traces;
 use rumormill_api::{
-    Command, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
-    SeenView, ServiceList, ServiceView, StatusView,
+    Command, IncidentList, MemberList, MinuteList, PastView, PeerQuery, Reply, Request, SeenView,
+    ServiceList, ServiceView, StatusView,
 };
 use rumormill_core::ordered::{Map, Set};
-use rumormill_core::{Instant, NodeId, Status, TraceEvent, TraceRecord};
+use rumormill_core::{NodeId, Status, TraceRecord};
 use serde_json::Value;
 use std::rc::Rc;
 
@@ -36,9 +37,6 @@ const ARRIVAL_MS: u64 = 1_000;
 
 /// How often a member is asked what it reads under a key, in milliseconds.
 const VERSIONS_MS: u64 = 1_000;
-
-/// A member notes messages for so long after it was asked what happens at it, in milliseconds: the node's `ASKED_SPAN`.
-const NOTED_MS: u64 = 10_000;
 
 /// A write that is not everywhere after so long wants an explanation, in milliseconds: some rounds. A guess.
 const LACKED_MS: u64 = 3_000;
@@ -124,15 +122,8 @@ pub struct Around {
     prepared: Option<(u64, Measure)>,
     waiting: Map<u64, Question>,
     asked_ms: Map<Question, u64>,
-    /// Up to where each member's trace is known, on its clock.
-    traced_us: Map<NodeId, u64>,
-    /// Of those that told their messages: when they were asked the last time, and the stretch that they are in; none if
-    /// they may not have noted messages before that.
-    talked: Map<NodeId, (u64, Option<u64>)>,
-    /// How many stretches have begun.
-    stretches: u64,
-    /// By how much the times of what they say to each other may be wrong at most, in microseconds; none before any told.
-    pub talk_within_us: Option<u64>,
+    /// What is known of the members' traces.
+    pub traces: Traces,
     /// Is the observed node too old to ask members for their messages?
     is_talk_refused: bool,
     /// Is it too old to ask them what they read under a key?
@@ -172,7 +163,7 @@ impl Around {
             let id = member.view.id.clone();
             if wants.events && !member.view.is_self {
                 // What happened before anyone asked is not what happens.
-                self.traced_us.or_insert_with(id.clone(), || view.node_clock_us(now_ms));
+                self.traces.begin(&id, view.node_clock_us(now_ms));
                 let has_talk = wants.talk && !self.is_talk_refused;
                 let question =
                     if has_talk { Question::Talk(id.clone()) } else { Question::Events(id.clone()) };
@@ -198,22 +189,25 @@ impl Around {
     pub fn due_remembered(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
         let Some(status) = &view.status else { return Vec::new() };
         let (own, observed) = (&status.node, (status.node.clone(), status.generation));
-        let mut peers: Vec<_> = view.alive_peers().collect();
-        let oldest = [Source::Oldest, Source::SecondOldest].map(|source| {
-            let at = (0..peers.len()).min_by_key(|at| peers[*at].generation)?;
-            Some((source, &peers.remove(at).id))
-        });
+        let oldest = |but: Option<&NodeId>| {
+            let others = view.alive_peers().filter(|peer| Some(&peer.id) != but);
+            others.min_by_key(|peer| peer.generation).map(|peer| &peer.id)
+        };
+        let first = oldest(None);
+        let witnesses =
+            [(Source::Oldest, first), (Source::SecondOldest, oldest(first)), (Source::Observed, Some(own))];
         let seen = |run: &Run| Question::Seen(observed.clone(), run.clone());
-        let mut due = vec![(Question::ZoneTag, MINUTES_MS)];
-        // Any change of its store may be a write of its own.
-        let is_outdated =
-            self.asked_ms.get(&seen(&observed)).is_none_or(|asked_ms| *asked_ms <= view.moved_ms);
-        due.extend(is_outdated.then(|| (seen(&observed), 0)));
+        // Any change of its store may be a write of its own, and any question may be refused.
+        let has_moved =
+            self.asked_ms.get(&seen(&observed)).is_some_and(|asked_ms| *asked_ms <= view.moved_ms);
+        let mut due =
+            vec![(Question::ZoneTag, MINUTES_MS), (seen(&observed), if has_moved { 0 } else { AGAIN_MS })];
         due.extend(self.at_risk.earlier(&observed).map(|run| (seen(run), SERVICES_MS)));
         // Messages push other events out of the feed sooner than out of the node's memory.
         let wants_earlier = self.remembered.events.is_none() || view.feed.has_forgotten();
         due.extend(wants_earlier.then_some((Question::Earlier, MINUTES_MS)));
-        for (source, id) in oldest.into_iter().flatten().chain([(Source::Observed, own)]) {
+        for (source, id) in witnesses {
+            let Some(id) = id else { continue };
             due.push((
                 Question::Incidents(source, id.clone()),
                 if id == own { SERVICES_MS } else { PATIENCE_MS },
@@ -363,14 +357,14 @@ impl Around {
             Question::Beliefs(member) => self.believe(member, read::<MemberList>(value), now_ms),
             Question::Events(member) => {
                 // Its messages until now are passed over.
-                self.talked.remove(&member);
-                return self.trace(member, read(value).unwrap_or_default());
+                self.traces.miss_talk(&member);
+                return self.traces.trace(member, read(value).unwrap_or_default());
             }
             Question::Talk(member) => match read::<PastView>(value) {
-                Ok(past) => return self.talk(member, past, asked_ms, now_ms),
+                Ok(past) => return self.traces.talk(member, past, asked_ms, now_ms),
                 Err(why) => {
                     // It may have been started again since, and forgotten what it had noted.
-                    self.talked.remove(&member);
+                    self.traces.miss_talk(&member);
                     self.is_talk_refused |= is_too_old(&why);
                 }
             },
@@ -410,7 +404,7 @@ impl Around {
             sought: self.sought.clone(),
             remembered: self.remembered.clone(),
             zone_tag: self.zone_tag.clone(),
-            talk_within_us: self.talk_within_us,
+            traces: self.traces.kept(),
             is_versions_refused: self.is_versions_refused,
             ..Self::default()
         }
@@ -436,12 +430,10 @@ impl Around {
         let (at, view_kind) = match &question {
             Question::Beliefs(member) => (member.clone(), PeerQuery::Members),
             Question::Events(member) => {
-                let after_us = self.traced_us.get(member).copied().unwrap_or_default();
-                (member.clone(), PeerQuery::Trace { after_us })
+                (member.clone(), PeerQuery::Trace { after_us: self.traces.known_us(member) })
             }
             Question::Talk(member) => {
-                let after_us = self.traced_us.get(member).copied().unwrap_or_default();
-                (member.clone(), PeerQuery::Recent { after_us })
+                (member.clone(), PeerQuery::Recent { after_us: self.traces.known_us(member) })
             }
             Question::Versions(member) => {
                 let key = self.sought.as_ref().map(|sought| sought.key.clone()).unwrap_or_default();
@@ -496,59 +488,11 @@ impl Around {
             }
         }
     }
-
-    /// What happened at a member, told on the observed node's clock.
-    fn talk(&mut self, member: NodeId, past: PastView, asked_ms: u64, now_ms: u64) -> Account {
-        let stretch = self.stretch(&member, &past.records, asked_ms, now_ms);
-        let here = |at: Instant| Instant::from_micros(past.here_us(at.as_micros()));
-        self.talk_within_us = self.talk_within_us.max(Some(past.within_us));
-        let account = self.trace(member, past.records.clone());
-        let records = account.records.into_iter();
-        let records = records.map(|record| TraceRecord { at: here(record.at), ..record }).collect();
-        Account { records, stretch, is_here: past.ahead_us.is_some(), ..account }
-    }
-
-    /// The stretch that what a member told of its messages belongs to. It goes on only where nothing can be missing
-    /// since the answer before; what it tells first was noted, if at all, because others asked.
-    fn stretch(
-        &mut self,
-        member: &NodeId,
-        records: &[TraceRecord],
-        asked_ms: u64,
-        now_ms: u64,
-    ) -> Option<u64> {
-        let told = |is_it: fn(&TraceEvent) -> bool| records.iter().any(|record| is_it(&record.event));
-        let is_other_life = told(|event| matches!(event, TraceEvent::Started { .. }));
-        let has_hole = is_cut(records) || told(|event| matches!(event, TraceEvent::Skipped(_)));
-        let before = self.talked.get(member);
-        let before = before.filter(|(before_ms, _)| now_ms.saturating_sub(*before_ms) <= NOTED_MS);
-        let stretch = before.filter(|_| !is_other_life).map(|(_, stretch)| {
-            stretch.filter(|_| !has_hole).unwrap_or_else(|| {
-                self.stretches += 1;
-                self.stretches
-            })
-        });
-        self.talked.insert(member.clone(), (asked_ms, stretch));
-        stretch
-    }
-
-    fn trace(&mut self, member: NodeId, records: Vec<TraceRecord>) -> Account {
-        let untold = is_cut(&records).then(|| member.clone());
-        if let Some(newest) = records.iter().map(|record| record.at.as_micros()).max() {
-            self.traced_us.insert(member, newest);
-        }
-        Account { records, stretch: None, is_here: false, untold }
-    }
 }
 
 /// What is as it was stays what it was.
 fn shared<T: PartialEq>(before: Option<&Rc<T>>, now: T) -> Rc<T> {
     before.filter(|before| ***before == now).map_or_else(|| Rc::new(now), Rc::clone)
-}
-
-/// Were there more than are told at once? It is not known, and so assumed, where there are just as many.
-fn is_cut(records: &[TraceRecord]) -> bool {
-    records.len() >= QUERY_RECORDS_MAX
 }
 
 /// Those that can be asked: active, with an address.

@@ -3,8 +3,8 @@
 use super::*;
 use crate::draw::nodes::News;
 use crate::live::fixtures::{id, member, own, snapshot, status};
-use rumormill_api::MemberView;
-use rumormill_core::{Event, Kind};
+use rumormill_api::{MemberView, QUERY_RECORDS_MAX};
+use rumormill_core::{Event, Instant, Kind, TraceEvent};
 use serde_json::json;
 
 fn view() -> View {

@@ -1,9 +1,9 @@
 //! Writes that a node has confirmed and that may have ended with it. Each run of a node numbers its writes, and every node
 //! knows up to which number it has them. So the page notes how far the observed node has come, and asks the next one. Pure.
 
+use crate::format::listed;
 use crate::live::model::requests::shown;
 use crate::live::model::state::{Entries, View};
-use crate::live::model::way::listed;
 use rumormill_core::ordered::Map;
 use rumormill_core::{Generation, Kind, NodeId, Status};
 use std::rc::Rc;
@@ -209,6 +209,20 @@ mod tests {
         warnings(view, 2, 9_000);
         assert_eq!(warnings(view, 2, 12_000).concat(), said.replacen('b', "c", 1));
         assert!(warnings(view, 3, 13_000).is_empty());
+    }
+
+    #[test]
+    fn a_node_that_did_not_tell_how_many_writes_it_made_is_asked_again() {
+        let view = &mut View::default();
+        view.apply(holding(status("a", 3), own("a"), [("old", 1), ("color", 5), ("port", 5)]), 0);
+        let seen = view.clone();
+        for request in view.around.due_remembered(&seen, Wants::default(), 100) {
+            view.apply(ServerMessage::Answer { id: request.id, reply: Reply::Refused("busy".into()) }, 100);
+        }
+        warnings(view, 3, 2_100);
+        go_on_through(view, "b", Status::Down, 3_000);
+        warnings(view, 1, 3_000);
+        assert_eq!(warnings(view, 1, 6_000).len(), 1);
     }
 
     #[test]

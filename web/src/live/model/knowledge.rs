@@ -79,6 +79,11 @@ pub enum Knowledge {
 }
 
 impl Knowledge {
+    /// Is it known to have what the observed node has?
+    pub fn agrees(self) -> bool {
+        matches!(self, Self::InSync | Self::Itself)
+    }
+
     pub fn words(self) -> String {
         let writes = |count: u64| if count == 1 { "1 write".to_owned() } else { format!("{count} writes") };
         match self {
@@ -133,8 +138,7 @@ impl MemberRow {
     /// The member at its place, as it is drawn.
     pub fn node(&self, at: Point) -> Node {
         // Where nothing in particular is asked about, it is open whether those that said something else know all.
-        let knows_all = matches!(self.knowledge, Knowledge::InSync | Knowledge::Itself);
-        let news = self.has.unwrap_or(if knows_all { News::Lacks } else { News::Unknown });
+        let news = self.has.unwrap_or(if self.knowledge.agrees() { News::Lacks } else { News::Unknown });
         Node { at, state: self.health.into(), news }
     }
 }
@@ -194,8 +198,7 @@ pub fn spread(rows: &[MemberRow]) -> Spread {
     // Nobody can say what a suspected one holds.
     let active = rows.iter().filter(|row| row.health.is_active() && row.health != Health::Suspect);
     let of = active.clone().count();
-    let informed =
-        active.filter(|row| matches!(row.knowledge, Knowledge::InSync | Knowledge::Itself)).count();
+    let informed = active.filter(|row| row.knowledge.agrees()).count();
     match (of, informed) {
         (0, _) => Spread::Unknown,
         _ if informed == of => Spread::Converged { of },
@@ -223,8 +226,7 @@ fn own_view_kind(status: &rumormill_api::StatusView) -> (u32, u32) {
 
 /// Who needs attention comes first; among those that are well, who does not know everything yet.
 fn rank(row: &MemberRow) -> (Health, bool) {
-    let knows = matches!(row.knowledge, Knowledge::InSync | Knowledge::Itself);
-    (row.health, row.health == Health::Alive && knows)
+    (row.health, row.health == Health::Alive && row.knowledge.agrees())
 }
 
 fn knowledge(member: &SeenMember, view: &View) -> Knowledge {

@@ -18,6 +18,7 @@ pub mod requests;
 pub mod shortcuts;
 pub mod state;
 pub mod time;
+pub mod traces;
 pub mod way;
 pub mod what_if;
 pub mod words;

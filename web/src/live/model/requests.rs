@@ -67,14 +67,8 @@ impl Requests {
         let waiting = self.asked.iter_mut().find(|asked| asked.id == id && asked.fate == Fate::Pending);
         if let Some(asked) = waiting {
             let took_ms = now_ms.saturating_sub(asked.at_ms);
-            let is_still_there = |entry: &EntryView| match (&asked.ask, entry.value.as_array()) {
-                (Command::Remove { element, .. }, Some(elements)) => elements.contains(element),
-                _ => false,
-            };
             asked.fate = match outcome {
-                Reply::Done(entry) if is_still_there(&entry) => {
-                    Fate::Refused(format!("it is still there. {ROUNDED}"))
-                }
+                Reply::Done(entry) if let Some(why) = not_removed(&asked.ask, &entry) => Fate::Refused(why),
                 Reply::Done(entry) => Fate::Done { entry, took_ms },
                 Reply::Gone { changed } => Fate::Gone { changed, took_ms },
                 Reply::Shown(_) => Fate::Refused("the node answered something else".to_owned()),
@@ -99,11 +93,13 @@ impl Requests {
     pub fn iter(&self) -> impl Iterator<Item = &Asked> {
         self.asked.iter()
     }
+}
 
-    #[cfg(test)]
-    pub fn is_pending(&self) -> bool {
-        self.asked.iter().any(|asked| asked.fate == Fate::Pending)
-    }
+/// Why an element is still in the set from which it was to be taken, if it is.
+fn not_removed(ask: &Command, entry: &EntryView) -> Option<String> {
+    let Command::Remove { element, .. } = ask else { return None };
+    let why = if may_be_rounded(element) { ROUNDED } else { "" };
+    entry.value.as_array()?.contains(element).then(|| format!("it is still there. {why}"))
 }
 
 /// What a person typed as a value: JSON if it reads as such, else the text itself.
@@ -186,7 +182,7 @@ mod tests {
         let second = requests.ask(increment(), 110).id;
         requests.answer(second, Reply::Refused("no".to_owned()), 120);
         requests.answer(99, Reply::Done(entry()), 120);
-        assert!(requests.is_pending());
+        assert!(requests.iter().any(|asked| asked.fate == Fate::Pending));
         requests.answer(first, Reply::Done(entry()), 130);
         let fates: Vec<_> = requests.iter().map(|asked| asked.fate.clone()).collect();
         assert_eq!(fates, [Fate::Refused("no".to_owned()), Fate::Done { entry: entry(), took_ms: 30 }]);
@@ -203,11 +199,17 @@ mod tests {
 
     #[test]
     fn an_element_that_stays_was_not_taken_out() {
-        let (mut requests, element) = (Requests::default(), value_from("12345678901234567890123"));
-        let set = EntryView { kind: Kind::Set, value: json!([element]), ..entry() };
-        let id = requests.ask(Command::Remove { key: set.key.clone(), element }, 0).id;
-        requests.answer(id, Reply::Done(set), 1);
-        assert!(requests.iter().all(|asked| matches!(asked.fate, Fate::Refused(_))));
+        let why = |typed| {
+            let (mut requests, element) = (Requests::default(), value_from(typed));
+            let set = EntryView { kind: Kind::Set, value: json!([element]), ..entry() };
+            let id = requests.ask(Command::Remove { key: set.key.clone(), element }, 0).id;
+            requests.answer(id, Reply::Done(set), 1);
+            let Some(Fate::Refused(why)) = requests.iter().next().map(|asked| asked.fate.clone()) else {
+                panic!("{requests:?}")
+            };
+            why
+        };
+        assert!(why("12345678901234567890123").contains(ROUNDED) && !why("tea").contains(ROUNDED));
     }
 
     #[test]

@@ -334,6 +334,7 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{entry, id, member, own, snapshot, status, update};
     use crate::live::model::flash::flashes_before;
+    use crate::live::model::requests::Fate;
     use rumormill_api::{Command, Totals};
     use rumormill_core::{Cause, Event, Generation, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
@@ -412,7 +413,7 @@ mod tests {
         assert_eq!((view.members.len(), view.entries.len()), (2, 1));
         assert_eq!(view.age_ms(61_000), Some(60_000));
         view.apply(ServerMessage::Answer { id: request.id, reply: Reply::Refused(String::new()) }, 2_000);
-        assert!(!view.requests.is_pending());
+        assert!(view.requests.iter().map(|asked| &asked.fate).eq([&Fate::Unknown]));
     }
 
     #[test]
@@ -443,7 +444,7 @@ mod tests {
         view.requests.ask(Command::Increment { key: "c".to_owned(), by: 1 }, 1_100);
         let reborn = StatusView { generation: Generation(8), ..sending(1_000) };
         view.apply(snapshot(6_000_000, reborn, vec![own("a")]), 2_000);
-        assert!(!view.requests.is_pending());
+        assert!(view.requests.iter().map(|asked| &asked.fate).eq([&Fate::Unknown]));
         assert_eq!(view.rates.seconds().flatten().count(), 0);
     }
 

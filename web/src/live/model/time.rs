@@ -1,9 +1,8 @@
 //! Which moment Live shows: the present, one that stands still, or one that goes on behind the present. Pure, and in
 //! microseconds of the observed node's clock.
 
-use crate::format::{age, counted};
+use crate::format::{age, counted, time_of_day};
 use crate::live::model::history::Step;
-use crate::live::model::words;
 use rumormill_core::Instant;
 
 /// Lengths of the bar's scale, so that it does not creep while time passes.
@@ -69,7 +68,7 @@ impl Time {
     /// What the bar says: the time of day, and how that stands to the present. So many events came in since.
     pub fn words(self, now_us: u64, events: u64, is_current: bool) -> (String, String) {
         let at_us = self.at_us(now_us).unwrap_or(now_us);
-        let day = words::time_of_day(Instant::from_micros(at_us));
+        let day = time_of_day(Instant::from_micros(at_us));
         let behind = age(now_us.saturating_sub(at_us) / 1_000);
         let count = usize::try_from(events).unwrap_or(usize::MAX);
         let events = counted(count, "event", "events");

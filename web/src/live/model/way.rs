@@ -1,7 +1,7 @@
 //! The way of the page's latest write, in words: who had it from whom, and of whoever lacks it, why, as far as that is
 //! known. It derives and words; it asks nobody.
 
-use crate::format::counted;
+use crate::format::{counted, listed};
 use crate::live::model::holders::is_in_sync;
 use crate::live::model::measure::after;
 use crate::live::model::measure::{Arrival, Measure};
@@ -36,14 +36,6 @@ pub(in crate::live) fn way(measure: &Measure) -> String {
         tellers.extend(told);
     }
     format!("{}.", parts.join("; "))
-}
-
-/// `a`, `a and b`, `a, b and c`.
-pub(in crate::live) fn listed(names: &[&str]) -> String {
-    match names {
-        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
-        _ => names.concat(),
-    }
 }
 
 /// What is known of one member and the write, as a sentence.

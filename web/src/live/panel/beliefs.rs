@@ -1,11 +1,10 @@
 //! The matrix of beliefs: a row for each member that is asked, a column for each member that anyone knows; a mark says
 //! for what the one holds the other. Where rows differ, the members do not agree, and that is said in words.
 
-use crate::format::{age, counted};
+use crate::format::{age, counted, listed};
 use crate::live::model::around::{Belief, asked, unasked};
 use crate::live::model::knowledge::Health;
 use crate::live::model::state::View;
-use crate::live::model::way::listed;
 use crate::live::picture::legend::{health_mark, mark_of, of_members};
 use crate::live::session::Model;
 use rumormill_core::ordered::{Map, Set};

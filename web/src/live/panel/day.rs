@@ -1,10 +1,9 @@
 //! The bar of time for hours: how many members were up at the end of each minute that nodes remember, and where incidents began. Of those
 //! minutes only counts are known, so the slider tells them and leaves the rest of the page as it is.
 
-use crate::format::{bytes, counted};
+use crate::format::{bytes, counted, when};
 use crate::live::course::{self, curve};
 use crate::live::model::time::percent;
-use crate::live::model::words;
 use crate::live::session::Model;
 use crate::ui::time_bar::{mark, slider};
 use rumormill_api::MinuteView;
@@ -35,7 +34,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
     let nearest = minutes.min_by_key(|minute| minute.until_us.abs_diff(at_us));
     let mut said = match nearest.filter(|minute| minute.until_us.abs_diff(at_us) <= 2 * MINUTE_US) {
         Some(minute) => sentence(minute, now_us),
-        None => format!("No minute around {} is remembered.", words::when(at_us, now_us)),
+        None => format!("No minute around {} is remembered.", when(at_us, now_us)),
     };
     let incidents = view.around.remembered.incidents();
     // A step of the slider may be several minutes under a finger.
@@ -45,7 +44,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
         said += &format!(
             " {} near it, the nearest at {}: {}.",
             counted(near.count(), "incident", "incidents"),
-            words::when(nearest.since_us, now_us),
+            when(nearest.since_us, now_us),
             view.around.remembered.sentence(nearest, now_us)
         );
     }
@@ -67,7 +66,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
 fn sentence(minute: &MinuteView, now_us: u64) -> String {
     format!(
         "The minute until {}: {} up at its end, {} new to the node, {} sent, {}.",
-        words::when(minute.until_us, now_us),
+        when(minute.until_us, now_us),
         counted(minute.members_active as usize, "member", "members"),
         counted(minute.writes as usize, "write", "writes"),
         bytes(minute.sent_bytes),

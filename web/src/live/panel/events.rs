@@ -1,12 +1,12 @@
 //! What happens at the observed node, as it happens: filter, search, pause, and a message to look at. It shows lines; the
 //! feed keeps them.
 
-use crate::format::{age, counted, group};
+use crate::format::{age, counted, group, listed, time_of_day, when};
 use crate::live::model::feed::{Feed, LINES_MAX, Line, What};
 use crate::live::model::message::Message;
 use crate::live::model::state::View;
 use crate::live::model::time::Turn;
-use crate::live::model::{remembered, way::listed, words};
+use crate::live::model::{remembered, words};
 use crate::live::panel::message_panel::message;
 use crate::live::place::{Live, Msg};
 use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
@@ -102,7 +102,7 @@ fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     let mut witnesses: Vec<&str> = remembered.witnesses.iter().flatten().map(NodeId::as_str).collect();
     witnesses.dedup();
     let lines = all.iter().zip(0..).filter_map(|(incident, key)| {
-        let (time, text) = (words::when(incident.since_us, now_us), remembered.sentence(incident, now_us));
+        let (time, text) = (when(incident.since_us, now_us), remembered.sentence(incident, now_us));
         let kind = if remembered::is_open(incident) { "ongoing" } else { "over" };
         filter.finds(&text).then(|| row(key, kind, time, text, None))
     });
@@ -120,7 +120,7 @@ fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
 
 fn paused_words(feed: &Feed, behind: u64) -> String {
     let newest = feed.lines().rev().find_map(|line| line.record());
-    let at = newest.map(|record| format!(" at {}", words::time_of_day(record.at))).unwrap_or_default();
+    let at = newest.map(|record| format!(" at {}", time_of_day(record.at))).unwrap_or_default();
     format!("Paused{at}, {} behind", counted(behind as usize, "event", "events"))
 }
 
@@ -152,7 +152,7 @@ fn line_row(line: &Line, count: u32, on_message: &Callback<Option<Message>>) -> 
     let Some(record) = line.record() else { return row(line.number, "break", String::new(), text, None) };
     let text = if count > 1 { format!("{text} · {count} times") } else { text };
     let inspect = Message::of(record).map(|message| on_message.reform(move |_| Some(message.clone())));
-    row(line.number, sentences::topic(&record.event).as_str(), words::time_of_day(record.at), text, inspect)
+    row(line.number, sentences::topic(&record.event).as_str(), time_of_day(record.at), text, inspect)
 }
 
 #[cfg(test)]

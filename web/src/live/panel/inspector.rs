@@ -1,6 +1,6 @@
 //! Everything that is known of one member, and the way to see the cluster as it does. It shows facts and derives none.
 
-use crate::format::{age, bytes, counted, group};
+use crate::format::{age, bytes, counted, group, time_of_day, when};
 use crate::live::model::knowledge::{self, Health, MemberRow};
 use crate::live::model::measure::Measure;
 use crate::live::model::requests::shown_key;
@@ -72,7 +72,7 @@ fn trouble(row: &MemberRow, view: &View) -> Html {
     let incident = view.around.remembered.of_member(&row.id);
     let since = incident.as_ref().map(|incident| {
         let at_least = if incident.began_earlier { " at least" } else { "" };
-        format!("{at_least} since {}", words::when(incident.since_us, view.told_at().0))
+        format!("{at_least} since {}", when(incident.since_us, view.told_at().0))
     });
     let why = match incident.filter(|incident| !incident.reason.is_empty()) {
         _ if row.health == Health::Left => String::new(),
@@ -91,7 +91,7 @@ fn trouble(row: &MemberRow, view: &View) -> Html {
 
 /// When a write was made, in words, once that is known.
 pub(in crate::live) fn wrote_at(measure: &Measure) -> String {
-    let at = |us| format!(" at {}", words::time_of_day(Instant::from_micros(us)));
+    let at = |us| format!(" at {}", time_of_day(Instant::from_micros(us)));
     measure.wrote_us.map(at).unwrap_or_default()
 }
 

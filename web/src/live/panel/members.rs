@@ -92,7 +92,7 @@ fn knows(row: &MemberRow) -> Html {
         return "–".into();
     }
     // Who agrees that nothing stands under a key lacks nothing.
-    let agrees = matches!(row.knowledge, Knowledge::InSync | Knowledge::Itself);
+    let agrees = row.knowledge.agrees();
     html! {
         <>
             if let Some(has) = row.has.filter(|has| *has != News::Lacks || !agrees) {

@@ -162,9 +162,8 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
     let tone = |good| if unwell.is_empty() { good } else { Tone::Warn };
     // They are asked each second: until then nobody can say how many have a write.
     let is_in_time = |row: &MemberRow| match row.knowledge {
-        Knowledge::Itself | Knowledge::InSync => true,
         Knowledge::Outdated => row.report_age_ms <= Some(REPORT_DUE_MS),
-        _ => false,
+        other => other.agrees(),
     };
     match knowledge::spread(rows) {
         Spread::Unknown => (format!("Live{unwell}").into(), tone(Tone::Good)),

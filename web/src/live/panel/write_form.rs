@@ -92,9 +92,8 @@ impl Draft {
     fn slip(&self, view: &View) -> Option<String> {
         let entry = view.register(&self.meant_key(view)).filter(|entry| entry.kind == Kind::Register)?;
         let was_json = self.verb == Verb::Set && (entry.value.is_object() || entry.value.is_array());
-        let why = serde_json::from_str::<Value>(&self.content)
-            .err()
-            .filter(|_| was_json && is_like_json(&self.content))?;
+        let json = Some(&self.content).filter(|content| was_json && is_like_json(content))?;
+        let why = serde_json::from_str::<Value>(json).err()?;
         Some(format!("This is not valid JSON: {why}. To store a text, write it as a JSON text in quotes."))
     }
 

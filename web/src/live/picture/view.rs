@@ -314,7 +314,7 @@ fn unknown_words(view: &View, lanes: &Lanes, from_all: bool) -> String {
     let mut sentences = Vec::new();
     if from_all {
         sentences.push("Members are asked every two seconds, so theirs come later.".to_owned());
-        if let Some(within_us) = view.around.talk_within_us {
+        if let Some(within_us) = view.around.traces.talk_within_us {
             let within = span(within_us);
             sentences.push(format!("Clocks are compared: a slant may be off by {within}."));
         }
