@@ -10,6 +10,8 @@ use yew::{Callback, NodeRef};
 #[derive(Debug, Default)]
 pub struct Painter {
     canvas: Option<Canvas>,
+    /// What it shows, and whether in the dark.
+    painted: (Vec<Layer>, bool),
     is_resized: Rc<Cell<bool>>,
     _watch: Option<Resized>,
 }
@@ -26,22 +28,26 @@ impl Painter {
             flag.set(true);
             on_resize.iter().for_each(|on_resize| on_resize.emit(()));
         });
-        *self = Self { canvas: Canvas::attach(node), is_resized, _watch };
+        *self = Self { canvas: Canvas::attach(node), painted: Default::default(), is_resized, _watch };
     }
 
     /// Call before painting. True if the canvas is new or has another size: then it is blank.
     pub fn fit(&mut self) -> bool {
-        self.is_resized.take() && self.canvas.as_mut().map(Canvas::fit).is_some()
+        let is_blank = self.is_resized.take() && self.canvas.as_mut().map(Canvas::fit).is_some();
+        self.painted.0.retain(|_| !is_blank);
+        is_blank
     }
 
     pub fn size(&self) -> (f32, f32) {
         self.canvas.as_ref().map_or((1.0, 1.0), Canvas::size)
     }
 
-    /// Paints the layers in order, after clearing what was there.
-    pub fn paint(&mut self, layers: &[Layer], is_dark: bool) {
-        if let Some(canvas) = &mut self.canvas {
-            paint(canvas, layers, Palette::of(is_dark));
+    /// Paints the layers in order in place of what was there, unless that is the same.
+    pub fn paint(&mut self, layers: Vec<Layer>, is_dark: bool) {
+        let wanted = (layers, is_dark);
+        if let Some(canvas) = self.canvas.as_mut().filter(|_| self.painted != wanted) {
+            paint(canvas, &wanted.0, Palette::of(is_dark));
+            self.painted = wanted;
         }
     }
 }

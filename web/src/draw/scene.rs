@@ -30,8 +30,9 @@ pub enum Hit {
 }
 
 impl Scene {
-    /// The lowest layer first; all lie above the figure's own.
-    pub fn layers(&self, figure: &Figure) -> Vec<Layer> {
+    /// What passes between the nodes, then the nodes, which change far less often. The lowest layer comes first; all lie above
+    /// the figure's own.
+    pub fn layers(&self, figure: &Figure) -> [Vec<Layer>; 2] {
         let Figure { layout, cluster, .. } = figure;
         let radius = layout.node_radius;
         let circle = |color, width, radius, at: Option<Point>| {
@@ -47,22 +48,21 @@ impl Scene {
         let inspected =
             self.inspected.and_then(|_| self.messages.iter().find(|(id, _)| *id == self.inspected));
         let inspected = inspected.map(|(_, message)| message.at());
-        let mut layers = vec![
+        let mut between = vec![
             layer(Color::Focus, 0.55, Ink::Stroke(1.25), Shapes::Lines(links)),
             layer(Color::Fresh, 1.0, Ink::Stroke(2.5), Shapes::Lines(arrows)),
             circle(Color::Focus, 1.75, nodes::message_size(radius) + 4.0, inspected),
         ];
-        layers.extend(nodes::messages(
+        between.extend(nodes::messages(
             self.messages.iter().map(|(_, message)| *message),
             radius,
             !self.is_still,
         ));
-        layers.extend(nodes::nodes(&self.nodes, radius));
+        let mut layers = nodes::nodes(&self.nodes, radius);
         let [observer, selected] = [cluster.observer, self.selected].map(|node| layout.place(node?));
         layers.push(circle(Color::Alive, 1.5, radius + 4.5, observer));
         layers.push(circle(Color::Focus, 2.0, radius + if observer.is_some() { 7.0 } else { 4.5 }, selected));
-        layers.retain(|layer| !layer.shapes.is_empty());
-        layers
+        [between, layers]
     }
 
     /// A node's own shape comes first, then messages, then `slack` pixels around nodes.

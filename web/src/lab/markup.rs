@@ -134,7 +134,7 @@ impl Lab {
         html! {
             <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_places())}
                 caption={view.caption(self.stage.rows()).map(AttrValue::from)} options={super::panel::view_options::options(view, on)}
-                selection={selection(view)} back={self.stage.back.clone()} front={self.stage.front.clone()} {table}
+                selection={selection(view)} sheets={self.stage.sheets.clone()} {table}
                 on_pointer={ctx.link().callback(Msg::Pointer)} />
         }
     }

@@ -109,7 +109,7 @@ impl Live {
         let link = ctx.link();
         let beside = |what| link.callback(move |_: MouseEvent| Msg::Beside(what));
         let around = &self.shown_model().view.borrow().around;
-        let open = around.remembered.incidents().into_iter().filter(remembered::is_open).count();
+        let open = around.remembered.troubles().iter().filter(|it| remembered::is_open(it.first())).count();
         let failing =
             around.services.iter().flat_map(|all| all.iter()).filter(|it| it.health != Health::Up).count();
         html! {

@@ -3,6 +3,7 @@
 //! [`super::dial::fallback`].
 
 use super::dial::address::NodeAddress;
+use super::model::knowledge::minority;
 use super::model::state::View;
 use super::model::time::Time;
 use super::panel::status;
@@ -15,7 +16,7 @@ use crate::{
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
-/// How long the notice of another observed node lies over the picture, in microseconds.
+/// How long the notice of another observed node stays, in microseconds.
 const MOVED_FOR_US: u64 = 15_000_000;
 
 impl Live {
@@ -45,7 +46,10 @@ impl Live {
             let onclose = link.callback(move |()| Msg::AcceptLoss(run.clone()));
             notice("Writes may be lost".into(), words, "live-at-risk", onclose)
         });
-        html! { <div class="live-trouble">{ trouble }{ cluster }{ moved }{ unmade }{ for at_risk }</div> }
+        let minority = minority(view).filter(|_| !self.knows_minority).map(|(title, words)| {
+            notice(title, words, "live-minority", link.callback(|()| Msg::AcceptMinority))
+        });
+        html! { <div class="live-trouble">{ trouble }{ cluster }{ moved }{ minority }{ unmade }{ for at_risk }</div> }
     }
 
     /// The members and where the page reaches them: where it did before, or else where other nodes do.

@@ -8,6 +8,7 @@ use super::layout::welcome;
 use super::member::{self, Tab};
 use super::model::around::Wants;
 use super::model::at_risk::Run;
+use super::model::knowledge::minority;
 use super::model::link::Link;
 use super::model::message::Message;
 use super::model::shortcuts::Intent;
@@ -131,6 +132,8 @@ pub enum Msg {
     LetIn,
     /// It is known that the cluster is another one.
     AcceptCluster,
+    /// It is known that the observed node reaches few.
+    AcceptMinority,
     /// It is known that writes of this run may be lost.
     AcceptLoss(Run),
     /// Look at this member; none looks at the observed node.
@@ -247,6 +250,8 @@ pub struct Live {
     pub(super) fallback: Fallback,
     /// The node that fell silent, while it is to be said that another one is observed; and since when, by that one's clock.
     pub(super) moved_from: Option<(NodeId, u64)>,
+    /// Has the user read that the observed node reaches few?
+    pub(super) knows_minority: bool,
     /// The address that was observed until the user chose another member: if that one does not let the page in, it goes
     /// back.
     pub(super) back_to: Option<String>,
@@ -307,6 +312,7 @@ impl Component for Live {
             steps: false,
             fallback: Fallback::default(),
             moved_from: None,
+            knows_minority: false,
             back_to: None,
             reached: ordered::Map::new(),
             is_dialling: false,
@@ -384,6 +390,7 @@ impl Component for Live {
                 }
             }
             Msg::AcceptCluster => self.session.accept_cluster(),
+            Msg::AcceptMinority => self.knows_minority = true,
             Msg::AcceptLoss(run) => self.session.model().view.borrow_mut().around.at_risk.dismiss(&run),
             Msg::Select(node) => {
                 self.beside = if node.is_some() { Beside::Member } else { Beside::Keys };
@@ -530,6 +537,7 @@ impl Live {
         }
         self.go_back(ctx);
         self.go_on(ctx);
+        self.knows_minority = self.knows_minority && minority(&self.session.model().view.borrow()).is_some();
         if let Time::Behind(_) = self.time {
             self.is_dirty |= self.set_time(self.time);
         }

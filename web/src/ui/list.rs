@@ -61,7 +61,7 @@ impl List {
 
     fn framed(&self, caption: &'static str, columns: Vec<Column>, rows: Vec<Html>, left: usize) -> Html {
         if rows.is_empty() {
-            let title = format!("No name has “{}” in it", self.state.0);
+            let title = format!("Nothing has “{}” in it", self.state.0);
             return html! { <Empty {title}><p>{ "Search for less to see more." }</p></Empty> };
         }
         let state = self.state.clone();

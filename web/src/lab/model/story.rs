@@ -163,7 +163,7 @@ const SCENES: &[Scene] = &[
         is_over: |view| view.spread.informed >= 24,
         during: "n00 sets the drink to tea, and counts a visit.",
         result: |_, _| {
-            "The right half knows that the drink is tea, and counts one visit. The left half hears nothing of it.".into()
+            "n00 has set the drink to tea and counted a visit. Its half knows that and is green. The other half hears nothing.".into()
         },
         ..CUT
     },
@@ -174,7 +174,7 @@ const SCENES: &[Scene] = &[
         is_over: |view| view.spread.informed >= 25,
         during: "n25 sets the drink to coffee, and counts a visit. Green shows who has this latest write.",
         result: |_, _| {
-            "The left half says coffee, the right half still says tea, and each has counted one visit. They disagree.".into()
+            "The green half says coffee, the hollow half still says tea, and each has counted one visit. Click a node to see its data.".into()
         },
         ..CUT
     },
@@ -243,7 +243,7 @@ pub enum Move {
     /// Goes to a step, counted from 1.
     To(u8),
     Next,
-    /// Puts it away. The run stays.
+    /// Puts it away. The run stays, unless it has the strategy that the story only shows to advise against it.
     Close,
 }
 
@@ -299,8 +299,13 @@ impl View {
                 (scene + 1, SCENES[scene].strategy == SCENES[scene + 1].strategy)
             }
             (Move::Next, _) => return Vec::new(),
-            (Move::Close, _) => {
+            (Move::Close, story) => {
                 self.story = None;
+                if story
+                    .is_some_and(|it| it.phase != Phase::Left && SCENES[it.scene].strategy != FIRST.strategy)
+                {
+                    return self.act(Action::Preset(presets::all()[0].name.into()));
+                }
                 return Vec::new();
             }
         };

@@ -54,6 +54,8 @@ fn what_the_story_says_happens_in_its_run() {
     assert!(took_us(&pair.view) < before_us && pair.view.branches.len() == 2);
     go(pair, Move::Next);
     assert!(took_us(&pair.view) > 2_000_000 && pair.view.story_step() == Some(STEPS));
+    pair.act(Action::Story(Move::Close));
+    assert_eq!(pair.view.setup.strategy, Strategy::Hybrid, "one goes on with what nodes do");
 }
 
 #[test]

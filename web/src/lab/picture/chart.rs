@@ -104,12 +104,14 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
     };
     let mut names: Vec<(Point, String)> = Vec::new();
     let mut free_from = f32::NEG_INFINITY;
-    for (at_us, operation) in shown() {
-        let text = name(operation, &called);
+    for together in chart.series.operations().chunk_by(|a, b| a.0 == b.0) {
+        let (at_us, operation) = &together[0];
+        let more = if together.len() > 1 { format!(" +{}", together.len() - 1) } else { String::new() };
+        let text = name(operation, &called) + &more;
         let x = plot.at(*at_us, 0.0).x;
         // A little more than a letter of the font takes.
         let width = text.len() as f32 * 6.5;
-        if x >= free_from && x + width < plot.right + EDGE {
+        if *at_us <= plot.end_us && x >= free_from && x + width < plot.right + EDGE {
             free_from = x + width + 6.0;
             names.push((Point::new(x - 1.0, plot.top - 9.0), text));
         }

@@ -22,7 +22,7 @@ fn figure(layout: &Layout) -> Figure {
 }
 
 fn shown(layout: &Layout, frame: &Frame, now_us: u64) -> Vec<Layer> {
-    scene(layout, frame, None, false, now_us).layers(&figure(layout))
+    scene(layout, frame, None, false, now_us).layers(&figure(layout)).concat()
 }
 
 /// All circles and crosses of a colour.
@@ -46,7 +46,7 @@ fn each_state_has_its_colour_and_shape() {
     assert_eq!(places(&layers, Color::Alive), [layout.nodes[0], layout.nodes[4]]);
     assert_eq!(places(&layers, Color::Fresh), [layout.nodes[1]]);
     assert_eq!(places(&layers, Color::Left), [layout.nodes[3]]);
-    let down = layers.iter().find(|layer| layer.color == Color::Down).expect("one node is down");
+    let down = layers.iter().rfind(|layer| layer.color == Color::Down).expect("one node is down");
     assert!(matches!(&down.shapes, Shapes::Crosses(_, places) if *places == [layout.nodes[2]]));
     let is_joining = |layer: &&Layer| layer.color == Color::Alive && matches!(layer.ink, Ink::Dashed(_));
     let joining = layers.iter().find(is_joining).expect("one node joins");
@@ -88,7 +88,7 @@ fn messages_of_nodes_that_are_not_there_are_left_out() {
 fn nothing_travels_for_those_who_want_it_still() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![flight(0, 2, true, false), flight(1, 3, false, false)]);
-    let at = |now_us| scene(&layout, &frame, None, true, now_us).layers(&figure(&layout));
+    let at = |now_us| scene(&layout, &frame, None, true, now_us).layers(&figure(&layout)).concat();
     assert_eq!(at(1_001), at(1_090));
     assert!(!places(&at(1_001), Color::Talk).is_empty());
 }
@@ -112,7 +112,7 @@ fn beliefs_take_the_place_of_the_truth() {
     let layout = Layout::ring(3, 400.0, 400.0);
     let frame = frame(&[UP, UP, DOWN], vec![]);
     let beliefs = [Some(Status::Alive), None, Some(Status::Alive)];
-    let layers = scene(&layout, &frame, Some(&beliefs), false, 0).layers(&figure(&layout));
+    let layers = scene(&layout, &frame, Some(&beliefs), false, 0).layers(&figure(&layout)).concat();
     assert_eq!(places(&layers, Color::Alive), [layout.nodes[0], layout.nodes[2]]);
     assert_eq!(places(&layers, Color::Left), [layout.nodes[1]]);
 }
@@ -158,7 +158,7 @@ fn the_selection_shows_its_links() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![]);
     let scene = Scene { selected: Some(1), linked: vec![0, 3, 77], ..scene(&layout, &frame, None, false, 0) };
-    let layers = scene.layers(&figure(&layout));
+    let layers = scene.layers(&figure(&layout)).concat();
     let lines = layers.iter().find_map(|layer| match &layer.shapes {
         Shapes::Lines(lines) => Some(lines.len()),
         _ => None,

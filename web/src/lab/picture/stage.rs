@@ -15,14 +15,12 @@ use yew::NodeRef;
 
 #[derive(Debug, Default)]
 pub struct Stage {
-    /// Edges, names and cuts.
-    pub back: NodeRef,
-    /// Nodes and messages.
-    pub front: NodeRef,
+    /// The canvases of the picture, the lowest first: edges, names and cuts; messages; nodes. Each is painted only when it
+    /// changes: a thousand nodes take most of a frame where there is no graphics card.
+    pub sheets: [NodeRef; 3],
     /// The course of the run, in the time bar.
     pub chart: NodeRef,
-    back_painter: Painter,
-    front_painter: Painter,
+    painters: [Painter; 3],
     chart_painter: Painter,
     pub figure: Figure,
     /// The node on which the pointer went down, and where.
@@ -62,8 +60,7 @@ pub struct Light<'a> {
 impl Stage {
     /// Takes the canvases once they are on the page.
     pub fn attach(&mut self) {
-        self.back_painter.attach(&self.back, None);
-        self.front_painter.attach(&self.front, None);
+        self.painters.iter_mut().zip(&self.sheets).for_each(|(painter, sheet)| painter.attach(sheet, None));
         self.chart_painter.attach(&self.chart, None);
     }
 
@@ -101,26 +98,29 @@ impl Stage {
             if view.view_kind.has_places() {
                 layers.extend(cuts::layers(&self.figure.layout, frame));
             }
-            self.back_painter.paint(&layers, is_dark);
+            self.painters[0].paint(layers, is_dark);
         }
         if renew(
             &mut self.front_of,
             (frame.run, shown_us, revision, view.selected, view.beliefs, is_dark, still),
         ) {
-            let layers = match view.view_kind.form() {
+            let [between, top] = match view.view_kind.form() {
                 Form::Places(_) => self.scene(view, frame, light).layers(&self.figure),
-                Form::Lanes => self.diagram(view, frame, light).layers(),
-                Form::Matrix => self.board(view, frame).map(|board| board.layers()).unwrap_or_default(),
-                Form::Table => Vec::new(),
+                Form::Lanes => [Vec::new(), self.diagram(view, frame, light).layers()],
+                Form::Matrix => {
+                    [Vec::new(), self.board(view, frame).map(|board| board.layers()).unwrap_or_default()]
+                }
+                Form::Table => Default::default(),
             };
-            self.front_painter.paint(&layers, is_dark);
+            self.painters[1].paint(between, is_dark);
+            self.painters[2].paint(top, is_dark);
         }
         self.paint_chart(view, light);
     }
 
     /// The figure's input is put together only as often as texts change, not for each frame.
     fn lay_out(&mut self, view: &View, frame: &Frame, light: &Light<'_>) {
-        if self.back_painter.fit() | self.front_painter.fit() {
+        if self.painters.each_mut().map(Painter::fit).contains(&true) {
             (self.figure_of, self.backdrop_of, self.front_of) = (None, None, None);
         }
         if renew(&mut self.names_of, (frame.run, frame.marks.len())) {
@@ -134,7 +134,7 @@ impl Stage {
         }
         if renew(&mut self.figure_of, (view_kind, light.revision)) {
             let cluster = input::cluster(view, frame, &self.whole_names, self.moving.as_ref());
-            if self.figure.update(view_kind, cluster, self.front_painter.size()) {
+            if self.figure.update(view_kind, cluster, self.painters[0].size()) {
                 (self.backdrop_of, self.front_of) = (None, None);
             }
         }
@@ -157,7 +157,7 @@ impl Stage {
             Shown::Writes(matrix) => (matrix, Some(view.writes.as_slice())),
             _ => return None,
         };
-        let size = self.front_painter.size();
+        let size = self.painters[0].size();
         Some(Board {
             matrix,
             names: &self.names,
@@ -183,7 +183,7 @@ impl Stage {
             window_us: view.window_us,
             selected: self.lanes.iter().position(|lane| Some(*lane) == view.selected),
             looked: view.message_line.as_ref().map(|line| line.flight.id),
-            size: self.front_painter.size(),
+            size: self.painters[0].size(),
             ..diagram
         }
     }
@@ -217,7 +217,7 @@ impl Stage {
             width,
             height,
         };
-        self.chart_painter.paint(&chart::layers(&chart), light.is_dark);
+        self.chart_painter.paint(chart::layers(&chart), light.is_dark);
     }
 }
 

@@ -243,7 +243,7 @@ fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32)
         told: view.engine.is_some(),
         keys: of(|engine| engine.state().len() as u64) as u32,
         active: of(|engine| u64::from(engine.members().active_count())) as u32,
-        links: of(|engine| u64::from(engine.link_count())) as u32,
+        links: of(|engine| engine.linked_peers().len() as u64) as u32,
         sent: of(|engine| engine.stats().sent_total().messages),
         throttled: of(|engine| engine.stats().throttled),
     }

@@ -6,6 +6,7 @@ use crate::draw::{
     nodes::{News, Node, State},
 };
 use crate::live::model::state::{SeenMember, View};
+use crate::live::model::words::short;
 use rumormill_core::{NodeId, Status, sort::sort_by};
 
 /// An answer owed for longer than this is worth a look: a round trip takes milliseconds. A guess.
@@ -219,6 +220,23 @@ pub fn part_in_sync(view: &View, now_ms: u64) -> Option<f32> {
     (all > 0 && view.is_current()).then(|| well as f32 / all as f32)
 }
 
+/// A warning and its title, if the observed node holds at least half of the nodes to be down, and more than one. Pages in
+/// browsers come and go, and do not count.
+pub fn minority(view: &View) -> Option<(String, String)> {
+    let own = short(view.node().filter(|_| view.is_current())?);
+    let nodes =
+        || view.members.values().map(|member| &member.view).filter(|it| it.is_self || it.address.is_some());
+    let down = nodes().filter(|it| it.status == Status::Down).count();
+    let all = down + nodes().filter(|it| it.status.is_active()).count();
+    (down > 1 && down * 2 >= all).then(|| {
+        let words = format!(
+            "They have stopped, or {own} is cut off from them. If they run, you do not see what they write, and they do not get \
+             what you write, until the cut ends."
+        );
+        (format!("{own} cannot reach {down} of {all} nodes"), words)
+    })
+}
+
 fn own_view_kind(status: &rumormill_api::StatusView) -> (u32, u32) {
     let active = status.members.iter().filter(|(status, _)| status.is_active());
     (active.map(|(_, count)| count).sum(), status.members.values().sum())
@@ -332,6 +350,20 @@ mod tests {
         assert_eq!(spreading, Spread::Spreading { informed: 2, of: 3 });
         let converged = spread_of(vec![own("a"), reported("b", 5, 0), member("l", Status::Left)]);
         assert_eq!(converged, Spread::Converged { of: 2 });
+    }
+
+    #[test]
+    fn a_node_that_reaches_few_may_be_cut_off_itself() {
+        let title = |others: &[(&str, Status)]| {
+            let others = others.iter().map(|(name, status)| member(name, *status));
+            let tab = MemberView { address: None, ..member("tab", Status::Down) };
+            minority(&view(others.chain([own("a"), tab]).collect())).map(|(title, _)| title)
+        };
+        let (down, alive) = (Status::Down, Status::Alive);
+        assert_eq!(title(&[("b", down)]), None);
+        assert_eq!(title(&[("b", down), ("c", down), ("d", alive), ("e", alive)]), None);
+        let said = title(&[("b", down), ("c", down), ("d", alive), ("e", Status::Left)]);
+        assert_eq!(said.as_deref(), Some("a cannot reach 2 of 4 nodes"));
     }
 
     #[test]

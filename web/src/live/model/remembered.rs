@@ -2,10 +2,13 @@
 //! knows nothing of the time before its start, or of its own troubles; the two other members that have run longest fill that in.
 //! Pure.
 
-use crate::format::age;
+use crate::format::{age, listed};
 use crate::live::model::feed::Line;
 use rumormill_api::{IncidentView, MinuteView};
-use rumormill_core::{NodeId, sort::sort_by};
+use rumormill_core::{
+    NodeId,
+    sort::{sort, sort_by},
+};
 use std::rc::Rc;
 
 /// Two nodes that notice the same do so at most so far apart, in microseconds. A guess.
@@ -53,12 +56,21 @@ impl Remembered {
             .find(|it| it.node == *id && it.service.is_none() && it.until_us.is_none())
     }
 
-    /// An incident in a sentence, without the time at which it began.
-    pub fn sentence(&self, incident: &IncidentView, now_us: u64) -> String {
-        let knows =
-            |told: &Option<Rc<Vec<_>>>| told.iter().flat_map(|it| it.iter()).any(|it| is_same(it, incident));
-        let witness = self.incidents.iter().position(knows).and_then(|at| self.witnesses[at].as_ref());
-        sentence(incident, witness, now_us)
+    /// Each trouble once, in the order of [`Self::incidents`]. Incidents that begin and end together, alike and before the same
+    /// witness, are one trouble.
+    pub fn troubles(&self) -> Vec<Trouble<'_>> {
+        let mut troubles: Vec<Trouble<'_>> = Vec::new();
+        for incident in self.incidents() {
+            let knows = |told: &Option<Rc<Vec<_>>>| {
+                told.iter().flat_map(|it| it.iter()).any(|it| is_same(it, &incident))
+            };
+            let witness = self.incidents.iter().position(knows).and_then(|at| self.witnesses[at].as_ref());
+            match troubles.iter_mut().find(|it| it.witness == witness && it.takes(&incident)) {
+                Some(trouble) => trouble.incidents.push(incident),
+                None => troubles.push(Trouble { witness, incidents: vec![incident] }),
+            }
+        }
+        troubles
     }
 
     /// The minutes of the observed node, and before them those of the other one.
@@ -108,36 +120,78 @@ pub fn is_open(incident: &IncidentView) -> bool {
     incident.until_us.is_none() && incident.state != "left"
 }
 
-fn sentence(incident: &IncidentView, witness: Option<&NodeId>, now_us: u64) -> String {
-    let IncidentView { node, service, state, reason, since_us, began_earlier, until_us, then } = incident;
-    let who = service.as_ref().map_or_else(|| node.to_string(), |service| format!("{service} on {node}"));
-    let lasted = match until_us.unwrap_or(now_us).saturating_sub(*since_us) / 1_000 {
-        0..100 => "a moment".to_owned(),
-        ms => age(ms),
-    };
-    let witness = witness.map_or("a member", NodeId::as_str);
-    let lasted = if *began_earlier { format!("at least {lasted}") } else { lasted };
-    let why = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
-    let state = if state == "suspect" { "suspected" } else { state };
-    match (state, then.as_deref()) {
-        ("left", None) => format!("{who} left {lasted} ago"),
-        ("left", Some(_)) => format!("{who} left, and came back after {lasted}"),
-        // It was never restarted, and others may have reached it all the time.
-        ("down", Some("alive")) => {
-            format!("{witness} could not reach {who} for {lasted}{why}: a cut or a freeze")
+/// What happened to some members, or to some services of one member, at about the same time.
+#[derive(Debug)]
+pub struct Trouble<'a> {
+    witness: Option<&'a NodeId>,
+    /// At least one, the newest first.
+    incidents: Vec<IncidentView>,
+}
+
+impl Trouble<'_> {
+    /// The incident with which it began.
+    pub fn first(&self) -> &IncidentView {
+        &self.incidents[self.incidents.len() - 1]
+    }
+
+    fn takes(&self, other: &IncidentView) -> bool {
+        fn kind(it: &IncidentView) -> impl PartialEq {
+            let is_at_once = it.until_us == Some(it.since_us);
+            (
+                it.service.as_ref().map(|_| &it.node),
+                &it.state,
+                &it.then,
+                &it.reason,
+                it.began_earlier,
+                is_at_once,
+            )
         }
-        ("down", Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
-        // It may have run behind a cut for most of that time.
-        ("down", Some("restarted")) => {
-            format!("{witness} could not reach {who} for {lasted}{why}, then it had restarted")
+        let (ours, is_near) = (&self.incidents[0], |a: u64, b: u64| a.abs_diff(b) <= APART_US);
+        kind(ours) == kind(other)
+            && is_near(ours.since_us, other.since_us)
+            && is_near(ours.until_us.unwrap_or(0), other.until_us.unwrap_or(0))
+            && self.incidents.iter().all(|it| (&it.node, &it.service) != (&other.node, &other.service))
+    }
+
+    /// In a sentence, without the time at which it began.
+    pub fn sentence(&self, now_us: u64) -> String {
+        let IncidentView { node, service, state, reason, since_us, began_earlier, until_us, then } =
+            self.first();
+        let mut names: Vec<&str> =
+            self.incidents.iter().map(|it| it.service.as_deref().unwrap_or(it.node.as_str())).collect();
+        sort(&mut names);
+        let who = if service.is_some() { format!("{} on {node}", listed(&names)) } else { listed(&names) };
+        let (was, has, it) = if names.len() > 1 { ("were", "have", "they") } else { ("was", "has", "it") };
+        let spans_ms =
+            self.incidents.iter().map(|it| it.until_us.unwrap_or(now_us).saturating_sub(it.since_us) / 1_000);
+        let [least, most] = [spans_ms.clone().min(), spans_ms.max()].map(|ms| match ms {
+            Some(ms @ 100..) => age(ms),
+            _ => "a moment".to_owned(),
+        });
+        let lasted = match began_earlier {
+            true => format!("at least {least}"),
+            false if least == most => least,
+            false => format!("{least} to {most}"),
+        };
+        let witness = self.witness.map_or("a member", NodeId::as_str);
+        let why = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
+        let state = if state == "suspect" { "suspected" } else { state };
+        // Of what is over only the witness is known: others may have reached the member all the time.
+        let unreached = format!("{witness} could not reach {who} for {lasted}{why}");
+        match (state, then.as_deref()) {
+            ("left", None) => format!("{who} left {lasted} ago"),
+            ("left", Some(_)) => format!("{who} left, and came back after {lasted}"),
+            ("down", Some("alive")) => format!("{unreached}: a cut or a freeze"),
+            ("down", Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
+            ("down", Some("restarted")) => format!("{unreached}, then {it} had restarted"),
+            ("suspected", Some("alive")) => format!("{witness} suspected {who} for {lasted}{why}"),
+            (_, Some("gone with its node")) => {
+                format!("{who} {was} {state} for {lasted}{why}, until {witness} lost touch with {node}")
+            }
+            (_, None) => format!("{who} {has} been {state} for {lasted}{why}"),
+            (_, Some("left")) => format!("{who} {was} {state} for {lasted}{why}, then given up"),
+            (_, Some(then)) => format!("{who} {was} {state} for {lasted}{why}, then {then}"),
         }
-        ("suspected", Some("alive")) => format!("{witness} suspected {who} for {lasted}{why}"),
-        (_, Some("gone with its node")) => {
-            format!("{who} was {state} for {lasted}{why}, until {witness} lost touch with {node}")
-        }
-        (_, None) => format!("{who} has been {state} for {lasted}{why}"),
-        (_, Some("left")) => format!("{who} was {state} for {lasted}{why}, then given up"),
-        (_, Some(then)) => format!("{who} was {state} for {lasted}{why}, then {then}"),
     }
 }
 
@@ -167,12 +221,32 @@ mod tests {
         let witnesses = ["a", "b", "c"].map(|name| Some(id(name)));
         let remembered =
             Remembered { incidents: ["b", "a", "b"].map(cut), witnesses, ..Remembered::default() };
-        let said: Vec<_> = remembered.incidents().iter().map(|it| remembered.sentence(it, 0)).collect();
+        let said: Vec<_> = remembered.troubles().iter().map(|it| it.sentence(0)).collect();
         assert_eq!(
             said,
             ["a could not reach b", "b could not reach a"]
                 .map(|it| format!("{it} for 20 s: a cut or a freeze"))
         );
+    }
+
+    #[test]
+    fn what_began_and_ended_together_is_one_trouble() {
+        let service =
+            |name: &str, node| IncidentView { service: Some(name.into()), ..down(node, 50, None, "full") };
+        let mut told =
+            vec![down("c", 10, Some(30), ""), down("b", 12, Some(30), ""), down("d", 11, Some(50), "")];
+        told.extend([service("web", "e"), service("db", "e"), service("web", "f")]);
+        let remembered = Remembered { incidents: [Some(Rc::new(told)), None, None], ..Remembered::default() };
+        let troubles = remembered.troubles();
+        let said: Vec<_> =
+            troubles.iter().map(|it| (it.first().since_us / 1_000_000, it.sentence(60_000_000))).collect();
+        let expected = [
+            (50, "db and web on e have been down for 10 s (full)"),
+            (50, "web on f has been down for 10 s (full)"),
+            (10, "a member could not reach b and c for 18 s to 20 s, then they had restarted"),
+            (11, "a member could not reach d for 39 s, then it had restarted"),
+        ];
+        assert_eq!(said, expected.map(|(at, words)| (at, words.to_owned())));
     }
 
     #[test]
@@ -184,7 +258,7 @@ mod tests {
         let mut remembered =
             Remembered { incidents: [Some(Rc::new(own)), None, None], ..Remembered::default() };
         let said = |remembered: &Remembered| {
-            remembered.incidents().iter().map(|it| remembered.sentence(it, 130_000_000)).collect::<Vec<_>>()
+            remembered.troubles().iter().map(|it| it.sentence(130_000_000)).collect::<Vec<_>>()
         };
         assert_eq!(said(&remembered)[0], "c has been down for at least 30 s");
         let oldest = vec![

@@ -7,6 +7,9 @@ use std::collections::VecDeque;
 /// How many requests are remembered, the newest.
 pub const REQUESTS_MAX: usize = 20;
 
+/// JSON up to this length stays on one line.
+const UNINDENTED_BYTES_MAX: usize = 60;
+
 /// A request and its fate.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Asked {
@@ -140,6 +143,12 @@ pub fn shown(value: &Value) -> String {
         Value::String(text) => shown_text(text, typed(value)),
         other => typed(other),
     }
+}
+
+/// A list or an object over several lines, if it is too long to be read in one.
+pub fn indented(value: &Value) -> Option<String> {
+    let is_long = (value.is_array() || value.is_object()) && value.to_string().len() > UNINDENTED_BYTES_MAX;
+    is_long.then(|| format!("{value:#}"))
 }
 
 /// The name of a key where it is read.

@@ -5,7 +5,7 @@ use crate::format::{age, counted, listed};
 use crate::live::model::around::{Belief, asked, unasked};
 use crate::live::model::knowledge::Health;
 use crate::live::model::state::View;
-use crate::live::picture::legend::{health_mark, mark_of, of_members};
+use crate::live::picture::legend::{health_mark, of_members};
 use crate::live::session::Model;
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{NodeId, Status};
@@ -51,7 +51,7 @@ pub(in crate::live) fn BeliefsMatrix(props: &BeliefsProps) -> Html {
                 </tr></thead>
                 <tbody>{ for rows.iter().map(|id| row(id, &view, columns, props.now_ms)) }</tbody>
             </table>
-            { legend(&view.around.beliefs, &rows, view.around.sought.is_some()) }
+            { legend(&view.around.beliefs, &rows) }
             <p class="field-hint">{ "Each row is what one member believes of the others." }</p>
             { for rows.iter().filter_map(|id| silence(id, view.around.beliefs.get(*id)?, props.now_ms)).map(|words| html! {
                 <p class="field-hint belief-silence">{ words }</p>
@@ -79,7 +79,7 @@ fn row(id: &NodeId, view: &View, columns: &[NodeId], now_ms: u64) -> Html {
     let Some(belief) = view.around.beliefs.get(id).filter(|belief| !belief.of.is_empty()) else {
         return html! {
             <tr key={id.as_str()}>
-                <th scope="row">{ has(id, view) }{ id.as_str() }</th>
+                <th scope="row">{ id.as_str() }{ has(id, view) }</th>
                 <td colspan={width} class="muted">{ "has not answered yet" }</td>
             </tr>
         };
@@ -88,21 +88,19 @@ fn row(id: &NodeId, view: &View, columns: &[NodeId], now_ms: u64) -> Html {
     html! {
             <tr key={id.as_str()} data-testid="live-belief-row" data-member={id.to_string()}
                 class={belief.error.is_some().then_some("is-old")}>
-                <th scope="row" title={format!("said {age} ago")}>{ has(id, view) }{ id.as_str() }</th>
+                <th scope="row" title={format!("said {age} ago")}>{ id.as_str() }{ has(id, view) }</th>
                 { for columns.iter().map(|of| cell(belief.of.get(of).copied(), of)) }
             </tr>
     }
 }
 
-/// Whether a member has what stands under the key in question, if there is one.
+/// Whether a member has what stands under the key in question, if there is one. In words: the marks mean something else here.
 fn has(id: &NodeId, view: &View) -> Html {
     let sought = view.around.sought.as_deref().zip(view.members.get(id));
     let has = sought.map(|(sought, member)| sought.has(view, member));
     html! {
         if let Some(has) = has {
-            <span class="belief-has" title={has.words()} data-testid="live-has">
-                { mark_of(has) }<span class="sr-only">{ format!("{}: ", has.words()) }</span>
-            </span>
+            <span class="sub belief-has" title={has.words()} data-testid="live-has">{ has.words() }</span>
         }
     }
 }
@@ -137,13 +135,13 @@ fn cell(status: Option<Status>, of: &NodeId) -> Html {
 }
 
 /// The marks that are in sight, in words.
-fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], is_sought: bool) -> Html {
+fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId]) -> Html {
     let held: Set<Health> = rows
         .iter()
         .filter_map(|id| beliefs.get(*id))
         .flat_map(|belief| belief.of.values().map(|status| Health::of(*status, None)))
         .collect();
-    of_members(&|health| held.contains(&health), is_sought, &[])
+    of_members(&|health| held.contains(&health), false, &[])
 }
 
 /// Whether all who answer agree, and if not, about whom; and who does not answer. What those without a row said, or

@@ -3,6 +3,7 @@
 
 use crate::format::{bytes, counted, when};
 use crate::live::course::{self, curve};
+use crate::live::model::remembered::Trouble;
 use crate::live::model::time::percent;
 use crate::live::session::Model;
 use crate::ui::time_bar::{mark, slider};
@@ -36,22 +37,22 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
         Some(minute) => sentence(minute, now_us),
         None => format!("No minute around {} is remembered.", when(at_us, now_us)),
     };
-    let incidents = view.around.remembered.incidents();
+    let troubles = view.around.remembered.troubles();
     // A step of the slider may be several minutes under a finger.
     let reach_us = MINUTE_US.max(steps * MINUTE_US / 200);
-    let near = incidents.iter().filter(|incident| incident.since_us.abs_diff(at_us) <= reach_us);
-    if let Some(nearest) = near.clone().min_by_key(|incident| incident.since_us.abs_diff(at_us)) {
+    let near = troubles.iter().filter(|it| it.first().since_us.abs_diff(at_us) <= reach_us);
+    if let Some(nearest) = near.clone().min_by_key(|it| it.first().since_us.abs_diff(at_us)) {
         said += &format!(
             " {} near it, the nearest at {}: {}.",
             counted(near.count(), "incident", "incidents"),
-            when(nearest.since_us, now_us),
-            view.around.remembered.sentence(nearest, now_us)
+            when(nearest.first().since_us, now_us),
+            nearest.sentence(now_us)
         );
     }
-    let marks = incidents
-        .iter()
-        .filter(|incident| incident.since_us >= start_us)
-        .map(|incident| mark("mark mark-fault", percent(incident.since_us, now_us, now_us - start_us), None));
+    let marks =
+        troubles.iter().map(Trouble::first).filter(|incident| incident.since_us >= start_us).map(
+            |incident| mark("mark mark-fault", percent(incident.since_us, now_us, now_us - start_us), None),
+        );
     let on_seek =
         Callback::from(move |step| chosen_us.set((step < steps).then(|| start_us + step * MINUTE_US)));
     let slider = slider("live-day", (at_us - start_us).div_ceil(MINUTE_US), steps, 1, said.clone(), on_seek);

@@ -98,12 +98,12 @@ fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     let (Some(status), Some(_)) = (&view.status, &remembered.incidents[0]) else { return Html::default() };
     // What a node said that is silent does not go on by itself.
     let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };
-    let all = remembered.incidents();
+    let all = remembered.troubles();
     let mut witnesses: Vec<&str> = remembered.witnesses.iter().flatten().map(NodeId::as_str).collect();
     witnesses.dedup();
-    let lines = all.iter().zip(0..).filter_map(|(incident, key)| {
-        let (time, text) = (when(incident.since_us, now_us), remembered.sentence(incident, now_us));
-        let kind = if remembered::is_open(incident) { "ongoing" } else { "over" };
+    let lines = all.iter().zip(0..).filter_map(|(trouble, key)| {
+        let (time, text) = (when(trouble.first().since_us, now_us), trouble.sentence(now_us));
+        let kind = if remembered::is_open(trouble.first()) { "ongoing" } else { "over" };
         filter.finds(&text).then(|| row(key, kind, time, text, None))
     });
     html! {

@@ -3,7 +3,7 @@
 
 use crate::format::{age, counted, group};
 use crate::lab::model::story;
-use crate::live::model::requests::{ROUNDED, may_be_rounded, shown, shown_key};
+use crate::live::model::requests::{ROUNDED, indented, may_be_rounded, shown, shown_key};
 use crate::live::model::state::{SeenEntry, View};
 use crate::live::model::words;
 use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, in_order, write_form};
@@ -87,14 +87,15 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let count = view.entries.len();
     let actions = html! {
         <>
-            { list.search(count, "Only keys whose name holds") }
+            { list.search(count, "Only keys whose name or value holds") }
             <Button label={if props.is_wide { "Show the picture" } else { "Whole width" }} kind={ButtonKind::Quiet}
                 testid="live-keys-wide" onclick={props.on_wide.clone()} />
         </>
     };
     let columns = ["Key", "Type", "Value", "Written", "Actions"].map(Column::text).to_vec();
-    let found = view.entries.values().filter(|entry| list.finds(&[&entry.view.key]));
-    let title = match found.clone().count() {
+    let is_found = |seen: &EntryView| list.finds(&[&seen.key]) || list.finds(&[&shown(&seen.value)]);
+    let found: Vec<_> = view.entries.values().filter(|entry| is_found(&entry.view)).collect();
+    let title = match found.len() {
         _ if count == 0 => "Keys".to_owned(),
         all if all == count => counted(count, "key", "keys"),
         some => format!("{} of {}", group(some as u64), group(count as u64)),
@@ -109,7 +110,7 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
                         <p>{ "New here? " }<a href={story::address()}>{ "See how gossip works" }</a></p>
                     </Empty>
                 } else {
-                    { list.table("Keys and counters", columns, found, |entry| entry_row(entry, &view, props, &on_draft, &doomed, &opened)) }
+                    { list.table("Keys and counters", columns, found.into_iter(), |entry| entry_row(entry, &view, props, &on_draft, &doomed, &opened)) }
                 }
             </div>
             { props.ways.clone() }
@@ -196,7 +197,7 @@ fn entry_row(
                         <p class="mono"><b><bdi>{ shown_key(&seen.key) }</bdi></b></p>
                         <p class="sub">{ type_word(seen) }{ (!written.is_empty()).then(|| format!(", written {written}")) }{ expiry }</p>
                     }
-                    { whole(seen, text, props) }
+                    { whole(seen, indented(&seen.value).unwrap_or(text), props) }
                     if may_be_rounded(&seen.value) {
                         <p class="sub">{ ROUNDED }</p>
                     }

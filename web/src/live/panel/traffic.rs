@@ -93,7 +93,7 @@ impl Component for TrafficPanel {
             // The newest second has only begun: its rate would jump about.
             seconds.pop();
             let layers = chart::layers(&seconds, &|value| mark(&(unit.words)(value)), painter.size());
-            painter.paint(&layers, props.is_dark);
+            painter.paint(layers, props.is_dark);
         }
     }
 }

@@ -55,7 +55,8 @@ impl Live {
                 }
             }
         };
-        let seen_through = view.node().filter(|_| view.is_current());
+        let seen = model.view.borrow();
+        let seen_through = seen.node().filter(|_| seen.is_current());
         let scrolls = (!self.shown.is_drawn()).then_some("live-scrolls");
         html! {
             <section class={classes!("panel", "lab-picture", "live-picture", scrolls)} id={PICTURE_ID} tabindex="-1" aria-label="Members"

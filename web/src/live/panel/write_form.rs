@@ -2,7 +2,7 @@
 //! what can be checked without the node; everything else the node decides.
 
 use crate::live::model::requests::{
-    Asked, Fate, ROUNDED, may_be_rounded, shown, shown_key, typed, value_from,
+    Asked, Fate, ROUNDED, indented, may_be_rounded, shown, shown_key, typed, value_from,
 };
 use crate::live::model::shortcuts::WRITE_ID;
 use crate::live::model::state::View;
@@ -65,7 +65,7 @@ impl Draft {
             return Self { verb: Verb::Insert, key, ..Self::default() };
         }
         let value = if entry.kind == Kind::MultiValue { &entry.value[0] } else { &entry.value };
-        let (content, stood) = (typed(value), Some(entry.value.clone()));
+        let (content, stood) = (indented(value).unwrap_or_else(|| typed(value)), Some(entry.value.clone()));
         Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ..Self::default() }
     }
 
@@ -394,6 +394,15 @@ mod tests {
         let conflict = EntryView { kind: Kind::MultiValue, value: json!(["a", "b"]), ..entry("k", 0) };
         let asked = Draft::editing(&conflict, 0).ask(&holding(conflict));
         assert_eq!(asked, Ok(Command::Put { key: "k".to_owned(), value: json!("a") }));
+    }
+
+    #[test]
+    fn long_json_is_edited_over_several_lines_and_stays_what_it_is() {
+        let value = json!({ "hosts": ["a".repeat(40), "b\nc"], "port": 8080 });
+        let entry = EntryView { value: value.clone(), ..entry("k", 0) };
+        let mut draft = Draft::editing(&entry, 0);
+        assert!(draft.content.contains("\n  \"port\": 8080\n"), "{}", draft.content);
+        assert_eq!(draft.ask(&holding(entry)), Ok(Command::Set { key: "k".to_owned(), value }));
     }
 
     #[test]

@@ -116,7 +116,9 @@ fn circles(layers: &[Layer], color: Color, ink: Ink) -> usize {
 fn shown(in_flight: &[InFlight], now_ms: f64, motion: Motion) -> Vec<Layer> {
     let rows = mixed_rows();
     let figure = Figure::new(ViewKind::Ring, cluster(&rows, None, None), (400.0, 300.0));
-    Scene { selected: Some(3), ..scene(&figure.layout, &rows, in_flight, motion, now_ms) }.layers(&figure)
+    Scene { selected: Some(3), ..scene(&figure.layout, &rows, in_flight, motion, now_ms) }
+        .layers(&figure)
+        .concat()
 }
 
 #[test]
@@ -140,7 +142,7 @@ fn who_has_what_is_asked_about_is_green_and_who_did_not_tell_is_neither() {
         row.has = Some(has);
     }
     let figure = Figure::new(ViewKind::Grid, cluster(&rows, None, None), (400.0, 300.0));
-    let layers = scene(&figure.layout, &rows, &[], Motion::Moving, 0.0).layers(&figure);
+    let layers = scene(&figure.layout, &rows, &[], Motion::Moving, 0.0).layers(&figure).concat();
     assert_eq!(circles(&layers, Color::Fresh, Ink::Fill), 1, "a");
     assert_eq!(circles(&layers, Color::Ground, Ink::Fill), 2, "b and c");
     assert_eq!(circles(&layers, Color::Alive, Ink::Fill), 1, "c has a small centre");

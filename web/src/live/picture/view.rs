@@ -221,7 +221,7 @@ impl PictureView {
         let layers =
             if self.lanes.is_some() { self.next_diagram(props) } else { self.next_scene(&props.model) };
         if let Some(layers) = layers {
-            self.painter.paint(&layers, props.is_dark);
+            self.painter.paint(layers, props.is_dark);
             self.is_changed = false;
         }
     }
@@ -242,9 +242,8 @@ impl PictureView {
         self.in_flight.drain(..self.in_flight.len().saturating_sub(IN_FLIGHT_MAX));
         self.is_changed.then(|| {
             let scene = input::scene(&self.figure.layout, &self.rows, &self.in_flight, motion, now);
-            let mut layers = self.figure.layers();
-            layers.extend(Scene { selected: self.selected, ..scene }.layers(&self.figure));
-            layers
+            let [between, nodes] = Scene { selected: self.selected, ..scene }.layers(&self.figure);
+            [self.figure.layers(), between, nodes].concat()
         })
     }
 
