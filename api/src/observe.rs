@@ -13,72 +13,216 @@ use serde_json::{Map, Value};
 /// one, because browsers let pages send nothing else; the node never chooses that.
 pub const OBSERVE_SUBPROTOCOL: &str = "rumormill.observe.v1";
 
-/// What a node tells an observer.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ServerMessage {
-    /// What opens the next sockets. Before everything else where this one was opened with a code; and later for other
-    /// members, to whoever came in by a token.
-    Token {
-        /// The token. It is for this page only.
-        token: String,
-        /// The only member at which it is good, and not longer than the one by which the page came in.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        at: Option<NodeId>,
-    },
-    /// Everything, at the start.
-    Snapshot {
-        /// The node's clock.
-        at_us: u64,
-        /// The node.
-        status: Box<StatusView>,
-        /// All members.
-        members: Vec<MemberView>,
-        /// All entries.
-        entries: Vec<EntryView>,
-        /// A name for a page that takes part, with the proof that it is its own; none for whoever may not. It is offered
-        /// as a subprotocol of `/gossip`. What stands before the first dot is the name.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        badge: Option<String>,
-    },
-    /// What is different now. At most ten a second, and one a second when
-    /// nothing happens: the observer's proof that it still sees the present.
-    Update {
-        /// The node's clock.
-        at_us: u64,
-        /// The node.
-        status: Box<StatusView>,
-        /// Members whose view changed.
-        members: Vec<MemberView>,
-        /// Entries that read differently.
-        entries: Vec<EntryView>,
-        /// Entries that are gone: deleted, or their time is over.
-        #[serde(default)]
-        gone: Vec<Gone>,
-    },
-    /// What happened, oldest first.
-    Trace {
-        /// The records.
-        #[serde(deserialize_with = "understood")]
-        records: Vec<TraceRecord>,
-        /// Records that were dropped before these, because there were too many
-        /// or the observer is slow.
-        dropped: u64,
-    },
-    /// The answer to a request.
-    Answer {
-        /// The request's number.
-        id: u64,
-        /// What came of it.
-        reply: Reply,
-    },
-    /// The node stops; nothing follows.
-    Goodbye {
-        /// Who says so.
-        node: NodeId,
-        /// Why.
-        reason: String,
-    },
+/// The messages that hold values. Like the bodies in [`crate::values`] they are made twice, and both are the same JSON.
+macro_rules! messages {
+    ($value:ident) => {
+        /// What a node tells an observer.
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum ServerMessage {
+            /// What opens the next sockets. Before everything else where this one was opened with a code; and later for other
+            /// members, to whoever came in by a token.
+            Token {
+                /// The token. It is for this page only.
+                token: String,
+                /// The only member at which it is good, and not longer than the one by which the page came in.
+                #[serde(default, skip_serializing_if = "Option::is_none")]
+                at: Option<NodeId>,
+            },
+            /// Everything, at the start.
+            Snapshot {
+                /// The node's clock.
+                at_us: u64,
+                /// The node.
+                status: Box<StatusView>,
+                /// All members.
+                members: Vec<MemberView>,
+                /// All entries.
+                entries: Vec<EntryView>,
+                /// A name for a page that takes part, with the proof that it is its own; none for whoever may not. It is offered
+                /// as a subprotocol of `/gossip`. What stands before the first dot is the name.
+                #[serde(default, skip_serializing_if = "Option::is_none")]
+                badge: Option<String>,
+            },
+            /// What is different now. At most ten a second, and one a second when
+            /// nothing happens: the observer's proof that it still sees the present.
+            Update {
+                /// The node's clock.
+                at_us: u64,
+                /// The node.
+                status: Box<StatusView>,
+                /// Members whose view changed.
+                members: Vec<MemberView>,
+                /// Entries that read differently.
+                entries: Vec<EntryView>,
+                /// Entries that are gone: deleted, or their time is over.
+                #[serde(default)]
+                gone: Vec<Gone>,
+            },
+            /// What happened, oldest first.
+            Trace {
+                /// The records.
+                #[serde(deserialize_with = "understood")]
+                records: Vec<TraceRecord>,
+                /// Records that were dropped before these, because there were too many
+                /// or the observer is slow.
+                dropped: u64,
+            },
+            /// The answer to a request.
+            Answer {
+                /// The request's number.
+                id: u64,
+                /// What came of it.
+                reply: Reply,
+            },
+            /// The node stops; nothing follows.
+            Goodbye {
+                /// Who says so.
+                node: NodeId,
+                /// Why.
+                reason: String,
+            },
+        }
+
+        /// What came of a request.
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Reply {
+            /// The entry as it reads now.
+            Done(EntryView),
+            /// Nothing can be read there now.
+            Gone {
+                /// Was there anything to change?
+                changed: bool,
+            },
+            /// What was to be shown, as the API shows it.
+            Shown($value),
+            /// Refused, and why; nothing changed.
+            Refused(String),
+        }
+
+        /// What an observer asks of a node.
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(deny_unknown_fields)]
+        pub struct Request {
+            /// The observer's own number for it, repeated in the answer.
+            pub id: u64,
+            /// What is asked.
+            pub command: Command,
+        }
+
+        /// A [`Request`] that may give what it sets a time to live. Without one both are the same JSON; with one, nodes of version
+        /// 0.1.0 refuse it.
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(deny_unknown_fields)]
+        pub struct RequestWithTtl {
+            /// As [`Request::id`].
+            pub id: u64,
+            /// What is asked.
+            pub command: Command,
+            /// How long the value of a [`Command::Set`] is to be read. Any other command is refused with it.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub ttl_ms: Option<u64>,
+        }
+
+        /// See [`Request`].
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case", deny_unknown_fields)]
+        pub enum Command {
+            /// Set a register.
+            Set {
+                /// The key.
+                key: String,
+                /// The new value.
+                value: $value,
+            },
+            /// Write to a multi-value register, in place of all that the node has seen
+            /// there: so a conflict is resolved.
+            Put {
+                /// The key.
+                key: String,
+                /// The new value.
+                value: $value,
+            },
+            /// Add an element to a set.
+            Add {
+                /// The set's key.
+                key: String,
+                /// The element.
+                element: $value,
+            },
+            /// Remove an element from a set, as far as the node has seen it added.
+            Remove {
+                /// The set's key.
+                key: String,
+                /// The element.
+                element: $value,
+            },
+            /// Delete whatever can be read under a key.
+            Delete {
+                /// The key.
+                key: String,
+            },
+            /// Show what a member sees. The observed node asks it, so that an observer
+            /// needs to reach no other.
+            Query {
+                /// The member; the observed node itself is one.
+                at: NodeId,
+                /// What.
+                query: PeerQuery,
+            },
+            /// Change the configuration of a member, as `PATCH config` does: all that
+            /// is named, or nothing.
+            Configure {
+                /// The member; the observed node itself is one.
+                at: NodeId,
+                /// The fields and their new values.
+                changes: Map<String, Value>,
+            },
+            /// Add to a counter.
+            Increment {
+                /// The counter's key.
+                key: String,
+                /// How much; negative subtracts.
+                by: i64,
+            },
+        }
+
+        impl Command {
+            /// The key that it changes; empty where it changes none.
+            pub fn key(&self) -> &str {
+                match self {
+                    Self::Set { key, .. }
+                    | Self::Put { key, .. }
+                    | Self::Add { key, .. }
+                    | Self::Remove { key, .. }
+                    | Self::Delete { key }
+                    | Self::Increment { key, .. } => key,
+                    Self::Query { .. } | Self::Configure { .. } => "",
+                }
+            }
+
+            /// The kind of entry that it writes; none where it writes none, and for a delete, which takes any.
+            pub fn kind(&self) -> Option<Kind> {
+                match self {
+                    Self::Set { .. } => Some(Kind::Register),
+                    Self::Put { .. } => Some(Kind::MultiValue),
+                    Self::Add { .. } | Self::Remove { .. } => Some(Kind::Set),
+                    Self::Delete { .. } | Self::Query { .. } | Self::Configure { .. } => None,
+                    Self::Increment { .. } => Some(Kind::Counter),
+                }
+            }
+        }
+    };
+}
+
+messages!(Value);
+
+pub(crate) mod exact {
+    use super::*;
+    use crate::exact::{EntryView, Json};
+
+    messages!(Json);
 }
 
 /// Records of which a later version may know more kinds: those that this one knows.
@@ -94,23 +238,6 @@ pub struct Gone {
     pub key: String,
     /// What kind of entry it was.
     pub kind: Kind,
-}
-
-/// What came of a request.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Reply {
-    /// The entry as it reads now.
-    Done(EntryView),
-    /// Nothing can be read there now.
-    Gone {
-        /// Was there anything to change?
-        changed: bool,
-    },
-    /// What was to be shown, as the API shows it.
-    Shown(Value),
-    /// Refused, and why; nothing changed.
-    Refused(String),
 }
 
 /// What a member can be asked to show.
@@ -213,119 +340,6 @@ pub struct ArrivalView {
 
 /// Most records that [`PeerQuery::Trace`] brings.
 pub const QUERY_RECORDS_MAX: usize = 200;
-
-/// What an observer asks of a node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Request {
-    /// The observer's own number for it, repeated in the answer.
-    pub id: u64,
-    /// What is asked.
-    pub command: Command,
-}
-
-/// A [`Request`] that may give what it sets a time to live. Without one both are the same JSON; with one, nodes of version
-/// 0.1.0 refuse it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RequestWithTtl {
-    /// As [`Request::id`].
-    pub id: u64,
-    /// What is asked.
-    pub command: Command,
-    /// How long the value of a [`Command::Set`] is to be read. Any other command is refused with it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ttl_ms: Option<u64>,
-}
-
-/// See [`Request`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Command {
-    /// Set a register.
-    Set {
-        /// The key.
-        key: String,
-        /// The new value.
-        value: Value,
-    },
-    /// Write to a multi-value register, in place of all that the node has seen
-    /// there: so a conflict is resolved.
-    Put {
-        /// The key.
-        key: String,
-        /// The new value.
-        value: Value,
-    },
-    /// Add an element to a set.
-    Add {
-        /// The set's key.
-        key: String,
-        /// The element.
-        element: Value,
-    },
-    /// Remove an element from a set, as far as the node has seen it added.
-    Remove {
-        /// The set's key.
-        key: String,
-        /// The element.
-        element: Value,
-    },
-    /// Delete whatever can be read under a key.
-    Delete {
-        /// The key.
-        key: String,
-    },
-    /// Show what a member sees. The observed node asks it, so that an observer
-    /// needs to reach no other.
-    Query {
-        /// The member; the observed node itself is one.
-        at: NodeId,
-        /// What.
-        query: PeerQuery,
-    },
-    /// Change the configuration of a member, as `PATCH config` does: all that
-    /// is named, or nothing.
-    Configure {
-        /// The member; the observed node itself is one.
-        at: NodeId,
-        /// The fields and their new values.
-        changes: Map<String, Value>,
-    },
-    /// Add to a counter.
-    Increment {
-        /// The counter's key.
-        key: String,
-        /// How much; negative subtracts.
-        by: i64,
-    },
-}
-
-impl Command {
-    /// The key that it changes; empty where it changes none.
-    pub fn key(&self) -> &str {
-        match self {
-            Self::Set { key, .. }
-            | Self::Put { key, .. }
-            | Self::Add { key, .. }
-            | Self::Remove { key, .. }
-            | Self::Delete { key }
-            | Self::Increment { key, .. } => key,
-            Self::Query { .. } | Self::Configure { .. } => "",
-        }
-    }
-
-    /// The kind of entry that it writes; none where it writes none, and for a delete, which takes any.
-    pub fn kind(&self) -> Option<Kind> {
-        match self {
-            Self::Set { .. } => Some(Kind::Register),
-            Self::Put { .. } => Some(Kind::MultiValue),
-            Self::Add { .. } | Self::Remove { .. } => Some(Kind::Set),
-            Self::Delete { .. } | Self::Query { .. } | Self::Configure { .. } => None,
-            Self::Increment { .. } => Some(Kind::Counter),
-        }
-    }
-}
 
 #[cfg(test)]
 mod tests {

@@ -140,9 +140,10 @@ macro_rules! bodies {
 
 bodies!(Value);
 
-/// The same bodies for whoever hands values on, or shows them to people.
+/// The same bodies, and the messages of `/observe`, for whoever hands values on, or shows them to people.
 pub mod exact {
-    use serde_json::value::RawValue;
+    pub use crate::observe::exact::{Command, Reply, Request, RequestWithTtl, ServerMessage};
+    use serde_json::value::{RawValue, to_raw_value};
 
     /// Any JSON, as text.
     #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
@@ -157,6 +158,12 @@ pub mod exact {
     }
 
     impl Eq for Json {}
+
+    impl From<serde_json::Value> for Json {
+        fn from(value: serde_json::Value) -> Self {
+            Self(to_raw_value(&value).expect("JSON encodes"))
+        }
+    }
 
     bodies!(Json);
 }

@@ -39,6 +39,26 @@ const TYPE_AND_SEND: &str = "const texts = arguments;
     document.querySelector('.live-write').requestSubmit();";
 
 #[tokio::test]
+async fn the_page_changes_no_digit_and_deletes_nothing_that_it_has_not_shown() {
+    let (cluster, browser) = cluster_and_page(2).await;
+    let exact = r#"{"id":123456789012345678901234,"near":0.10000000000000000001,"tiny":3e-400}"#;
+    set_in_page(&browser, "k", exact).await;
+    browser.text("[data-testid=live-value-k]", |text| text == exact).await;
+    let version = async || cluster.get(0, "keys/k").await.expect("it is there")["version"].clone();
+    let first = version().await;
+    browser.click("[data-testid=live-edit-k]").await;
+    browser.click("[data-testid=live-write-send]").await;
+    until("the second write", LIMIT, async || (version().await != first).then_some(())).await;
+    let (_, entry) = cluster.send(0, Method::GET, "keys/k", &json!({})).await;
+    assert!(entry.contains(exact), "{entry}");
+
+    browser.click("[data-testid=live-delete-k]").await;
+    there_is(&browser, "[data-testid=live-delete-sure]:enabled").await;
+    cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "theirs" })).await;
+    there_is(&browser, "[data-testid=live-delete-sure]:disabled").await;
+}
+
+#[tokio::test]
 async fn five_nodes_are_alive_and_what_is_written_in_the_page_reaches_them_all() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     show_table(&browser).await;

@@ -7,7 +7,8 @@ use crate::address::GOSSIP_PATH;
 use crate::address::OBSERVE_PATH;
 use crate::trust::Bond;
 use axum::http::{Method, StatusCode};
-use rumormill_api::{Command, Role};
+use rumormill_api::Role;
+use rumormill_api::exact::Command;
 use std::fmt;
 
 /// What a request takes.

@@ -8,7 +8,7 @@ use super::acks::{self, ACKS_MAX};
 use super::condition::{Known, Wanted, tagged};
 use super::peers;
 use super::problem::{self, Asked, Failure, Named, no_such_key, problem};
-use crate::convert::{Entry, plain};
+use crate::convert::Entry;
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::write::{ChangeError, Checked, Condition};
 use axum::Json;
@@ -364,7 +364,7 @@ async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Fa
 }
 
 /// What was written by an observer's request, for the answer to it.
-pub(crate) async fn written(node: &NodeHandle, key: &str, kind: Kind) -> Option<EntryView> {
+pub(crate) async fn written(node: &NodeHandle, key: &str, kind: Kind) -> Option<Entry> {
     let key = Key::new(key).ok()?;
-    node.call(move |driver| crate::convert::entry_of(&driver.engine, &key, kind)).await.ok()?.map(plain)
+    node.call(move |driver| crate::convert::entry_of(&driver.engine, &key, kind)).await.ok()?
 }

@@ -9,11 +9,11 @@ use super::peers;
 use super::problem::{Failure, problem};
 use super::upgrade::{Socket, close, upgrade};
 use crate::address::{OBSERVE_PATH, is_loopback};
-use crate::convert::{self, plain};
+use crate::convert;
 use crate::events::Subscription;
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::store_driver::status;
-use crate::write::{Change, Condition, Written};
+use crate::write::{ChangeError, Checked, Condition};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -21,11 +21,9 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
-use rumormill_api::{
-    Command, EntryView, Gone, MemberView, OBSERVE_SUBPROTOCOL, Reply, RequestWithTtl, Role, ServerMessage,
-    StatusView,
-};
-use rumormill_core::store::{Key, VALUE_BYTES_MAX};
+use rumormill_api::exact::{Command, EntryView, Reply, RequestWithTtl, ServerMessage};
+use rumormill_api::{Gone, MemberView, OBSERVE_SUBPROTOCOL, Role, StatusView};
+use rumormill_core::store::{Key, VALUE_BYTES_MAX, Value};
 use rumormill_core::{Address, CloseCode, Kind, NodeId, TraceRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -276,8 +274,7 @@ impl Observer {
 
     /// Some of the entries, and where to go on.
     async fn entries(&mut self, after: Option<String>) -> Result<(Vec<EntryView>, Option<String>), End> {
-        let page = self.node.page("", after, SLICE).await.map_err(|Stopped| End::NodeStops)?;
-        Ok((page.0.into_iter().map(plain).collect(), page.1))
+        self.node.page("", after, SLICE).await.map_err(|Stopped| End::NodeStops)
     }
 
     /// The state now: what is different from what the observer knows, and how these keys read.
@@ -291,7 +288,7 @@ impl Observer {
                     at_us: driver.engine.state().unix(driver.now()).as_micros(),
                     status: Box::new(status(driver)),
                     members: convert::members(&driver.engine, driver.now()),
-                    entries: entries.into_iter().map(plain).collect(),
+                    entries,
                     gone,
                 }
             })
@@ -432,27 +429,31 @@ impl Observer {
 
 /// Does what an observer asks.
 async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply {
-    let kind = ask.kind();
-    let (key, change) = match ask {
-        Command::Set { key, value } => (key, Change::Set { value, ttl }),
-        Command::Put { key, value } => (key, Change::Put(value)),
-        Command::Add { key, element } => (key, Change::Add(element)),
-        Command::Remove { key, element } => (key, Change::Remove(element)),
-        Command::Delete { key } => (key, Change::Delete),
-        Command::Increment { key, by } => (key, Change::Increment(by)),
-        Command::Query { .. } | Command::Configure { .. } => {
-            unreachable!("the observer's socket answers these")
-        }
-    };
-    let changed = match node.change(&key, change, Condition::Always).await {
-        Ok(Written { changed, .. }) => changed,
+    let (key, kind) = (ask.key(), ask.kind());
+    let written = async { node.change_checked(key, checked(&ask, ttl)?, Condition::Always).await };
+    let changed = match written.await {
+        Ok((changed, _)) => changed,
         Err(why) => return Reply::Refused(why.to_string()),
     };
     let entry = match kind {
-        Some(kind) => super::keys::written(node, &key, kind).await,
+        Some(kind) => super::keys::written(node, key, kind).await,
         None => None,
     };
     entry.map_or(Reply::Gone { changed }, Reply::Done)
+}
+
+fn checked(ask: &Command, ttl: Option<Duration>) -> Result<Checked, ChangeError> {
+    Ok(match ask {
+        Command::Set { value, .. } => Checked::set(Value::raw(&value.0)?, ttl)?,
+        Command::Put { value, .. } => Checked::Put(Value::raw(&value.0)?),
+        Command::Add { element, .. } => Checked::Add(Value::raw(&element.0)?),
+        Command::Remove { element, .. } => Checked::Remove(Value::raw(&element.0)?),
+        Command::Delete { .. } => Checked::Delete,
+        Command::Increment { by, .. } => Checked::Increment(*by),
+        Command::Query { .. } | Command::Configure { .. } => {
+            unreachable!("the observer's socket answers these")
+        }
+    })
 }
 
 fn encode(notice: &ServerMessage) -> Message {

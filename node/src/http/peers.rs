@@ -9,8 +9,9 @@ use crate::clock::is_of_life;
 use crate::handle::{NodeHandle, Stopped};
 use crate::trace::is_routine;
 use hyper::Method;
+use rumormill_api::exact::Reply;
 use rumormill_api::{
-    ArrivalView, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Role,
+    ArrivalView, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Role,
     SeenView, ServiceList, StatusView, exact,
 };
 use rumormill_core::store::Key;
@@ -54,7 +55,7 @@ pub(super) async fn configure(
 }
 
 fn shown(value: Result<Value, String>) -> Reply {
-    value.map_or_else(Reply::Refused, Reply::Shown)
+    value.map_or_else(Reply::Refused, |value| Reply::Shown(value.into()))
 }
 
 async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {

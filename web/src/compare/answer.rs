@@ -13,9 +13,9 @@ pub struct Cell {
     pub runs: u32,
     /// Runs in which all nodes that are up got the write.
     pub complete: u32,
-    /// How long those took: the median, in microseconds; none if they are few.
+    /// How long it took: the median of all runs, in microseconds; none if most were not complete.
     pub took_us: Option<u64>,
-    /// How many nodes did not get the write in the other runs: the median.
+    /// How many nodes did not get the write in the worst run.
     pub missed: u64,
     pub up: u32,
     /// What was sent from the write until all had it or nobody else would get it: the median.
@@ -40,18 +40,17 @@ pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     let median = |of: &dyn Fn(&Outcome) -> Option<u64>| {
         band::median(&mut outcomes.iter().filter_map(of).collect::<Vec<_>>())
     };
-    let missed = median(&|outcome| outcome.took_us.is_none().then_some(outcome.missed.into())).unwrap_or(0);
-    // Where most runs leave somebody out, how long the others took says little.
-    let took_us = median(&|outcome| outcome.took_us).filter(|_| 2 * band.reached >= band.runs);
+    let took_us = median(&|outcome| Some(outcome.took_us.unwrap_or(u64::MAX))).filter(|us| *us < u64::MAX);
+    let missed = median(&|outcome| Some(outcome.missed.into()));
     // Of several that are like most, the first seed: more runs rarely change it.
     let is_typical = |outcome: &&Outcome| {
-        outcome.took_us == took_us && (took_us.is_some() || u64::from(outcome.missed) == missed)
+        outcome.took_us == took_us && (took_us.is_some() || Some(outcome.missed.into()) == missed)
     };
     Some(Cell {
         runs: band.runs,
         complete: band.reached,
         took_us,
-        missed,
+        missed: outcomes.iter().map(|outcome| outcome.missed.into()).max()?,
         up: outcomes.iter().map(|outcome| outcome.up).max()?,
         bytes: median(&|outcome| Some(outcome.bytes))?,
         seed: outcomes.iter().filter(is_typical).map(|outcome| outcome.seed).min()?,
@@ -71,11 +70,11 @@ pub fn answer(cells: &Cells) -> Option<String> {
     let quickest = sure().min_by_key(|(_, row)| calm_us(row));
     let cheapest = sure().min_by_key(|(_, row)| row[0].bytes);
     let mut said = match (quickest, cheapest) {
-        (Some((quick, row)), Some((cheap, _))) if quick == cheap => {
+        (Some((_, quick)), Some((cheap, row))) if span(calm_us(quick)) == span(calm_us(row)) => {
             let (took, cost) = (span(calm_us(row)), bytes(row[0].bytes));
             format!(
-                "Take {}: of those that repair, it is the quickest, {took}, and sends the least, {cost}, when nothing goes wrong.",
-                called(quick)
+                "Take {}: of those that repair, it sends the least, {cost}, and none is quicker than its {took}, when nothing goes wrong.",
+                called(cheap)
             )
         }
         (Some((quick, row)), Some((cheap, other))) => format!(
@@ -154,6 +153,8 @@ mod tests {
                 "Take random push-pull to send little, 8.0 kB a write, or plumtree to be quick, 300 ms. {tree}"
             ),
         );
+        let tied = [9_000, 1, 8_000, 500].map(|bytes| row([0; 4].map(|_| outcome(Some(200_000), 0, bytes))));
+        assert!(answer(&tied.concat()).is_some_and(|said| said.starts_with("Take plumtree: ")));
         assert_eq!(answer(&vec![None; 16]), None);
         assert_eq!(answer(&Vec::new()), None);
     }
@@ -175,12 +176,16 @@ mod tests {
         let mut cell = cell(&outcomes).expect("there are runs");
         assert_eq!((cell.took_us, cell.bytes, cell.seed), (Some(7_000), 7, 7));
         assert_eq!((cell.runs, cell.complete, cell.missed), (3, 3, 0));
+        let half = [(Some(1), 0), (Some(2), 0), (Some(43), 0), (None, 1), (None, 1), (None, 2)];
+        cell =
+            super::cell(&half.map(|(took_us, missed)| outcome(took_us, missed, 1))).expect("there are runs");
+        assert_eq!((cell.took_us, cell.missed), (Some(43), 2), "runs that never end count too");
         let out = [(Some(9), 0), (None, 4), (None, 2), (None, 4)];
         let out = out.map(|(took_us, missed)| Outcome { seed: missed.into(), ..outcome(took_us, missed, 1) });
         cell = super::cell(&out).expect("there are runs");
         assert_eq!(
             (cell.took_us, cell.complete, cell.missed, cell.seed),
-            (None, 1, 4, 4),
+            (None, 1, 4, 2),
             "most leave somebody out"
         );
     }

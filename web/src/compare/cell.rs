@@ -17,15 +17,15 @@ pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
 }
 
 pub(super) fn took(cell: &Cell) -> String {
-    cell.took_us.map_or_else(|| "never".to_owned(), span)
+    cell.took_us.map_or_else(|| "not all".to_owned(), span)
 }
 
 /// How the worst of its runs went.
 pub(super) fn worst(cell: &Cell) -> Html {
     let words = match (cell.band.unluckiest.1, cell.runs - cell.complete) {
         (Some(us), _) => format!("at worst {}", span(us)),
-        (None, all) if all == cell.runs => format!("Misses {} of {}", cell.missed, nodes(cell.up)),
-        (None, some) => format!("{some} of {} runs missed {}", cell.runs, nodes(cell.missed as u32)),
+        (None, all) if all == cell.runs => format!("Misses up to {} of {}", cell.missed, nodes(cell.up)),
+        (None, some) => format!("{some} of {} runs missed up to {}", cell.runs, nodes(cell.missed as u32)),
     };
     html! { <span class={classes!("compare-worst", "num", (cell.complete < cell.runs).then_some("compare-missed"))}>{ words }</span> }
 }

@@ -3,6 +3,9 @@
 
 use std::f32::consts::{PI, TAU};
 
+/// Up to so many nodes in a crowded tree, those that have room are named: the upper ones.
+const NAMED_MAX: u32 = 100;
+
 /// A place on the canvas, in CSS pixels from its top left corner.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Point {
@@ -49,7 +52,7 @@ pub enum Names {
     Below,
     /// On the right of each: the levels are close. In a grid, beside the first of each row.
     Beside,
-    /// There is no room for them.
+    /// There is no room for all of them.
     Nowhere,
 }
 
@@ -162,11 +165,15 @@ impl Layout {
                 let left = self.nodes.first().map_or(0.0, |place| place.x - self.node_radius - 16.0);
                 firsts.map(|index| (Point::new(left, self.nodes[index as usize].y), index)).collect()
             }
-            Shape::Levels if self.node_radius < 5.0 || self.names == Names::Nowhere => Vec::new(),
+            Shape::Levels
+                if count > NAMED_MAX && (self.node_radius < 5.0 || self.names == Names::Nowhere) =>
+            {
+                Vec::new()
+            }
             Shape::Levels | Shape::Grid { .. } => {
                 let place = |node: &Point| match self.names {
-                    Names::Beside => Point::new(node.x + self.node_radius + 11.0, node.y),
-                    _ => Point::new(node.x, node.y + self.node_radius + 9.0 + self.names_px),
+                    Names::Below => Point::new(node.x, node.y + self.node_radius + 9.0 + self.names_px),
+                    _ => Point::new(node.x + self.node_radius + 11.0, node.y),
                 };
                 self.nodes.iter().zip(0..).map(|(node, index)| (place(node), index)).collect()
             }

@@ -174,7 +174,17 @@ fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
         Names::Nowhere
     };
     let names_px = names_px(low, node_radius);
-    Layout { nodes, node_radius, names, names_px, label_every: 1, shape: Shape::Levels, ..Layout::default() }
+    let center = Point::new(EDGE + wide / 2.0, TOP);
+    Layout {
+        center,
+        nodes,
+        node_radius,
+        names,
+        names_px,
+        label_every: 1,
+        shape: Shape::Levels,
+        ..Layout::default()
+    }
 }
 
 /// How much further below their nodes names can stand, if the next line is that far away.

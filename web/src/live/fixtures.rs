@@ -1,8 +1,7 @@
 //! Made-up statuses, members and records for the tests of this folder.
 
-use rumormill_api::{
-    EntryView, MemberView, Protection, ReportView, ServerMessage, StatusView, StoreView, Totals,
-};
+use rumormill_api::exact::{EntryView, ServerMessage};
+use rumormill_api::{MemberView, Protection, ReportView, StatusView, StoreView, Totals};
 use rumormill_core::{Generation, Incarnation, Kind, NodeId, Status, Tuning};
 use std::collections::BTreeMap;
 
@@ -76,7 +75,7 @@ pub(super) fn entry(key: &str, value: i64) -> EntryView {
     EntryView {
         key: key.to_owned(),
         kind: Kind::Register,
-        value: value.into(),
+        value: serde_json::Value::from(value).into(),
         author: Some(id("a")),
         stamp_us: Some(1),
         expires_us: None,

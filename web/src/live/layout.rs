@@ -70,7 +70,7 @@ impl Live {
                         <MembersTable model={model.clone()} revision={(revisions.members, revisions.around)} now_ms={ages_ms}
                             selected={None} on_select={link.callback(Msg::Select)} back={back(ctx)} />
                     }
-                    <SpreadPanel model={model.clone()} revision={revisions.around} actions={back(ctx)}
+                    <SpreadPanel model={model.clone()} revision={revisions.around} actions={back(ctx)} writes_as_tab={self.writes_as_tab}
                         active={ctx.props().active && self.beside == Beside::Spread} />
                     { inspector(model, self.selected.as_ref(), deselect, &link.callback(Msg::ConnectTo), ages_ms) }
                     { self.events(ctx, view, back(ctx)) }

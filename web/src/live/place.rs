@@ -37,7 +37,7 @@ use crate::{
     },
     ui::Announcer,
 };
-use rumormill_api::Command;
+use rumormill_api::exact::Command;
 use rumormill_core::{NodeId, ordered};
 use serde_json::{Map, Value};
 use std::{collections::VecDeque, rc::Rc};

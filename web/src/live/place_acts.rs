@@ -8,7 +8,7 @@ use super::model::time::Turn;
 use super::panel::status;
 use super::place::{Beside, Live, Msg};
 use crate::browser::{Listener, page};
-use rumormill_api::{Command, Reply};
+use rumormill_api::exact::{Command, Reply};
 use rumormill_core::{NodeId, sort::sort_by};
 use yew::prelude::*;
 

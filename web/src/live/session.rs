@@ -14,7 +14,8 @@ use crate::browser::{
     socket::{Seen, Socket, SocketEvent, look_at},
     time::{date_ms, now_ms, random_u32},
 };
-use rumormill_api::{Command, OBSERVE_SUBPROTOCOL, Reply, Request, RequestWithTtl, ServerMessage};
+use rumormill_api::OBSERVE_SUBPROTOCOL;
+use rumormill_api::exact::{Command, Reply, Request, RequestWithTtl, ServerMessage};
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};

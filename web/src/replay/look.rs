@@ -293,7 +293,6 @@ impl Recording {
             throttled: now.throttled,
             owed: 0,
             linked: now.links.keys().copied().collect(),
-            links: now.links.len() as u32,
             rounds: now.rounds,
             timers: None,
             messages: now.messages,

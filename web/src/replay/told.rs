@@ -41,7 +41,7 @@ fn key_row(entry: &EntryLine) -> Html {
 fn facts(inside: &Inside) -> Vec<Fact> {
     vec![
         ("Delayed sends", group(inside.throttled)),
-        ("Links", group(u64::from(inside.links))),
+        ("Linked with", crate::format::nodes(inside.linked.len() as u32)),
         ("Rounds", group(inside.rounds)),
         ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),
         ("Received", format!("{} messages, {}", group(inside.messages[1]), bytes(inside.bytes[1]))),

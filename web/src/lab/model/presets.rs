@@ -279,7 +279,7 @@ fn slow() -> Preset {
             "slow",
             "Slow node",
             "n01 handles everything 800 ms late, so its half of the tree waits while the other half turns green. But the \
-               leaves send on to nodes further up: the write comes from below, and n01 has it last. “Way of the write” shows that.",
+               leaves send on to nodes further up: that half gets the write from below, as “Way of the write” shows. n01 has it last.",
         )
     }
 }

@@ -295,14 +295,7 @@ fn facts(inside: &Inside) -> Vec<Fact> {
         ("Tokens", tokens),
         ("Delayed sends", group(inside.throttled)),
         ("Changes wait for", owed),
-        (
-            "Links",
-            format!(
-                "{} open, {} being opened",
-                inside.linked.len(),
-                (inside.links as usize).saturating_sub(inside.linked.len())
-            ),
-        ),
+        ("Linked with", crate::format::nodes(inside.linked.len() as u32)),
         ("Rounds", group(inside.rounds)),
         ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),
         ("Received", format!("{} messages, {}", group(inside.messages[1]), bytes(inside.bytes[1]))),

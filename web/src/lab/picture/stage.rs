@@ -79,6 +79,10 @@ impl Stage {
         slack: f32,
     ) -> Option<Hit> {
         match view.view_kind.form() {
+            // The story asks for clicks on nodes, among hundreds of messages.
+            Form::Places(_) if view.story_step().is_some() => {
+                self.figure.layout.hit(place, slack).map(Hit::Node)
+            }
             Form::Places(_) => self.scene(view, frame, light).hit(&self.figure, place, slack),
             Form::Lanes => match self.diagram(view, frame, light).hit(place)? {
                 Hit::Node(lane) => self.lanes.get(lane as usize).copied().map(Hit::Node),

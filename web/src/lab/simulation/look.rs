@@ -283,7 +283,6 @@ fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Inside {
         throttled: engine.stats().throttled,
         owed: engine.pending_peers(),
         linked: engine.linked_peers().iter().filter_map(|id| sim.index_of(id)).collect(),
-        links: engine.link_count(),
         rounds: engine.stats().rounds,
         timers: Some(insight::timers(engine, now)),
         messages: [sent.messages, received.messages],

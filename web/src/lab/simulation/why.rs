@@ -157,8 +157,10 @@ impl<'a> Case<'a> {
             let from = self.name(holder);
             return (Reason::Denied, format!("{from} has it for {name}, but its limiter has no token left."));
         }
-        if let Some(loss) =
-            self.clues.loss(node).filter(|loss| loss.at >= self.watch.at && self.has(loss.from))
+        if let Some(loss) = self
+            .clues
+            .loss(node)
+            .filter(|loss| self.watch.learned(loss.from).is_some_and(|it| it.at <= loss.at))
         {
             let how = lost_how(loss.fate);
             let (kind, from, at) = (loss.kind.as_str(), self.name(loss.from), seconds(loss.at.as_micros()));

@@ -393,8 +393,6 @@ pub struct Inside {
     pub owed: u32,
     /// Nodes to which it has an established link.
     pub linked: Vec<u32>,
-    /// Links, being dialled or established.
-    pub links: u32,
     /// Rounds begun.
     pub rounds: u64,
     /// What it waits for; a recording does not tell.

@@ -136,8 +136,8 @@ impl Machine {
         let key = Key::new(key).map_err(|error| error.to_string())?;
         let value = |text: String| {
             // What came from the page was JSON there; its size is checked here as a node does.
-            let value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-            Value::json(&value).map_err(|error| error.to_string())
+            let value = serde_json::value::RawValue::from_string(text).map_err(|error| error.to_string())?;
+            Value::raw(&value).map_err(|error| error.to_string())
         };
         let (kind, changed) = match change {
             Change::Set(text, ttl_ms) => {

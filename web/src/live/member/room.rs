@@ -7,7 +7,8 @@ use crate::browser::socket::{Seen, look_at};
 use crate::browser::time::{Timeout, random_u32};
 use crate::live::dial::pass;
 use crate::ui::{Button, ButtonKind};
-use rumormill_api::{Command, room::Seat};
+use rumormill_api::exact::Command;
+use rumormill_api::room::Seat;
 use yew::prelude::*;
 
 /// How long the screen stays green, in milliseconds: the next news is to be seen as well.

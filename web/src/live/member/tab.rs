@@ -4,7 +4,8 @@
 use super::super::dial::pass;
 use super::protocol::{Change, End, Join, Order, Reads, Report, Standing};
 use crate::browser::{Background, Job, Listener, page};
-use rumormill_api::{Command, EntryView, Reply};
+use crate::live::model::values::value_from;
+use rumormill_api::exact::{Command, EntryView, Reply};
 use rumormill_core::NodeId;
 use std::{cell::RefCell, rc::Rc};
 use yew::Callback;
@@ -98,10 +99,10 @@ impl Tab {
     pub(in crate::live) fn write(&self, id: u64, ask: &Command, ttl_ms: Option<u64>) -> bool {
         let key = ask.key().to_owned();
         let change = match ask {
-            Command::Set { value, .. } => Change::Set(value.to_string(), ttl_ms),
-            Command::Put { value, .. } => Change::Put(value.to_string()),
-            Command::Add { element, .. } => Change::Add(element.to_string()),
-            Command::Remove { element, .. } => Change::Remove(element.to_string()),
+            Command::Set { value, .. } => Change::Set(value.0.to_string(), ttl_ms),
+            Command::Put { value, .. } => Change::Put(value.0.to_string()),
+            Command::Add { element, .. } => Change::Add(element.0.to_string()),
+            Command::Remove { element, .. } => Change::Remove(element.0.to_string()),
             Command::Delete { .. } => Change::Delete,
             Command::Increment { by, .. } => Change::Increment(*by),
             Command::Query { .. } | Command::Configure { .. } => return false,
@@ -228,7 +229,7 @@ impl Kept {
 
 fn outcome_of(key: String, reads: Reads) -> Reply {
     let Some((kind, text)) = reads.now else { return Reply::Gone { changed: reads.changed } };
-    let value = serde_json::from_str(&text).unwrap_or(text.into());
+    let value = value_from(&text);
     let (author, stamp_us, expires_us, version) = (None, None, None, String::new());
     Reply::Done(EntryView { key, kind, value, author, stamp_us, expires_us, version })
 }

@@ -11,9 +11,9 @@ use crate::live::model::remembered::{Remembered, Source};
 use crate::live::model::replay::Gathering;
 use crate::live::model::state::{SeenMember, View};
 use crate::live::model::traces::Traces;
+use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::{
-    Command, IncidentList, MemberList, MinuteList, PastView, PeerQuery, Reply, Request, SeenView,
-    ServiceList, ServiceView, StatusView,
+    IncidentList, MemberList, MinuteList, PastView, PeerQuery, SeenView, ServiceList, ServiceView, StatusView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{NodeId, Status, TraceRecord};
@@ -511,10 +511,9 @@ fn is_too_old(why: &str) -> bool {
     why.starts_with("not a request")
 }
 
-/// What was answered, as what was asked for. It becomes text again first, which the page can read anyway: reading each
-/// type from a [`Value`] as well would make the page 10 KB larger.
-fn read<T: serde::de::DeserializeOwned>(value: Result<Value, String>) -> Result<T, String> {
-    value.and_then(|value| serde_json::from_str(&value.to_string()).map_err(|error| error.to_string()))
+/// What was answered, as what was asked for.
+fn read<T: serde::de::DeserializeOwned>(value: Result<Json, String>) -> Result<T, String> {
+    value.and_then(|value| serde_json::from_str(value.0.get()).map_err(|error| error.to_string()))
 }
 
 /// Who is not asked, and why.

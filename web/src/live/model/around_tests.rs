@@ -7,6 +7,10 @@ use rumormill_api::{MemberView, QUERY_RECORDS_MAX};
 use rumormill_core::{Event, Instant, Kind, TraceEvent};
 use serde_json::json;
 
+fn answered(value: Value) -> Reply {
+    Reply::Shown(value.into())
+}
+
 fn view() -> View {
     let mut view = View::default();
     let members = vec![own("a"), member("b", Status::Alive), member("d", Status::Down)];
@@ -43,17 +47,17 @@ fn answers_find_their_place_and_failures_keep_what_was_known() {
     let ids: Vec<u64> = around.due(&view, wants, 1_000).iter().map(|request| request.id).collect();
     let services =
         json!({ "services": [{ "node": "b", "name": "web", "health": "down", "reason": "", "tags": {} }] });
-    around.answer(ids[0], Reply::Shown(services), 1_100);
+    around.answer(ids[0], answered(services), 1_100);
     assert_eq!(around.services.as_ref().map(|services| services.len()), Some(1));
     let members = serde_json::to_value(MemberList { members: vec![member("b", Status::Suspect)] }).unwrap();
-    around.answer(ids[1], Reply::Shown(members), 1_200);
+    around.answer(ids[1], answered(members), 1_200);
     assert_eq!(around.beliefs[&id("a")].of[&id("b")], Status::Suspect);
     let record = TraceRecord {
         at: Instant::from_micros(9_000_000),
         node: Some(id("b")),
         event: TraceEvent::Node(Event::Stopped),
     };
-    let shown = Reply::Shown(serde_json::to_value([&record]).unwrap());
+    let shown = answered(serde_json::to_value([&record]).unwrap());
     let told = around.answer(ids[2], shown, 1_200);
     assert_eq!((told.records, told.is_here), (vec![record], false), "its own clock");
     let due = around.due(&view, wants, 4_000);
@@ -63,7 +67,7 @@ fn answers_find_their_place_and_failures_keep_what_was_known() {
     around.answer(beliefs.id, Reply::Refused("too slow".to_owned()), 4_100);
     let belief = &around.beliefs[&id("a")];
     assert_eq!((belief.of.len(), belief.error.as_deref()), (1, Some("too slow")));
-    assert!(around.answer(ids[0], Reply::Shown(Value::Null), 5_000).records.is_empty(), "answered already");
+    assert!(around.answer(ids[0], answered(Value::Null), 5_000).records.is_empty(), "answered already");
 }
 
 #[test]
@@ -76,7 +80,7 @@ fn what_a_member_believes_still_is_shared_with_what_was_kept() {
             due.iter().find(|request| asks(&[(*request).clone()])[0] == ("b", PeerQuery::Members)).unwrap();
         let members = vec![MemberView { linked, ..member("d", status) }];
         let told = serde_json::to_value(MemberList { members }).unwrap();
-        around.answer(asked.id, Reply::Shown(told), now_ms);
+        around.answer(asked.id, answered(told), now_ms);
         around.beliefs[&id("b")].clone()
     };
     let first = tell(Status::Alive, true, 1_000);
@@ -107,11 +111,11 @@ fn a_write_that_comes_about_is_followed_to_the_members() {
     let due = around.due(&view, Wants::default(), 1_100);
     assert_eq!(asks(&due), [("a", PeerQuery::Services), ("a", arrival(4_100_000))]);
     let told = json!({ "at_us": 4_100_500, "from": null, "ahead_us": 0, "within_us": 0 });
-    around.answer(due[1].id, Reply::Shown(told), 1_150);
+    around.answer(due[1].id, answered(told), 1_150);
     let due = around.due(&view, Wants::default(), 1_400);
     assert_eq!(asks(&due), [("b", arrival(4_100_500))]);
     let told = json!({ "at_us": 4_101_500, "from": "a", "ahead_us": 0, "within_us": 9 });
-    around.answer(due[0].id, Reply::Shown(told), 1_500);
+    around.answer(due[0].id, answered(told), 1_500);
     let measure = around.measured.as_ref().expect("it is followed");
     assert_eq!((measure.after(), measure.informed()), (vec![1_000], (2, 2)));
 }
@@ -124,7 +128,7 @@ fn members_are_asked_what_they_read_under_the_key_in_question() {
     let versions = PeerQuery::Versions { key: "k".to_owned() };
     assert_eq!(asks(&due), [("a", PeerQuery::Services), ("b", versions)]);
     // The entry of the fixture has no version.
-    let told = Reply::Shown(json!({ "register": "" }));
+    let told = answered(json!({ "register": "" }));
     around.answer(due[1].id, told, 1_100);
     view.around = around;
     let sought = view.around.sought.clone().expect("it was asked for");
@@ -170,7 +174,7 @@ fn what_members_say_to_each_other_is_told_on_one_clock() {
     let event = TraceEvent::Node(Event::Changed { key, kind: Kind::Register, from: None });
     let record = TraceRecord { at: Instant::from_micros(9_000_000), node: Some(id("b")), event };
     let past = PastView { members: vec![], records: vec![record], ahead_us: Some(1_000_000), within_us: 5 };
-    let told = around.answer(asked.id, Reply::Shown(serde_json::to_value(past).unwrap()), 1_100);
+    let told = around.answer(asked.id, answered(serde_json::to_value(past).unwrap()), 1_100);
     assert_eq!((told.records[0].at.as_micros(), told.is_here), (8_000_000, true));
     let asked = asked_of_b(&mut around, 4_000);
     assert_eq!(view_kind(&asked), PeerQuery::Recent { after_us: 9_000_000 }, "on its own clock");
@@ -197,7 +201,7 @@ fn a_stretch_of_messages_ends_wherever_some_may_be_missing() {
             }
             false => serde_json::to_value(records),
         };
-        let account = around.answer(asked.id, Reply::Shown(told.unwrap()), now_ms + 100);
+        let account = around.answer(asked.id, answered(told.unwrap()), now_ms + 100);
         (account.stretch, account.untold.is_some())
     };
     let one = || vec![TraceEvent::Node(Event::Round { number: 1 })];
@@ -222,7 +226,7 @@ fn a_stretch_of_messages_ends_wherever_some_may_be_missing() {
 fn a_lost_connection_leaves_a_change_unknown() {
     let mut around = Around::default();
     let requests = around.tune(vec![id("a"), id("b")], &serde_json::Map::new(), 1_000);
-    around.answer(requests[0].id, Reply::Shown(json!({})), 1_100);
+    around.answer(requests[0].id, answered(json!({})), 1_100);
     around.interrupt();
     assert_eq!(around.tuned[&id("a")], Some(Ok(())));
     assert!(matches!(&around.tuned[&id("b")], Some(Err(why)) if why.contains("may or may not")));

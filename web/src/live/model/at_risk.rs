@@ -2,8 +2,8 @@
 //! knows up to which number it has them. So the page notes how far the observed node has come, and asks the next one. Pure.
 
 use crate::format::listed;
-use crate::live::model::requests::shown;
 use crate::live::model::state::{Entries, View};
+use crate::live::model::values::shown;
 use rumormill_core::ordered::Map;
 use rumormill_core::{Generation, Kind, NodeId, Status};
 use std::rc::Rc;
@@ -145,7 +145,8 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{entry, id, member, own, snapshot, status};
     use crate::live::model::around::Wants;
-    use rumormill_api::{Command, EntryView, MemberView, PeerQuery, Reply, ServerMessage, StatusView};
+    use rumormill_api::exact::{Command, EntryView, Reply, ServerMessage};
+    use rumormill_api::{MemberView, PeerQuery, StatusView};
     use serde_json::json;
 
     /// The observed node answers that it has so many writes of a's run 7, and none of any other. The warnings then.
@@ -156,7 +157,7 @@ mod tests {
         for request in due {
             if let Command::Query { query: PeerQuery::Seen { node, generation }, .. } = request.command {
                 let writes = if (node, generation) == (id("a"), Generation(7)) { seen } else { 0 };
-                let reply = Reply::Shown(json!({ "writes": writes }));
+                let reply = Reply::Shown(json!({ "writes": writes }).into());
                 view.apply(ServerMessage::Answer { id: request.id, reply }, now_ms);
             }
         }

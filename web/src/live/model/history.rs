@@ -273,7 +273,8 @@ mod tests {
     use crate::live::fixtures::{id, member, own, snapshot, status, update};
     use crate::live::model::around::Belief;
     use crate::live::model::feed::Account;
-    use rumormill_api::{ServerMessage, StatusView, Totals};
+    use rumormill_api::exact::ServerMessage;
+    use rumormill_api::{StatusView, Totals};
     use rumormill_core::ordered::{Map, Set};
     use rumormill_core::{Incarnation, Instant};
 

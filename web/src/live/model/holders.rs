@@ -174,7 +174,8 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{entry, id, member, own, reported, snapshot, status, update};
     use crate::live::model::knowledge::{self, Knowledge};
-    use rumormill_api::{EntryView, Gone, MemberView, ServerMessage};
+    use rumormill_api::exact::{EntryView, ServerMessage};
+    use rumormill_api::{Gone, MemberView};
     use rumormill_core::Status;
     use std::rc::Rc;
 

@@ -375,7 +375,7 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{id, member, own, snapshot, status};
     use crate::live::model::feed::Account;
-    use rumormill_api::ServerMessage;
+    use rumormill_api::exact::ServerMessage;
     use rumormill_core::{Cause, Instant, MessageKind};
 
     const S: u64 = 1_000_000;

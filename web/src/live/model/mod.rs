@@ -19,6 +19,7 @@ pub mod shortcuts;
 pub mod state;
 pub mod time;
 pub mod traces;
+pub mod values;
 pub mod way;
 pub mod what_if;
 pub mod words;

@@ -39,32 +39,37 @@ pub struct Remembered {
 }
 
 impl Remembered {
-    /// Each incident once: those that last, then the others, the newest first.
-    pub fn incidents(&self) -> Vec<IncidentView> {
-        let mut all = self.incidents[0].as_deref().cloned().unwrap_or_default();
-        for told in self.incidents[1..].iter().flatten() {
-            merge(&mut all, told);
+    /// Each incident once, with who told it: those that last, then the others, the newest first.
+    fn incidents(&self) -> Vec<Told<'_>> {
+        let mut all: Vec<Told<'_>> = Vec::new();
+        for (source, (told, witness)) in self.incidents.iter().zip(&self.witnesses).enumerate() {
+            let known = all.len();
+            for other in told.iter().flat_map(|told| told.iter()) {
+                match all[..known].iter_mut().find(|(ours, _)| is_same(ours, other)) {
+                    Some(ours) => complete(ours, other, witness.as_ref()),
+                    // How things stand now is the observed node's to say.
+                    None if source == 0 || other.until_us.is_some() => {
+                        all.push((other.clone(), witness.as_ref()))
+                    }
+                    None => {}
+                }
+            }
         }
-        sort_by(&mut all, |a, b| (is_open(b), b.since_us).cmp(&(is_open(a), a.since_us)));
+        sort_by(&mut all, |(a, _), (b, _)| (is_open(b), b.since_us).cmp(&(is_open(a), a.since_us)));
         all
     }
 
     /// The incident of a member that has not ended.
     pub fn of_member(&self, id: &NodeId) -> Option<IncidentView> {
-        self.incidents()
-            .into_iter()
-            .find(|it| it.node == *id && it.service.is_none() && it.until_us.is_none())
+        let mut all = self.incidents().into_iter().map(|(incident, _)| incident);
+        all.find(|it| it.node == *id && it.service.is_none() && it.until_us.is_none())
     }
 
-    /// Each trouble once, in the order of [`Self::incidents`]. Incidents that begin and end together, alike and before the same
-    /// witness, are one trouble.
+    /// Each trouble once: those that last, then the others, the newest first. Incidents that begin and end together, alike and
+    /// before the same witness, are one trouble.
     pub fn troubles(&self) -> Vec<Trouble<'_>> {
         let mut troubles: Vec<Trouble<'_>> = Vec::new();
-        for incident in self.incidents() {
-            let knows = |told: &Option<Rc<Vec<_>>>| {
-                told.iter().flat_map(|it| it.iter()).any(|it| is_same(it, &incident))
-            };
-            let witness = self.incidents.iter().position(knows).and_then(|at| self.witnesses[at].as_ref());
+        for (incident, witness) in self.incidents() {
             match troubles.iter_mut().find(|it| it.witness == witness && it.takes(&incident)) {
                 Some(trouble) => trouble.incidents.push(incident),
                 None => troubles.push(Trouble { witness, incidents: vec![incident] }),
@@ -83,27 +88,23 @@ impl Remembered {
     }
 }
 
-/// Adds what one more member remembers.
-fn merge(all: &mut Vec<IncidentView>, told: &[IncidentView]) {
-    let own = all.len();
-    for other in told {
-        match all[..own].iter_mut().find(|ours| is_same(ours, other)) {
-            Some(ours) => {
-                // A node that was frozen notices late.
-                let is_late = other.since_us + APART_US < ours.since_us
-                    && other.state == ours.state
-                    && other.until_us.is_none_or(|us| us > ours.since_us + APART_US);
-                if (ours.began_earlier && other.since_us < ours.since_us) || is_late {
-                    (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
-                }
-                if ours.reason.is_empty() {
-                    ours.reason.clone_from(&other.reason);
-                }
-            }
-            // How things stand now is the observed node's to say.
-            None if other.until_us.is_some() => all.push(other.clone()),
-            None => {}
+/// An incident, and who saw it.
+type Told<'a> = (IncidentView, Option<&'a NodeId>);
+
+/// A node that was started, frozen or cut off meanwhile has seen only the end of an incident. Whoever saw all of it tells it.
+fn complete<'a>((ours, witness): &mut Told<'a>, other: &IncidentView, seen_by: Option<&'a NodeId>) {
+    let is_earlier = other.since_us + if ours.began_earlier { 0 } else { APART_US } < ours.since_us;
+    let lasts_as_long = other.until_us.is_none_or(|until_us| {
+        until_us > ours.since_us && ours.until_us.is_some_and(|ours_us| until_us + APART_US >= ours_us)
+    });
+    if is_earlier && lasts_as_long && (other.state == ours.state || ours.began_earlier) {
+        (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
+        if ours.until_us.is_some() {
+            (ours.until_us, *witness) = (other.until_us.or(ours.until_us), seen_by);
         }
+    }
+    if ours.reason.is_empty() {
+        ours.reason.clone_from(&other.reason);
     }
 }
 
@@ -138,10 +139,9 @@ impl Trouble<'_> {
         fn kind(it: &IncidentView) -> impl PartialEq {
             let is_at_once = it.until_us == Some(it.since_us);
             (
-                it.service.as_ref().map(|_| &it.node),
+                it.service.as_ref().map(|_| (&it.node, &it.reason)),
                 &it.state,
                 &it.then,
-                &it.reason,
                 it.began_earlier,
                 is_at_once,
             )
@@ -161,7 +161,7 @@ impl Trouble<'_> {
             self.incidents.iter().map(|it| it.service.as_deref().unwrap_or(it.node.as_str())).collect();
         sort(&mut names);
         let who = if service.is_some() { format!("{} on {node}", listed(&names)) } else { listed(&names) };
-        let (was, has, it) = if names.len() > 1 { ("were", "have", "they") } else { ("was", "has", "it") };
+        let (has, it) = if names.len() > 1 { ("have", "they") } else { ("has", "it") };
         let spans_ms =
             self.incidents.iter().map(|it| it.until_us.unwrap_or(now_us).saturating_sub(it.since_us) / 1_000);
         let [least, most] = [spans_ms.clone().min(), spans_ms.max()].map(|ms| match ms {
@@ -174,9 +174,11 @@ impl Trouble<'_> {
             false => format!("{least} to {most}"),
         };
         let witness = self.witness.map_or("a member", NodeId::as_str);
-        let why = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
+        let is_shared = !reason.is_empty() && self.incidents.iter().all(|it| it.reason == *reason);
+        let why = if is_shared { format!(" ({reason})") } else { String::new() };
         let state = if state == "suspect" { "suspected" } else { state };
-        // Of what is over only the witness is known: others may have reached the member all the time.
+        // What is over is told as its witness saw it: others may have seen it sooner, or not at all.
+        let saw = format!("{witness} saw {who} {state} for {lasted}{why}");
         let unreached = format!("{witness} could not reach {who} for {lasted}{why}");
         match (state, then.as_deref()) {
             ("left", None) => format!("{who} left {lasted} ago"),
@@ -185,12 +187,10 @@ impl Trouble<'_> {
             ("down", Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
             ("down", Some("restarted")) => format!("{unreached}, then {it} had restarted"),
             ("suspected", Some("alive")) => format!("{witness} suspected {who} for {lasted}{why}"),
-            (_, Some("gone with its node")) => {
-                format!("{who} {was} {state} for {lasted}{why}, until {witness} lost touch with {node}")
-            }
             (_, None) => format!("{who} {has} been {state} for {lasted}{why}"),
-            (_, Some("left")) => format!("{who} {was} {state} for {lasted}{why}, then given up"),
-            (_, Some(then)) => format!("{who} {was} {state} for {lasted}{why}, then {then}"),
+            (_, Some("gone with its node")) => format!("{saw}, until it counted {node} as gone"),
+            (_, Some("left")) => format!("{saw}, then given up"),
+            (_, Some(then)) => format!("{saw}, then {then}"),
         }
     }
 }
@@ -247,6 +247,20 @@ mod tests {
             (11, "a member could not reach d for 39 s, then it had restarted"),
         ];
         assert_eq!(said, expected.map(|(at, words)| (at, words.to_owned())));
+    }
+
+    #[test]
+    fn who_saw_all_of_an_incident_tells_it() {
+        let said = |seen: [(u64, u64); 2]| {
+            let [a, b] =
+                seen.map(|(since_s, until_s)| Some(Rc::new(vec![down("c", since_s, Some(until_s), "")])));
+            let witnesses = [Some(id("a")), Some(id("b")), None];
+            let remembered = Remembered { incidents: [a, b, None], witnesses, ..Remembered::default() };
+            remembered.troubles()[0].sentence(0)
+        };
+        assert!(said([(35, 36), (10, 36)]).starts_with("b could not reach c for 26 s"), "a was frozen");
+        assert!(said([(12, 36), (10, 36)]).starts_with("a could not reach c for 24 s"));
+        assert!(said([(29, 60), (10, 30)]).starts_with("a could not reach c for 31 s"), "b reached it then");
     }
 
     #[test]

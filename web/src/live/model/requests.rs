@@ -1,14 +1,11 @@
 //! What the user asked the node to write, and what came of it. Nothing is shown as written before the node says so.
 
-use rumormill_api::{Command, EntryView, Reply, Request};
-use serde_json::Value;
+use crate::live::model::values::parts;
+use rumormill_api::exact::{Command, EntryView, Reply, Request};
 use std::collections::VecDeque;
 
 /// How many requests are remembered, the newest.
 pub const REQUESTS_MAX: usize = 20;
-
-/// JSON up to this length stays on one line.
-const UNINDENTED_BYTES_MAX: usize = 60;
 
 /// A request and its fate.
 #[derive(Debug, Clone, PartialEq)]
@@ -71,7 +68,9 @@ impl Requests {
         if let Some(asked) = waiting {
             let took_ms = now_ms.saturating_sub(asked.at_ms);
             asked.fate = match outcome {
-                Reply::Done(entry) if let Some(why) = not_removed(&asked.ask, &entry) => Fate::Refused(why),
+                Reply::Done(entry) if matches!(&asked.ask, Command::Remove { element, .. } if parts(&entry.value).contains(element)) => {
+                    Fate::Refused("it is still there".to_owned())
+                }
                 Reply::Done(entry) => Fate::Done { entry, took_ms },
                 Reply::Gone { changed } => Fate::Gone { changed, took_ms },
                 Reply::Shown(_) => Fate::Refused("the node answered something else".to_owned()),
@@ -98,70 +97,6 @@ impl Requests {
     }
 }
 
-/// Why an element is still in the set from which it was to be taken, if it is.
-fn not_removed(ask: &Command, entry: &EntryView) -> Option<String> {
-    let Command::Remove { element, .. } = ask else { return None };
-    let why = if may_be_rounded(element) { ROUNDED } else { "" };
-    entry.value.as_array()?.contains(element).then(|| format!("it is still there. {why}"))
-}
-
-/// What a person typed as a value: JSON if it reads as such, else the text itself.
-pub fn value_from(typed: &str) -> Value {
-    serde_json::from_str(typed).unwrap_or_else(|_| Value::String(typed.to_owned()))
-}
-
-/// What is said of a value that [`may_be_rounded`].
-pub const ROUNDED: &str =
-    "A number here may be rounded: the page keeps 15 to 17 digits, the command line and the HTTP API all.";
-
-/// Does it hold a number that has used up the digits of a float? Whole numbers of 64 bits are exact.
-pub fn may_be_rounded(value: &Value) -> bool {
-    match value {
-        Value::Number(number) => {
-            let text = number.to_string();
-            number.is_f64()
-                && text.bytes().take_while(|sign| *sign != b'e').filter(u8::is_ascii_digit).count() > 15
-        }
-        Value::Array(values) => values.iter().any(may_be_rounded),
-        Value::Object(fields) => fields.values().any(may_be_rounded),
-        Value::Null | Value::Bool(_) | Value::String(_) => false,
-    }
-}
-
-/// A value as one would type it: the other way round.
-pub fn typed(value: &Value) -> String {
-    match value {
-        // A field makes a line feed of every carriage return.
-        Value::String(text) if value_from(text) == *value && !text.contains('\r') => text.clone(),
-        other => other.to_string(),
-    }
-}
-
-/// The same where it is read: a text also has quotes if one could not see where it begins or ends.
-pub fn shown(value: &Value) -> String {
-    match value {
-        Value::String(text) => shown_text(text, typed(value)),
-        other => typed(other),
-    }
-}
-
-/// A list or an object over several lines, if it is too long to be read in one.
-pub fn indented(value: &Value) -> Option<String> {
-    let is_long = (value.is_array() || value.is_object()) && value.to_string().len() > UNINDENTED_BYTES_MAX;
-    is_long.then(|| format!("{value:#}"))
-}
-
-/// The name of a key where it is read.
-pub fn shown_key(key: &str) -> String {
-    shown_text(key, key.to_owned())
-}
-
-fn shown_text(text: &str, typed: String) -> String {
-    let is_blank = |end: Option<char>| end.is_none_or(|end| end.is_whitespace() && end != '\n');
-    let hides = is_blank(text.chars().next()) || is_blank(text.chars().next_back());
-    if hides { Value::from(text).to_string() } else { typed }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -176,7 +111,7 @@ mod tests {
         EntryView {
             key: "visits".to_owned(),
             kind: Kind::Counter,
-            value: json!(1),
+            value: json!(1).into(),
             author: None,
             stamp_us: None,
             expires_us: None,
@@ -208,17 +143,11 @@ mod tests {
 
     #[test]
     fn an_element_that_stays_was_not_taken_out() {
-        let why = |typed| {
-            let (mut requests, element) = (Requests::default(), value_from(typed));
-            let set = EntryView { kind: Kind::Set, value: json!([element]), ..entry() };
-            let id = requests.ask(Command::Remove { key: set.key.clone(), element }, 0).id;
-            requests.answer(id, Reply::Done(set), 1);
-            let Some(Fate::Refused(why)) = requests.iter().next().map(|asked| asked.fate.clone()) else {
-                panic!("{requests:?}")
-            };
-            why
-        };
-        assert!(why("12345678901234567890123").contains(ROUNDED) && !why("tea").contains(ROUNDED));
+        let mut requests = Requests::default();
+        let set = EntryView { kind: Kind::Set, value: json!(["tea"]).into(), ..entry() };
+        let id = requests.ask(Command::Remove { key: set.key.clone(), element: json!("tea").into() }, 0).id;
+        requests.answer(id, Reply::Done(set), 1);
+        assert!(requests.iter().all(|asked| matches!(asked.fate, Fate::Refused(_))));
     }
 
     #[test]
@@ -229,53 +158,5 @@ mod tests {
         }
         assert_eq!(requests.iter().count(), REQUESTS_MAX);
         assert_eq!(requests.iter().next().map(|asked| asked.id), Some(50));
-    }
-
-    #[test]
-    fn json_is_json_and_the_rest_is_text() {
-        let check = |typed: &str, expected: Value| assert_eq!(value_from(typed), expected, "{typed}");
-        check("hello world", json!("hello world"));
-        check("\"hello\"", json!("hello"));
-        check(" 42 ", json!(42));
-        check("{\"a\": [1, null]}", json!({ "a": [1, null] }));
-        check("{\"a\": ", json!("{\"a\": "));
-        check("true", json!(true));
-        check("", json!(""));
-        check(" two \n lines\n", json!(" two \n lines\n"));
-    }
-
-    #[test]
-    fn a_number_with_more_digits_than_the_page_keeps_is_noticed() {
-        let is_rounded = |typed| may_be_rounded(&value_from(typed));
-        assert!(
-            is_rounded(r#"{"id":[123456789012345678901234567890]}"#) && is_rounded("3.14159265358979323846")
-        );
-        assert!(!is_rounded("[12345678901234567890, 1.5e300, 0.25]"));
-    }
-
-    #[test]
-    fn what_is_shown_can_be_typed_and_is_the_same_value() {
-        let check = |value: Value, expected: &str| {
-            assert_eq!(shown(&value), expected);
-            assert_eq!(value_from(expected), value, "{expected}");
-            assert_eq!(value_from(&typed(&value)), value, "{expected}");
-        };
-        check(json!(8080), "8080");
-        check(json!("8080"), "\"8080\"");
-        check(json!(-5), "-5");
-        check(json!(225.133_787_479_639_98), "225.13378747963998");
-        check(json!(1.602_176_634e-19), "1.602176634e-19");
-        check(json!(true), "true");
-        check(json!("true"), "\"true\"");
-        check(json!(12_345_678_901_234_567_890_u64), "12345678901234567890");
-        check(json!("a b"), "a b");
-        check(json!(""), "\"\"");
-        check(json!("   "), "\"   \"");
-        check(json!("one\ntwo\n"), "one\ntwo\n");
-        check(json!({ "a": [1] }), "{\"a\":[1]}");
-        check(json!("a\r\nb"), r#""a\r\nb""#);
-        check(json!(null), "null");
-        assert_eq!(typed(&json!("a ")), "a ", "in a field one sees where it ends");
-        assert_eq!([shown_key("city"), shown_key("city ")], ["city", "\"city \""]);
     }
 }

@@ -5,7 +5,8 @@ use crate::live::model::around::{Around, IDS_FROM};
 use crate::live::model::feed::Feed;
 use crate::live::model::rates::RateSeries;
 use crate::live::model::requests::Requests;
-use rumormill_api::{EntryView, Gone, MemberView, Reply, ServerMessage, StatusView};
+use rumormill_api::exact::{EntryView, Reply, ServerMessage};
+use rumormill_api::{Gone, MemberView, StatusView};
 use rumormill_core::ordered::Map;
 use rumormill_core::{Kind, NodeId, Status};
 use std::{collections::BTreeMap, rc::Rc};
@@ -335,7 +336,8 @@ mod tests {
     use crate::live::fixtures::{entry, id, member, own, snapshot, status, update};
     use crate::live::model::flash::flashes_before;
     use crate::live::model::requests::Fate;
-    use rumormill_api::{Command, Totals};
+    use rumormill_api::Totals;
+    use rumormill_api::exact::Command;
     use rumormill_core::{Cause, Event, Generation, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
     fn live() -> View {
@@ -367,7 +369,7 @@ mod tests {
             2_000,
         );
         let read = &view.entries[&("k".to_owned(), Kind::Register)];
-        assert_eq!((&read.view.value, read.changed_ms), (&2.into(), Some(2_000)));
+        assert_eq!((read.view.value.0.get(), read.changed_ms), ("2", Some(2_000)));
         assert_eq!(view.entries.len(), 2);
     }
 
@@ -388,9 +390,12 @@ mod tests {
     #[test]
     fn what_was_written_is_shown_as_soon_as_the_node_says_how_it_reads() {
         let mut view = live();
-        let id = view.requests.ask(Command::Set { key: "k".to_owned(), value: 9.into() }, 1_100).id;
+        let id = view
+            .requests
+            .ask(Command::Set { key: "k".to_owned(), value: serde_json::json!(9).into() }, 1_100)
+            .id;
         view.apply(ServerMessage::Answer { id, reply: Reply::Done(entry("k", 9)) }, 1_110);
-        assert_eq!(view.entries[&("k".to_owned(), Kind::Register)].view.value, 9);
+        assert_eq!(view.entries[&("k".to_owned(), Kind::Register)].view.value.0.get(), "9");
     }
 
     #[test]

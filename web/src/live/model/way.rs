@@ -162,7 +162,8 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{id, member, own, snapshot, status};
     use crate::live::model::around::Belief;
-    use rumormill_api::{ArrivalView, ServerMessage};
+    use rumormill_api::ArrivalView;
+    use rumormill_api::exact::ServerMessage;
     use rumormill_core::transport::limiter::Purpose;
     use rumormill_core::{Instant, TraceRecord};
     use std::rc::Rc;

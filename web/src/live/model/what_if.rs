@@ -6,11 +6,12 @@ use crate::lab::model::handover::Handover;
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Field, NODES_MAX, Setup, Variation};
 use crate::live::model::state::{SeenMember, View};
+use crate::live::model::values::parts;
 use crate::runs::band::median;
+use rumormill_api::exact::Json;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Event, Kind, MessageKind, NodeId, Status, TraceEvent, TraceRecord};
-use serde_json::Value;
 
 /// Most writes that entries are made of; more would only delay the start.
 const WRITES_MAX: usize = 100;
@@ -134,29 +135,25 @@ fn script(view: &View, cast: &Cast<'_>) -> Script {
 }
 
 /// The writes that make an entry; none if it cannot be made.
-fn operations(key: &str, kind: Kind, value: &Value, cast: &Cast<'_>) -> Vec<Operation> {
+fn operations(key: &str, kind: Kind, value: &Json, cast: &Cast<'_>) -> Vec<Operation> {
     let Some(node) = cast.up.first().copied() else { return Vec::new() };
-    let key = key.to_owned();
-    match (kind, value) {
-        (Kind::Register, value) => vec![Operation::Write { node, key, value: value.to_string() }],
-        (Kind::Counter, value) => {
-            value.as_i64().map(|by| Operation::Increment { node, key, by }).into_iter().collect()
+    let (key, text) = (key.to_owned(), |value: &Json| value.0.get().to_owned());
+    match kind {
+        Kind::Register => vec![Operation::Write { node, key, value: text(value) }],
+        Kind::Counter => {
+            text(value).parse().map(|by| Operation::Increment { node, key, by }).into_iter().collect()
         }
-        (Kind::Set, Value::Array(elements)) => {
-            let add =
-                |element: &Value| Operation::Add { node, key: key.clone(), element: element.to_string() };
-            elements.iter().map(add).collect()
-        }
+        Kind::Set => parts(value)
+            .iter()
+            .map(|it| Operation::Add { node, key: key.clone(), element: text(it) })
+            .collect(),
         // What stands beside each other was written at once, each at a node of its own.
-        (Kind::MultiValue, Value::Array(values)) if values.len() <= cast.up.len() => {
-            let put = |(node, value): (&u32, &Value)| Operation::Put {
-                node: *node,
-                key: key.clone(),
-                value: value.to_string(),
-            };
-            cast.up.iter().zip(values).map(put).collect()
+        Kind::MultiValue if parts(value).len() <= cast.up.len() => {
+            let put =
+                |(node, it): (&u32, Json)| Operation::Put { node: *node, key: key.clone(), value: text(&it) };
+            cast.up.iter().zip(parts(value)).map(put).collect()
         }
-        (Kind::Set | Kind::MultiValue, _) => Vec::new(),
+        Kind::MultiValue => Vec::new(),
     }
 }
 
@@ -195,7 +192,7 @@ pub(super) fn round_trips<'a>(
 mod tests {
     use super::*;
     use crate::live::fixtures::{entry, id, member, own, snapshot, status};
-    use rumormill_api::ServerMessage;
+    use rumormill_api::exact::ServerMessage;
     use rumormill_core::{Cause, Instant, Strategy, Tuning};
     use serde_json::json;
 
@@ -223,11 +220,11 @@ mod tests {
         assert!(words.contains("a guess"), "{words}");
 
         let mut set = entry("tags", 1);
-        (set.kind, set.value) = (Kind::Set, json!(["x", 2]));
+        (set.kind, set.value) = (Kind::Set, json!(["x", 2]).into());
         let mut conflict = entry("owner", 1);
-        (conflict.kind, conflict.value) = (Kind::MultiValue, json!(["ada", "bob"]));
+        (conflict.kind, conflict.value) = (Kind::MultiValue, json!(["ada", "bob"]).into());
         let mut crowded = entry("owners", 1);
-        (crowded.kind, crowded.value) = (Kind::MultiValue, json!(["ada", "bob", "cyd"]));
+        (crowded.kind, crowded.value) = (Kind::MultiValue, json!(["ada", "bob", "cyd"]).into());
         let mut counter = entry("visits", 7);
         counter.kind = Kind::Counter;
         let status = Box::new(view.status.as_deref().expect("told").clone());

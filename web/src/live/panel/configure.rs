@@ -125,7 +125,7 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
     });
     let form = Form { prefix: "live-config-", setup: &now.setup, on: on.reform(Msg::Edit) };
     let scope = format!(
-        "Give these settings to all {} members that can be asked (the log only if you edit it)",
+        "Give all {} members that can be asked every setting above, edited or not (the log only if you edit it)",
         props.members.len()
     );
     html! {

@@ -26,9 +26,17 @@ pub(in crate::live) fn HealthPanel(props: &HealthProps) -> Html {
             </Empty>
         },
         Some(services) => {
-            let columns = ["Service", "Status", "Node", "Address", "Why"].map(Column::text).to_vec();
+            let columns =
+                ["Service", "Status", "Node", "Address", "Why, and tags"].map(Column::text).to_vec();
             let is_found = |it: &&ServiceView| {
-                list.finds(&[&it.name, it.node.as_str(), it.health.as_str(), &place(it), &it.reason])
+                list.finds(&[
+                    &it.name,
+                    it.node.as_str(),
+                    it.health.as_str(),
+                    &place(it),
+                    &it.reason,
+                    &tags(it),
+                ])
             };
             list.table(
                 "Services, those that need attention first",
@@ -48,6 +56,10 @@ fn place(service: &ServiceView) -> String {
     service.address.as_ref().map_or_else(String::new, |host| format!("{host}{port}"))
 }
 
+fn tags(service: &ServiceView) -> String {
+    service.tags.iter().map(|(name, value)| format!("{name}={value} ")).collect()
+}
+
 fn row(service: &ServiceView) -> Html {
     let (tone, word) = match service.health {
         Health::Up => (Tone::Good, "up"),
@@ -60,7 +72,7 @@ fn row(service: &ServiceView) -> Html {
             <td><Badge text={word} {tone} /></td>
             <td>{ one_line(service.node.as_str()) }</td>
             <td class="mono">{ one_line(&place(service)) }</td>
-            <td><bdi>{ &service.reason }</bdi></td>
+            <td><bdi>{ &service.reason }</bdi>{ " " }<bdi class="sub">{ tags(service) }</bdi></td>
         </tr>
     }
 }

@@ -3,8 +3,8 @@
 use crate::format::{age, bytes, counted, group, time_of_day, when};
 use crate::live::model::knowledge::{self, Health, MemberRow};
 use crate::live::model::measure::Measure;
-use crate::live::model::requests::shown_key;
 use crate::live::model::state::View;
+use crate::live::model::values::shown_key;
 use crate::live::model::{way, words};
 use crate::live::panel::members::{contact, place, sees};
 use crate::live::picture::legend::health_mark;

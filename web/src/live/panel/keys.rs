@@ -3,8 +3,8 @@
 
 use crate::format::{age, counted, group};
 use crate::lab::model::story;
-use crate::live::model::requests::{ROUNDED, indented, may_be_rounded, shown, shown_key};
 use crate::live::model::state::{SeenEntry, View};
+use crate::live::model::values::{Form, form, indented, parts, shown, shown_key};
 use crate::live::model::words;
 use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, in_order, write_form};
 use crate::live::session::Model;
@@ -12,9 +12,8 @@ use crate::{
     browser::{page, time::Timeout},
     ui::{Badge, Button, ButtonKind, Column, Empty, IconName, Panel, Tone, one_line, use_latest, use_list},
 };
-use rumormill_api::{Command, EntryView};
+use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
-use serde_json::Value;
 use yew::prelude::*;
 
 /// Most elements or conflicting values with an act of their own.
@@ -55,11 +54,11 @@ pub(in crate::live) struct KeysProps {
 }
 
 impl KeysProps {
-    /// Can an entry be deleted or settled? Not if a past moment is shown, and something else stands there now.
+    /// Can an entry be deleted or settled? Not if something else stands there by now. A counter may never stand still.
     fn can_replace(&self, seen: &EntryView) -> bool {
         let present = self.present.view.borrow();
         let now = present.entries.get(&(seen.key.clone(), seen.kind));
-        self.can_write && now.is_some_and(|now| now.view.version == seen.version)
+        self.can_write && now.is_some_and(|now| now.view.value == seen.value || seen.kind == Kind::Counter)
     }
 }
 
@@ -67,7 +66,7 @@ impl KeysProps {
 pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let list = use_list("live-entries");
     let draft = use_latest(|| (Draft::default(), None));
-    let doomed = use_state(|| None::<String>);
+    let doomed = use_state(|| None::<EntryView>);
     use_effect_with((*doomed).clone(), {
         let keep = choose(&doomed, None);
         move |key| {
@@ -93,7 +92,10 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
         </>
     };
     let columns = ["Key", "Type", "Value", "Written", "Actions"].map(Column::text).to_vec();
-    let is_found = |seen: &EntryView| list.finds(&[&seen.key]) || list.finds(&[&shown(&seen.value)]);
+    let is_found = |seen: &EntryView| {
+        list.finds(&[&seen.key])
+            || list.finds(&[&shown(&seen.value), &indented(&seen.value).unwrap_or_default()])
+    };
     let found: Vec<_> = view.entries.values().filter(|entry| is_found(&entry.view)).collect();
     let title = match found.len() {
         _ if count == 0 => "Keys".to_owned(),
@@ -118,10 +120,10 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     }
 }
 
-/// One key or none: that which is opened, or that which is deleted once this is confirmed.
-type Chosen = UseStateHandle<Option<String>>;
+/// One or none: the key that is opened, or the entry that is deleted once this is confirmed.
+type Chosen<T> = UseStateHandle<Option<T>>;
 
-fn choose<E>(chosen: &Chosen, key: Option<String>) -> Callback<E> {
+fn choose<T: Clone + 'static, E>(chosen: &Chosen<T>, key: Option<T>) -> Callback<E> {
     let chosen = chosen.clone();
     Callback::from(move |_| chosen.set(key.clone()))
 }
@@ -131,8 +133,8 @@ fn entry_row(
     view: &View,
     props: &KeysProps,
     on_draft: &Callback<Draft>,
-    doomed: &Chosen,
-    opened: &Chosen,
+    doomed: &Chosen<EntryView>,
+    opened: &Chosen<String>,
 ) -> Html {
     let seen = &entry.view;
     let text = shown(&seen.value);
@@ -183,11 +185,11 @@ fn entry_row(
                 </td>
                 <td class="sub num"><div class="one-line">{ &written }</div></td>
                 <td class="cell-act">
-                    if doomed.as_ref() == Some(&seen.key) {
-                        { is_sure(seen, props, doomed) }
+                    if let Some(meant) = doomed.as_ref().filter(|meant| meant.key == seen.key) {
+                        { is_sure(meant, props, doomed) }
                     } else {
                         { who }{ act }
-                        { button("Delete", IconName::Close, "delete", choose(doomed, Some(seen.key.clone()))) }
+                        { button("Delete", IconName::Close, "delete", choose(doomed, Some(seen.clone()))) }
                     }
                 </td>
             </tr>
@@ -198,9 +200,6 @@ fn entry_row(
                         <p class="sub">{ type_word(seen) }{ (!written.is_empty()).then(|| format!(", written {written}")) }{ expiry }</p>
                     }
                     { whole(seen, indented(&seen.value).unwrap_or(text), props) }
-                    if may_be_rounded(&seen.value) {
-                        <p class="sub">{ ROUNDED }</p>
-                    }
                 </td></tr>
             }
         </>
@@ -209,24 +208,24 @@ fn entry_row(
 
 /// What kind of value stands under a key.
 fn type_word(seen: &EntryView) -> &'static str {
-    match (seen.kind, &seen.value) {
-        (Kind::Register, Value::String(_)) => "text",
-        (Kind::Register, Value::Number(_)) => "number",
+    match (seen.kind, form(&seen.value)) {
+        (Kind::Register, Form::Text) => "text",
+        (Kind::Register, Form::Number) => "number",
         (Kind::Register, _) => "JSON",
         (kind, _) => words::kind(kind),
     }
 }
 
 fn is_conflict(seen: &EntryView) -> bool {
-    seen.kind == Kind::MultiValue && seen.value.as_array().is_some_and(|values| values.len() > 1)
+    seen.kind == Kind::MultiValue && parts(&seen.value).len() > 1
 }
 
 /// A deleted key is gone at every node, and nobody can bring it back: so it takes two clicks.
-fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen) -> Html {
+fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen<EntryView>) -> Html {
     let (key, is_possible) = (&seen.key, props.can_replace(seen));
     let (label, title) = match is_possible || !props.can_write {
         true => ("Delete", format!("Delete {key} at every node")),
-        false => ("Changed", "It has changed since this moment: go back to live to delete it".to_owned()),
+        false => ("Changed", "It reads otherwise now. Look at it live, and delete it again".to_owned()),
     };
     let (ask, on_ask, on_done) =
         (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), choose(doomed, None));
@@ -239,7 +238,7 @@ fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen) -> Html {
             <Button {label} kind={ButtonKind::Danger} {title}
                 disabled={!is_possible} {onclick} testid="live-delete-sure" />
             <Button label={format!("Keep {key}")} icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet}
-                onclick={choose::<()>(doomed, None)} testid="live-delete-keep" />
+                onclick={choose::<_, ()>(doomed, None)} testid="live-delete-keep" />
         </>
     }
 }
@@ -248,10 +247,11 @@ fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen) -> Html {
 fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     let is_conflict = is_conflict(seen);
     let whole = html! { <p class="entry-value mono" dir="auto">{ in_order(&seen.value, &text) }</p> };
-    let Some(values) = seen.value.as_array().filter(|_| is_conflict || seen.kind == Kind::Set) else {
+    if !is_conflict && seen.kind != Kind::Set {
         return whole;
-    };
-    let part = |(at, value): (usize, &Value)| {
+    }
+    let values = parts(&seen.value);
+    let part = |(at, value): (usize, &Json)| {
         let (verb, ask) = match is_conflict {
             true => ("Keep", Command::Put { key: seen.key.clone(), value: value.clone() }),
             false => ("Take out", Command::Remove { key: seen.key.clone(), element: value.clone() }),

@@ -3,8 +3,8 @@
 
 use crate::format::counted;
 use crate::live::model::measure::{self, Arrival, Measure};
-use crate::live::model::requests::shown_key;
 use crate::live::model::state::View;
+use crate::live::model::values::shown_key;
 use crate::live::model::way;
 use crate::live::model::what_if;
 use crate::live::panel::inspector::wrote_at;
@@ -45,6 +45,8 @@ pub(in crate::live) struct SpreadProps {
     pub model: Model,
     /// Counts the changes of what others say.
     pub revision: u64,
+    /// Does the form write as this tab's member?
+    pub writes_as_tab: bool,
     /// Controls at the right end of the heading.
     pub actions: Html,
 }
@@ -115,7 +117,12 @@ impl Component for SpreadPanel {
         };
         html! {
             <Panel title="How it spread" testid="live-spread" class="live-spread" scrolls=true
-                actions={ctx.props().actions.clone()}>{ body }</Panel>
+                actions={ctx.props().actions.clone()}>
+                if ctx.props().writes_as_tab {
+                    <p class="events-note">{ "Only writes through the node are followed, not those that you make as this tab." }</p>
+                }
+                { body }
+            </Panel>
         }
     }
 }

@@ -1,17 +1,16 @@
 //! The form that asks the node to set a key or to add to a counter, and what came of the latest requests. It checks
 //! what can be checked without the node; everything else the node decides.
 
-use crate::live::model::requests::{
-    Asked, Fate, ROUNDED, indented, may_be_rounded, shown, shown_key, typed, value_from,
-};
+use crate::live::model::requests::{Asked, Fate};
 use crate::live::model::shortcuts::WRITE_ID;
 use crate::live::model::state::View;
+use crate::live::model::values::{Form, form, indented, parts, shown, shown_key, typed, value_from};
 use crate::live::session::Model;
 use crate::{
     browser::element,
     ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField},
 };
-use rumormill_api::{Command, EntryView};
+use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
 use serde_json::Value;
 use yew::prelude::*;
@@ -48,13 +47,11 @@ pub(in crate::live) struct Draft {
     key: String,
     content: String,
     /// What stood there when somebody began to edit it, or wrote it from here.
-    stood: Option<Value>,
+    stood: Option<Json>,
     /// How long that had left.
     stood_ms: Option<u64>,
     /// Empty for a value that stays; none for one that expires when the present one does.
     ttl_s: Option<String>,
-    /// The content of which it was said that a number in it may be rounded.
-    rounded: Option<String>,
 }
 
 impl Draft {
@@ -64,14 +61,15 @@ impl Draft {
         if entry.kind == Kind::Set {
             return Self { verb: Verb::Insert, key, ..Self::default() };
         }
-        let value = if entry.kind == Kind::MultiValue { &entry.value[0] } else { &entry.value };
+        let values = if entry.kind == Kind::MultiValue { parts(&entry.value) } else { Vec::new() };
+        let value = values.first().unwrap_or(&entry.value);
         let (content, stood) = (indented(value).unwrap_or_else(|| typed(value)), Some(entry.value.clone()));
         Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ..Self::default() }
     }
 
     /// Another key is typed: its editing begins now.
     fn name(&mut self, key: String, view: &View) {
-        (self.key, self.stood_ms, self.ttl_s, self.rounded) = (key, None, None, None);
+        (self.key, self.stood_ms, self.ttl_s) = (key, None, None);
         self.stood = view.register(&self.meant_key(view)).map(|entry| entry.value.clone());
     }
 
@@ -91,7 +89,7 @@ impl Draft {
     /// What is wrong with it, if a slip would turn JSON into a text.
     fn slip(&self, view: &View) -> Option<String> {
         let entry = view.register(&self.meant_key(view)).filter(|entry| entry.kind == Kind::Register)?;
-        let was_json = self.verb == Verb::Set && (entry.value.is_object() || entry.value.is_array());
+        let was_json = self.verb == Verb::Set && matches!(form(&entry.value), Form::List | Form::Object);
         let json = Some(&self.content).filter(|content| was_json && is_like_json(content))?;
         let why = serde_json::from_str::<Value>(json).err()?;
         Some(format!("This is not valid JSON: {why}. To store a text, write it as a JSON text in quotes."))
@@ -123,10 +121,6 @@ impl Draft {
             return Err("Name a key first, for example config/color.".to_owned());
         }
         let (is_multi_value, slip) = (self.is_multi_value(view), self.slip(view));
-        let is_rounded = self.verb != Verb::Add && may_be_rounded(&value_from(&self.content));
-        if is_rounded && self.rounded.replace(self.content.clone()).as_ref() != Some(&self.content) {
-            return Err(format!("{ROUNDED} Press again to write it."));
-        }
         let Self { verb, content, stood, .. } = self;
         match verb {
             Verb::Set => {
@@ -146,7 +140,7 @@ impl Draft {
                     return Err(words);
                 }
                 if is_multi_value {
-                    *stood = stood.is_some().then(|| Value::Array(vec![value.clone()]));
+                    *stood = stood.is_some().then(|| value_from(&format!("[{}]", value.0)));
                     return Ok(Command::Put { key, value });
                 }
                 *stood = stood.is_some().then(|| value.clone());
@@ -284,20 +278,20 @@ fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
     }
 }
 
-fn type_words(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "JSON null",
-        Value::Bool(_) => "a JSON truth value",
-        Value::Number(_) => "a JSON number",
-        Value::String(_) => "a text",
-        Value::Array(_) => "a JSON list",
-        Value::Object(_) => "a JSON object",
+fn type_words(value: &Json) -> &'static str {
+    match form(value) {
+        Form::Null => "JSON null",
+        Form::Truth => "a JSON truth value",
+        Form::Number => "a JSON number",
+        Form::Text => "a text",
+        Form::List => "a JSON list",
+        Form::Object => "a JSON object",
     }
 }
 
 /// A value's text. In JSON each text keeps its own direction of writing, or it would take quotes and numbers along.
-pub(super) fn in_order(value: &Value, text: &str) -> Html {
-    if value.is_string() || text.is_ascii() {
+pub(super) fn in_order(value: &Json, text: &str) -> Html {
+    if form(value) == Form::Text || text.is_ascii() {
         return text.into();
     }
     text.split('"')
@@ -306,14 +300,14 @@ pub(super) fn in_order(value: &Value, text: &str) -> Html {
         .collect()
 }
 
-fn isolated(value: &Value) -> Html {
+fn isolated(value: &Json) -> Html {
     html! { <bdi>{ in_order(value, &shown(value)) }</bdi> }
 }
 
 fn fate(asked: &Asked) -> Html {
     // Each keeps its own direction of writing.
-    let of = |what: &Value, link: &str, key: &str| html! { <>{ isolated(what) }{ link }<bdi>{ shown_key(key) }</bdi></> };
-    let is = |key: &str, value: &Value, more: &str| {
+    let of = |what: &Json, link: &str, key: &str| html! { <>{ isolated(what) }{ link }<bdi>{ shown_key(key) }</bdi></> };
+    let is = |key: &str, value: &Json, more: &str| {
         html! { <><bdi>{ shown_key(key) }</bdi>{ " = " }{ isolated(value) }{ more.to_owned() }</> }
     };
     let what = match &asked.ask {
@@ -363,7 +357,7 @@ pub(super) fn receipt(testid: &'static str, what: Html, state: &'static str, wor
 mod tests {
     use super::*;
     use crate::live::fixtures::{entry, status};
-    use rumormill_api::ServerMessage;
+    use rumormill_api::exact::ServerMessage;
     use serde_json::json;
 
     fn draft(verb: Verb, key: &str, content: &str) -> Draft {
@@ -391,14 +385,14 @@ mod tests {
 
     #[test]
     fn a_value_in_place_of_conflicting_ones_settles_them() {
-        let conflict = EntryView { kind: Kind::MultiValue, value: json!(["a", "b"]), ..entry("k", 0) };
+        let conflict = EntryView { kind: Kind::MultiValue, value: json!(["a", "b"]).into(), ..entry("k", 0) };
         let asked = Draft::editing(&conflict, 0).ask(&holding(conflict));
-        assert_eq!(asked, Ok(Command::Put { key: "k".to_owned(), value: json!("a") }));
+        assert_eq!(asked, Ok(Command::Put { key: "k".to_owned(), value: json!("a").into() }));
     }
 
     #[test]
     fn long_json_is_edited_over_several_lines_and_stays_what_it_is() {
-        let value = json!({ "hosts": ["a".repeat(40), "b\nc"], "port": 8080 });
+        let value: Json = json!({ "hosts": ["a".repeat(40), "b\nc"], "port": 8080 }).into();
         let entry = EntryView { value: value.clone(), ..entry("k", 0) };
         let mut draft = Draft::editing(&entry, 0);
         assert!(draft.content.contains("\n  \"port\": 8080\n"), "{}", draft.content);
@@ -407,21 +401,10 @@ mod tests {
 
     #[test]
     fn a_slip_does_not_turn_json_into_a_text() {
-        let view = holding(EntryView { value: json!({"id": 1}), ..entry("k", 0) });
+        let view = holding(EntryView { value: json!({"id": 1}).into(), ..entry("k", 0) });
         assert!(draft(Verb::Set, "k", r#"{"id":1,}"#).ask(&view).is_err_and(|why| why.contains("column 9")));
         assert!(draft(Verb::Set, "k", "plain").ask(&view).is_ok());
         assert!(draft(Verb::Set, "other", "[draft] title").ask(&view).is_ok());
-    }
-
-    #[test]
-    fn a_number_that_may_be_rounded_is_written_only_at_the_second_press() {
-        let mut draft = draft(Verb::Set, "k", "[123456789012345678901234]");
-        assert!(draft.ask(&View::default()).is_err_and(|why| why.starts_with(ROUNDED)));
-        assert!(draft.ask(&View::default()).is_ok());
-        draft.content = "18446744073709551617".to_owned();
-        assert!(draft.ask(&View::default()).is_err(), "that is another number");
-        draft.name("other".to_owned(), &View::default());
-        assert!(draft.ask(&View::default()).is_err(), "that is another key");
     }
 
     #[test]
@@ -441,7 +424,7 @@ mod tests {
         let view = View::default();
         let set = |key: &str, value: &str| draft(Verb::Set, key, value).ask(&view);
         let add = |key: &str, by: &str| draft(Verb::Add, key, by).ask(&view);
-        assert_eq!(set(" k ", "[1]"), Ok(Command::Set { key: "k".to_owned(), value: json!([1]) }));
+        assert_eq!(set(" k ", "[1]"), Ok(Command::Set { key: "k".to_owned(), value: json!([1]).into() }));
         assert_eq!(add("c", " -3 "), Ok(Command::Increment { key: "c".to_owned(), by: -3 }));
         assert!(set("  ", "v").is_err());
         assert!(add("c", "1.5").is_err());
@@ -451,13 +434,13 @@ mod tests {
 
     #[test]
     fn what_somebody_else_has_written_meanwhile_is_told_before_it_is_replaced() {
-        let reads = |text: &str| holding(EntryView { value: json!(text), ..entry("color ", 0) });
+        let reads = |text: &str| holding(EntryView { value: json!(text).into(), ..entry("color ", 0) });
         let view = reads("green");
         let mut draft = draft(Verb::Set, "", "red");
         draft.name("color ".to_owned(), &reads("blue"));
         let told = draft.ask(&view).expect_err("it reads green now");
         assert!(told.contains("reads green"), "{told}");
-        let sent = Command::Set { key: "color ".to_owned(), value: json!("red") };
+        let sent = Command::Set { key: "color ".to_owned(), value: json!("red").into() };
         assert_eq!(draft.ask(&view), Ok(sent.clone()), "now that is known");
         assert_eq!(draft.ask(&reads("red")), Ok(sent), "the change was its own");
         assert!(draft.ask(&View::default()).expect_err("it is deleted").contains("is gone"));

@@ -1,0 +1,152 @@
+//! Values as people type and read them. The page holds each as the JSON text that the node wrote, and never as numbers of its
+//! own: so no digit changes on the way. Pure.
+
+use rumormill_api::exact::Json;
+use serde_json::{Value, value::RawValue};
+
+/// JSON up to this length stays on one line.
+const UNINDENTED_BYTES_MAX: usize = 60;
+
+/// What a person typed as a value: JSON if it reads as such, else the text itself. It is written as a node will write it.
+pub fn value_from(typed: &str) -> Json {
+    match RawValue::from_string(typed.to_owned()) {
+        // What no node takes is left for the node to refuse.
+        Ok(raw) => Json(rumormill_core::Value::raw(&raw).map_or(raw, |value| value.to_raw())),
+        Err(_) => Value::from(typed).into(),
+    }
+}
+
+/// What kind of JSON a value is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    Null,
+    Truth,
+    Number,
+    Text,
+    List,
+    Object,
+}
+
+pub fn form(value: &Json) -> Form {
+    match value.0.get().bytes().next() {
+        Some(b'n') => Form::Null,
+        Some(b't' | b'f') => Form::Truth,
+        Some(b'"') => Form::Text,
+        Some(b'[') => Form::List,
+        Some(b'{') => Form::Object,
+        _ => Form::Number,
+    }
+}
+
+/// What a list holds; nothing of any other value.
+pub fn parts(value: &Json) -> Vec<Json> {
+    serde_json::from_str(value.0.get()).unwrap_or_default()
+}
+
+/// A value as one would type it: the other way round.
+pub fn typed(value: &Json) -> String {
+    let text = serde_json::from_str::<String>(value.0.get()).ok();
+    // A field makes a line feed of every carriage return.
+    let is_plain = |text: &String| !text.contains('\r') && RawValue::from_string(text.clone()).is_err();
+    text.filter(is_plain).unwrap_or_else(|| value.0.get().to_owned())
+}
+
+/// The same where it is read: a text also has quotes if one could not see where it begins or ends.
+pub fn shown(value: &Json) -> String {
+    shown_key(&typed(value))
+}
+
+/// The name of a key where it is read.
+pub fn shown_key(text: &str) -> String {
+    let is_blank = |end: Option<char>| end.is_none_or(|end| end.is_whitespace() && end != '\n');
+    let hides = is_blank(text.chars().next()) || is_blank(text.chars().next_back());
+    if hides { Value::from(text).to_string() } else { text.to_owned() }
+}
+
+/// A list or an object over several lines, if it is too long to be read in one.
+pub fn indented(value: &Json) -> Option<String> {
+    let text = value.0.get();
+    if text.len() <= UNINDENTED_BYTES_MAX || !matches!(form(value), Form::List | Form::Object) {
+        return None;
+    }
+    let (mut lines, mut depth, mut before) = (String::new(), 0_usize, ' ');
+    let (mut is_in_text, mut is_escaped) = (false, false);
+    for letter in text.chars() {
+        if !is_in_text {
+            let (opens, closes) = (matches!(before, '[' | '{'), matches!(letter, ']' | '}'));
+            depth = (depth + usize::from(opens)).saturating_sub(closes.into());
+            if opens != closes || before == ',' {
+                lines += "\n";
+                lines += &"  ".repeat(depth);
+            } else if before == ':' {
+                lines += " ";
+            }
+            before = letter;
+        }
+        is_in_text ^= letter == '"' && !is_escaped;
+        is_escaped = letter == '\\' && !is_escaped;
+        lines.push(letter);
+    }
+    Some(lines)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn json_is_json_and_the_rest_is_text() {
+        let check = |typed: &str, expected: Value| assert_eq!(value_from(typed), expected.into(), "{typed}");
+        check("hello world", json!("hello world"));
+        check("\"hello\"", json!("hello"));
+        check(" 42 ", json!(42));
+        check("{\"a\": [1, null]}", json!({ "a": [1, null] }));
+        check("{\"a\": ", json!("{\"a\": "));
+        check("true", json!(true));
+        check("", json!(""));
+        check(" two \n lines\n", json!(" two \n lines\n"));
+    }
+
+    #[test]
+    fn numbers_keep_every_digit() {
+        let exact = r#"{"id":[123456789012345678901234567890,3.14159265358979323846],"near":0.10000000000000000001,"x":3e-400}"#;
+        let value = value_from(exact);
+        assert_eq!(shown(&value), exact);
+        assert_eq!(value_from(&indented(&value).expect("it is long")), value);
+    }
+
+    #[test]
+    fn long_json_is_indented_as_everybody_does_it() {
+        let value = json!({ "a\"{,": ["x:\\", {}, [], [1, { "b": null }]], "long": "y".repeat(UNINDENTED_BYTES_MAX) });
+        assert_eq!(indented(&value.clone().into()), Some(format!("{value:#}")));
+        assert_eq!([json!([1, 2]), value["long"].clone()].map(|short| indented(&short.into())), [None, None]);
+    }
+
+    #[test]
+    fn what_is_shown_can_be_typed_and_is_the_same_value() {
+        let check = |value: Value, expected: &str| {
+            let value = value.into();
+            assert_eq!(shown(&value), expected);
+            assert_eq!(value_from(expected), value, "{expected}");
+            assert_eq!(value_from(&typed(&value)), value, "{expected}");
+        };
+        check(json!(8080), "8080");
+        check(json!("8080"), "\"8080\"");
+        check(json!(-5), "-5");
+        check(json!(225.133_787_479_639_98), "225.13378747963998");
+        check(json!(1.602_176_634e-19), "1.602176634e-19");
+        check(json!(true), "true");
+        check(json!("true"), "\"true\"");
+        check(json!(12_345_678_901_234_567_890_u64), "12345678901234567890");
+        check(json!("a b"), "a b");
+        check(json!(""), "\"\"");
+        check(json!("   "), "\"   \"");
+        check(json!("one\ntwo\n"), "one\ntwo\n");
+        check(json!({ "a": [1] }), "{\"a\":[1]}");
+        check(json!("a\r\nb"), r#""a\r\nb""#);
+        check(json!(null), "null");
+        assert_eq!(typed(&json!("a ").into()), "a ", "in a field one sees where it ends");
+        assert_eq!([shown_key("city"), shown_key("city ")], ["city", "\"city \""]);
+    }
+}
