@@ -95,8 +95,9 @@ impl Membership {
         self.deaths.doubted = down.map(|member| member.id.clone()).collect();
     }
 
-    /// Somebody says that the member lives. If this node may be wrong about it, its record goes, and is returned.
-    pub(super) fn take_back(&mut self, told: &Member) -> Option<Arc<Member>> {
+    /// Somebody says that the member lives. If this node may be wrong about it, its record goes, and is returned. Its
+    /// tags and services were not wrong, and a greeting has none: they go on in what was told.
+    pub(super) fn take_back(&mut self, told: &mut Member) -> Option<Arc<Member>> {
         if !told.status.is_active() || !self.deaths.doubted.contains(&told.id) {
             return None;
         }
@@ -104,6 +105,9 @@ impl Membership {
         let wrong = self.list.member(&told.id).filter(is_same)?.clone();
         self.deaths.doubted.remove(&told.id);
         self.list.forget(&told.id);
+        if told.metadata < wrong.metadata {
+            told.metadata = wrong.metadata.clone();
+        }
         Some(Arc::new(wrong))
     }
 

@@ -93,12 +93,16 @@ impl Membership {
     }
 
     /// Takes in a record. If it was news, what is known now, and what was before.
-    pub(crate) fn merge(&mut self, record: Member, tuning: &Tuning, now: Instant) -> Option<News> {
-        let wrong = self.take_back(&record);
+    pub(crate) fn merge(&mut self, mut record: Member, tuning: &Tuning, now: Instant) -> Option<News> {
+        let wrong = self.take_back(&mut record);
         let is_back = wrong.is_none();
         let mut news = self.list.merge(record)?;
         news.before = wrong.or(news.before);
         let News { before, after } = &news;
+        debug_assert!(
+            before.as_ref().is_none_or(|it| it.metadata <= after.metadata),
+            "tags and services never go back"
+        );
         let was = before.as_ref().map(|before| (before.incarnation, before.status));
         if was != Some((after.incarnation, after.status)) {
             let is_same_run = before.as_ref().is_some_and(|before| before.generation == after.generation);

@@ -1,5 +1,5 @@
 use crate::support::{apply, engines, readings_agree, run_for, set, start, status_at, within};
-use rumormill_core::{Status, Strategy, Tuning};
+use rumormill_core::{Event, Health, Status, Strategy, TraceEvent, Tuning};
 use rumormill_sim::checkers::agreement::members_agree;
 use rumormill_sim::{Act, Scenario, Sim};
 
@@ -45,6 +45,30 @@ fn every_node_is_equal_within_two_intervals_of_a_heal() {
                 within(&mut sim, 4_000, "of one mind on the members", members_agree);
             }
         }
+    }
+}
+
+/// Whoever was cut off takes back a death at the member's greeting, which says nothing of services.
+#[test]
+fn a_heal_withdraws_no_service() {
+    for seed in 1..=20 {
+        let mut sim = start(Scenario { nodes: 5, seed, ..Scenario::default() });
+        for node in 0..5 {
+            let (service, reason) = ("shop".into(), String::new());
+            apply(&mut sim, Act::Publish { node, service, health: Health::Up, reason, ttl_ms: None });
+        }
+        run_for(&mut sim, 2_500);
+        apply(&mut sim, Act::Partition { groups: vec![vec![0, 1]] });
+        run_for(&mut sim, 25_000);
+        sim.keep_trace(u32::MAX);
+        sim.take_trace();
+        apply(&mut sim, Act::Heal);
+        run_for(&mut sim, 5_000);
+        let healths = sim.take_trace().into_iter().filter_map(|record| match record.event {
+            TraceEvent::Node(Event::Service { health, .. }) => Some(health),
+            _ => None,
+        });
+        assert_eq!(healths.collect::<Vec<_>>(), [Some(Health::Up); 12], "seed {seed}");
     }
 }
 
