@@ -57,18 +57,29 @@ pub fn hops(count: u32) -> String {
     counted(count as usize, "hop", "hops")
 }
 
-/// How long ago something was, or how long it goes on, in milliseconds: `0.4 s`, `12 s`, `3 min`, `2 h 5 min`.
+/// How long ago something was, or how long it goes on, in milliseconds: `0.4 s`, `12 s`, `2 min 33 s`, `14 min`, `2 h 5 min`.
 pub fn age(ms: u64) -> String {
     match ms {
         0..=9_949 => format!("{:.1} s", ms as f64 / 1_000.0),
         9_950..=59_499 => format!("{} s", (ms + 500) / 1_000),
-        59_500..=3_569_999 => format!("{} min", ((ms + 30_000) / 60_000).max(1)),
+        59_500..=599_499 => format!("{} min {} s", (ms + 500) / 60_000, (ms + 500) / 1_000 % 60),
+        599_500..=3_569_999 => format!("{} min", (ms + 30_000) / 60_000),
         3_570_000..=172_799_999 => {
             let minutes = (ms + 30_000) / 60_000;
             format!("{} h {} min", minutes / 60, minutes % 60)
         }
         _ => format!("{} days", ms / 86_400_000),
     }
+}
+
+/// An [`age`] that is never rounded up.
+pub fn at_least(ms: u64) -> String {
+    let step_ms = match ms {
+        0..10_000 => 100,
+        10_000..600_000 => 1_000,
+        _ => 60_000,
+    };
+    format!("at least {}", age(ms - ms % step_ms))
 }
 
 /// How long something took, in microseconds, as fine as it is short: `40 µs`, `3.1 ms`, `430 ms`, `1.2 s`.
@@ -182,7 +193,9 @@ mod tests {
             (9_949, "9.9 s"),
             (9_950, "10 s"),
             (59_499, "59 s"),
-            (59_500, "1 min"),
+            (59_500, "1 min 0 s"),
+            (153_000, "2 min 33 s"),
+            (599_500, "10 min"),
             (3_569_999, "59 min"),
             (3_570_000, "1 h 0 min"),
             (7_500_000, "2 h 5 min"),
@@ -191,6 +204,7 @@ mod tests {
         for (ms, expected) in cases {
             assert_eq!(age(ms), expected, "{ms} ms");
         }
+        assert_eq!([9_999, 3_599_999].map(at_least), ["at least 9.9 s", "at least 59 min"]);
     }
 
     #[test]

@@ -16,6 +16,9 @@ use yew::prelude::*;
 /// How far the bar can go back, in hours; without any, as far as this page has watched.
 const SPANS: [(&str, &str); 4] = [("", "Minutes"), ("1", "1 hour"), ("6", "6 hours"), ("24", "24 hours")];
 
+/// Members that go down within so many microseconds have one label.
+const TOGETHER_US: u64 = 2_000_000;
+
 const GO_ON: StepButton = ("Go on from here, behind the present", IconName::Play, "p", "go-on");
 
 /// A moment of the past that is shown.
@@ -78,7 +81,7 @@ impl Live {
 
     /// How far behind the present what is shown is, in words.
     pub(super) fn behind_words(&self) -> AttrValue {
-        let now_us = self.now_us();
+        let now_us = self.present_us();
         let at_us = self.time.at_us(now_us).unwrap_or(now_us);
         let behind = age(now_us.saturating_sub(at_us) / 1_000);
         let doing = if matches!(self.time, Time::Still(_)) { "Paused" } else { "Going on" };
@@ -89,6 +92,14 @@ impl Live {
     fn now_us(&self) -> u64 {
         let view = self.session.model().view.borrow();
         if view.is_current() { view.node_clock_us(clock_ms()) } else { view.told_at().0 }
+    }
+
+    /// What a moment is said to be behind: one that stands still ages also while the node is silent.
+    fn present_us(&self) -> u64 {
+        match self.time {
+            Time::Still(_) => self.session.model().view.borrow().node_clock_us(clock_ms()),
+            _ => self.now_us(),
+        }
     }
 
     /// How many events came in since the moment that is shown.
@@ -103,8 +114,11 @@ impl Live {
         let first_us = history.first_us().unwrap_or(now_us);
         let shown_us = self.time.at_us(now_us).unwrap_or(now_us);
         let is_following = self.time == Time::Following;
-        let (clock, state) =
-            self.time.words(now_us, self.events_behind(view).unwrap_or_default(), view.is_current());
+        let (clock, state) = self.time.words(
+            self.present_us(),
+            self.events_behind(view).unwrap_or_default(),
+            view.is_current(),
+        );
         let is_gathering = view.around.past.is_some();
         let on_turn = link.callback(Msg::Turn);
         let scale = match self.hours {
@@ -162,9 +176,12 @@ impl Live {
             (range.value_ms(self.time, now_us), on_turn.reform(move |ms| range.turn(ms)));
         let slider = slider("live-scrubber", value_ms, range.max_ms, STEP_MS, state.to_owned(), on_seek);
         let mut free_from = 0.0;
+        let downs = || history.marks().filter(|(_, what)| matches!(what, Mark::Down(_)));
         let marks = history.marks().map(|(at_us, what)| {
             let at = percent(*at_us, now_us, span_us);
-            let (words, has_room) = words(what, at, &mut free_from);
+            let is_with_it = |(us, other): &&(u64, Mark)| other != what && us.abs_diff(*at_us) < TOGETHER_US;
+            let has_company = matches!(what, Mark::Down(_)) && downs().any(|other| is_with_it(&other));
+            let (words, has_room) = words(what, has_company, at, &mut free_from);
             let class = if matches!(what, Mark::Down(_)) { "mark mark-fault" } else { "mark" };
             mark(class, at, has_room.then_some(words))
         });

@@ -452,11 +452,16 @@ impl Cluster {
         let before = node.beliefs.insert(of, status);
         node.told_active += u32::from(status.is_active());
         node.told_active -= u32::from(before.is_some_and(|before| before.is_active()));
-        // Whom some still hold to be alive was cut off from the others.
+        // Whom some still hold to be alive was cut off from the others. Not if they are frozen: then they are missed, and
+        // miss nobody.
+        let misses = |who: u32, of: u32| {
+            self.nodes[who as usize].beliefs.get(&of).is_some_and(|it| *it != Status::Alive)
+        };
         let holds_alive = |other: u32| {
             other != of
                 && self.nodes[other as usize].state.is_up()
                 && self.nodes[other as usize].beliefs.get(&of) == Some(&Status::Alive)
+                && (misses(other, who) || !misses(who, other))
         };
         let would_fall = status == Status::Down && self.nodes[of as usize].state != NodeState::Down;
         if would_fall && !self.cast.tells_lives && (0..self.nodes.len() as u32).any(holds_alive) {

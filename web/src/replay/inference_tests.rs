@@ -46,6 +46,18 @@ fn last_words(writer: u32, writes: u64, apart_us: u64, seed: u64) -> Scenario {
 }
 
 #[test]
+fn a_frozen_node_keeps_no_dead_one_alive() {
+    let at = |seconds, act| Timed { at_us: Duration::from_secs(seconds), act };
+    let acts =
+        vec![at(4, Act::Pause { node: 3 }), at(4, Act::Crash { node: 4 }), at(25, Act::Resume { node: 3 })];
+    let until_us = Duration::from_secs(30);
+    let scenario = Scenario { nodes: 5, start: Start::Join, acts, until_us, ..Scenario::default() };
+    let (mut recording, _) = remembered(&scenario, 4, &[]);
+    recording.seek(22_000_000);
+    assert!(!recording.frame(&look(Asked::Nothing)).marks[4].state.is_up());
+}
+
+#[test]
 fn what_a_dead_node_wrote_is_known_from_those_who_learned_of_it() {
     let (mut recording, sim) = remembered(&last_words(4, 1, 0, 3), 4, &[]);
     let (here, there) = have_latest(&mut recording, &sim);

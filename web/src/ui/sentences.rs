@@ -209,7 +209,7 @@ pub fn line(record: &TraceRecord) -> Line {
             let why = match fate {
                 Fate::Loss => "by chance",
                 Fate::Cut => "at the cut",
-                Fate::Gone => "the receiver was gone",
+                Fate::Gone => "its link had closed",
                 Fate::Dropped => "dropped by hand",
             };
             format!("{who} → {to}: {kind} lost, {why}")

@@ -42,7 +42,9 @@ async fn what_happened_before_the_page_was_opened_is_told_and_all_keys_can_be_re
     beside(&browser, "members").await;
     browser.click("[data-testid=live-member-n3]").await;
     let is_told = |text: &str| {
-        text.starts_with("Down since ") && text.contains(" failed: ") && text.ends_with("rumormill forget n3")
+        text.starts_with("Down, missed since ")
+            && text.contains(" failed: ")
+            && text.ends_with("rumormill forget n3")
     };
     browser.text("[data-testid=live-inspector-trouble]", is_told).await;
     browser.click("[data-testid=live-deselect]").await;

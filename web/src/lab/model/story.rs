@@ -206,7 +206,7 @@ const SCENES: &[Scene] = &[
         during: "In this cluster nobody tells news. Each node only compares with another one every second.",
         result: |view, _| {
             format!(
-                "Comparing alone took {}, but it finds whatever was lost. Telling is quick, but a message can get lost. So nodes do both.",
+                "Comparing alone took {} in this run, but it finds whatever was lost. Telling is quick, but a message can get lost. So nodes do both.",
                 span(took_us(view))
             )
         },

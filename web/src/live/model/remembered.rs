@@ -2,7 +2,7 @@
 //! knows nothing of the time before its start, or of its own troubles; the two other members that have run longest fill that in.
 //! Pure.
 
-use crate::format::{age, listed};
+use crate::format::{age, at_least, listed};
 use crate::live::model::feed::Line;
 use rumormill_api::{IncidentView, MinuteView};
 use rumormill_core::{
@@ -13,6 +13,9 @@ use std::rc::Rc;
 
 /// Two nodes that notice the same do so at most so far apart, in microseconds. A guess.
 const APART_US: u64 = 5_000_000;
+
+/// A first check takes less, in microseconds. A guess.
+const FIRST_CHECK_US: u64 = 1_000_000;
 
 /// Who is asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,7 +72,13 @@ impl Remembered {
     /// before the same witness, are one trouble.
     pub fn troubles(&self) -> Vec<Trouble<'_>> {
         let mut troubles: Vec<Trouble<'_>> = Vec::new();
-        for (incident, witness) in self.incidents() {
+        // A service is down from its node's start until its first check.
+        let is_start = |it: &IncidentView| {
+            it.service.is_some()
+                && it.began_earlier
+                && it.until_us.is_some_and(|us| us < it.since_us + FIRST_CHECK_US)
+        };
+        for (incident, witness) in self.incidents().into_iter().filter(|(it, _)| !is_start(it)) {
             match troubles.iter_mut().find(|it| it.witness == witness && it.takes(&incident)) {
                 Some(trouble) => trouble.incidents.push(incident),
                 None => troubles.push(Trouble { witness, incidents: vec![incident] }),
@@ -101,9 +110,11 @@ fn complete<'a>((ours, witness): &mut Told<'a>, other: &IncidentView, seen_by: O
         (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
         if ours.until_us.is_some() {
             (ours.until_us, *witness) = (other.until_us.or(ours.until_us), seen_by);
+            ours.reason.clone_from(&other.reason);
         }
     }
-    if ours.reason.is_empty() {
+    // What is over is told in the name of one witness, with its reason only.
+    if ours.reason.is_empty() && ours.until_us.is_none() {
         ours.reason.clone_from(&other.reason);
     }
 }
@@ -164,12 +175,13 @@ impl Trouble<'_> {
         let (has, it) = if names.len() > 1 { ("have", "they") } else { ("has", "it") };
         let spans_ms =
             self.incidents.iter().map(|it| it.until_us.unwrap_or(now_us).saturating_sub(it.since_us) / 1_000);
-        let [least, most] = [spans_ms.clone().min(), spans_ms.max()].map(|ms| match ms {
+        let least_ms = spans_ms.clone().min();
+        let [least, most] = [least_ms, spans_ms.max()].map(|ms| match ms {
             Some(ms @ 100..) => age(ms),
             _ => "a moment".to_owned(),
         });
         let lasted = match began_earlier {
-            true => format!("at least {least}"),
+            true => at_least(least_ms.unwrap_or_default()),
             false if least == most => least,
             false => format!("{least} to {most}"),
         };
@@ -283,7 +295,7 @@ mod tests {
         ];
         remembered.incidents[1] = Some(Rc::new(oldest));
         let expected = [
-            "c has been down for 2 min (refused)",
+            "c has been down for 2 min 0 s (refused)",
             "a member could not reach d for 15 s, then it had restarted",
             "a member could not reach a for 20 s, then it had restarted",
         ];

@@ -64,7 +64,10 @@ pub(in crate::live) fn handover(view: &View) -> Option<Handover> {
     let left_out = match left_out {
         0 => String::new(),
         count => {
-            format!(" Left out: {}, as too many, or too much at once.", counted(count, "entry", "entries"))
+            let count = counted(count, "entry", "entries");
+            format!(
+                " Left out: {count}. The Lab makes {WRITES_MAX} writes at most, in the order of the keys."
+            )
         }
     };
     let down = match cast.down.len() {

@@ -71,8 +71,10 @@ fn trouble(row: &MemberRow, view: &View) -> Html {
     };
     let incident = view.around.remembered.of_member(&row.id);
     let since = incident.as_ref().map(|incident| {
+        // It counts from the suspicion, and others may have heard it since.
+        let what = if row.health == Health::Down { ", missed" } else { "" };
         let at_least = if incident.began_earlier { " at least" } else { "" };
-        format!("{at_least} since {}", when(incident.since_us, view.told_at().0))
+        format!("{what}{at_least} since {}", when(incident.since_us, view.told_at().0))
     });
     let why = match incident.filter(|incident| !incident.reason.is_empty()) {
         _ if row.health == Health::Left => String::new(),

@@ -5,6 +5,7 @@ use crate::live::model::requests::{Asked, Fate};
 use crate::live::model::shortcuts::WRITE_ID;
 use crate::live::model::state::View;
 use crate::live::model::values::{Form, form, indented, parts, shown, shown_key, typed, value_from};
+use crate::live::model::words;
 use crate::live::session::Model;
 use crate::{
     browser::element,
@@ -84,6 +85,20 @@ impl Draft {
 
     fn is_multi_value(&self, view: &View) -> bool {
         view.register(&self.meant_key(view)).is_some_and(|entry| entry.kind == Kind::MultiValue)
+    }
+
+    /// What the node will say, if the key holds another kind.
+    fn misfit(&self, view: &View) -> Option<String> {
+        let key = self.meant_key(view);
+        let verbs = [
+            (Kind::Register, Verb::Set),
+            (Kind::MultiValue, Verb::Set),
+            (Kind::Counter, Verb::Add),
+            (Kind::Set, Verb::Insert),
+        ];
+        let mut held = verbs.into_iter().filter(|(kind, _)| view.entries.contains_key(&(key.clone(), *kind)));
+        let kind = held.clone().next().filter(|_| held.all(|(_, verb)| verb != self.verb))?.0;
+        Some(format!("This key is a {}. To write another kind there, delete it first.", words::kind(kind)))
     }
 
     /// What is wrong with it, if a slip would turn JSON into a text.
@@ -239,11 +254,11 @@ pub(super) fn write_form(
                 <TextField label="Expires in" id="live-ttl" unit="s" is_number=true {value}
                     hint="Leave it empty for a value that stays." oninput={&on_ttl} />
             }
-            if let Some(words) = error {
+            if let Some(words) = &error {
                 <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ words }</p>
             } else {
                 <p class="field-hint" id="live-write-help">
-                    { draft.slip(&view).unwrap_or_else(|| help(&draft, can_write, is_multi_value)) }
+                    { draft.misfit(&view).or_else(|| draft.slip(&view)).unwrap_or_else(|| help(&draft, can_write, is_multi_value)) }
                     if may_expire {
                         { " " }<button type="button" class="link-button" data-testid="live-expire"
                             onclick={on_ttl.reform(|_| "60".to_owned())}>{ "Let it expire" }</button>
@@ -251,7 +266,7 @@ pub(super) fn write_form(
                 </p>
             }
             <ul class="fates" data-testid="live-fates">
-                { for fates.filter(|(at, asked)| *at == 0 || !asked.is_done()).map(|(_, asked)| fate(asked)) }
+                { for fates.filter(|(at, asked)| (*at == 0 && error.is_none()) || !asked.is_done()).map(|(_, asked)| fate(asked)) }
             </ul>
         </form>
     }
@@ -264,7 +279,13 @@ fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
     if draft.has_lines() {
         return "Enter begins a new line; with Ctrl it sends.".to_owned();
     }
-    let (is_blank, what) = (draft.content.trim().is_empty(), type_words(&value_from(&draft.content)));
+    let (is_blank, value) = (draft.content.trim().is_empty(), value_from(&draft.content));
+    let is_rewritten = form(&value) == Form::Number && value.0.get() != draft.content.trim();
+    let what = if is_rewritten {
+        format!("the number {} (a text needs quotes)", value.0)
+    } else {
+        type_words(&value).into()
+    };
     match draft.verb {
         Verb::Add => "Increments of all members add up; a negative number subtracts.".to_owned(),
         _ if is_blank && draft.key.trim().is_empty() => {
@@ -412,6 +433,12 @@ mod tests {
         let set = |key: &str, value: &str| help(&draft(Verb::Set, key, value), true, false);
         assert!(set("", " ").starts_with("A value is a text or JSON"));
         assert_eq!(set("k", ""), "Will be set to an empty text.");
+        assert!(set("k", "1.10").starts_with("Will be set to the number 1.1 "));
+        let counter = holding(EntryView { kind: Kind::Counter, ..entry("k", 1) });
+        assert_eq!(
+            [Verb::Set, Verb::Add].map(|verb| draft(verb, "k", "7").misfit(&counter).is_some()),
+            [true, false]
+        );
         assert!(set("", "7").starts_with("Will be set to a JSON number."));
         let insert = |key: &str, element: &str| help(&draft(Verb::Insert, key, element), true, false);
         assert!(insert("", "").starts_with("A value is a text or JSON"));
