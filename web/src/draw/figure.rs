@@ -156,6 +156,24 @@ mod tests {
     }
 
     #[test]
+    fn a_few_nodes_are_named_in_every_figure() {
+        let names: Vec<String> = (1..=5).map(|node| format!("n{node}")).collect();
+        let zones = crate::draw::zones::Zones {
+            titles: vec![Default::default()],
+            of_nodes: vec![0; 5],
+            outliers: vec![],
+        };
+        let cluster = Cluster { names, name_chars_max: 6, zones, ..Cluster::default() };
+        for view_kind in ViewKind::all().filter(|it| it.has_places()) {
+            assert_eq!(
+                Figure::new(view_kind, cluster.clone(), (900.0, 500.0)).names.len(),
+                5,
+                "{view_kind:?}"
+            );
+        }
+    }
+
+    #[test]
     fn a_figure_is_laid_out_again_only_when_something_has_changed() {
         let mut figure = Figure::default();
         for view_kind in ViewKind::all() {

@@ -24,8 +24,8 @@ pub struct EventList<'a> {
     pub notes: Html,
     /// Each a [`row`].
     pub rows: Vec<Html>,
-    /// While nothing has happened at all: how something will.
-    pub first_hint: Option<&'static str>,
+    /// Why there is no row, and a hint, if that is not for the filter.
+    pub empty: Option<(&'static str, &'static str)>,
 }
 
 impl EventList<'_> {
@@ -36,10 +36,8 @@ impl EventList<'_> {
             let (word, onclick) = (topic.as_str(), self.on_filter.reform(move |_| FilterEdit::Toggle(topic)));
             switch(word.into(), None, id("group-") + word, self.filter.shows(topic), onclick)
         });
-        let (title, hint) = match self.first_hint {
-            Some(hint) => ("Nothing has happened yet", hint),
-            None => ("No recent event matches", "Search for less, or switch on more kinds."),
-        };
+        let (title, hint) =
+            self.empty.unwrap_or(("No recent event matches", "Search for less, or switch on more kinds."));
         html! {
             <Panel key="events" title="What happened" testid={id("events")} class="events" actions={self.actions}>
                 <input class="input" type="search" id={id("event-words")} data-testid={id("event-words")} placeholder="Search"

@@ -81,12 +81,32 @@ impl List {
 /// A name on one line. Where it has no room, it loses its middle.
 pub fn one_line(name: &str) -> Html {
     let (head, tail) = name.split_at(tail_start(name).unwrap_or(name.len()));
-    let first = name.chars().find(|letter| letter.is_alphabetic());
+    html! { <span class="one-line" title={name.to_owned()}>{ in_parts(head) }{ in_parts(tail) }</span> }
+}
+
+/// A name with its parts in their order. Words from right to left would else take digits and signs along, and two names
+/// could look the same.
+pub fn in_parts(name: &str) -> Html {
     html! {
-        <span class="one-line" title={name.to_owned()} dir={first.is_some_and(is_right_to_left).then_some("rtl")}>
-            <bdi>{ head }</bdi><span dir="auto">{ tail }</span>
-        </span>
+        <bdi dir="ltr">{ for parts(name).into_iter().map(|part| match part.starts_with(is_right_to_left) {
+            true => html! { <bdi>{ part }</bdi> },
+            false => part.into(),
+        }) }</bdi>
     }
+}
+
+/// Words from right to left with the blanks between them, and what stands between those.
+fn parts(mut name: &str) -> Vec<&str> {
+    let mut parts = Vec::new();
+    while let Some(start) = name.find(is_right_to_left) {
+        let (before, rest) = name.split_at(start);
+        let end = rest.find(|letter| !is_right_to_left(letter) && letter != ' ').unwrap_or(rest.len());
+        let words = rest[..end].trim_end();
+        parts.extend([before, words]);
+        name = &rest[words.len()..];
+    }
+    parts.push(name);
+    parts
 }
 
 fn is_right_to_left(letter: char) -> bool {
@@ -113,5 +133,6 @@ mod tests {
         assert_eq!(tail("config/production/flags/עברית/פריט-0867"), Some("פריט-0867"));
         assert_eq!(tail("config/production/flags/אנציקלופדיההגדולה"), None);
         assert_eq!(tail("config/color"), None);
+        assert_eq!(parts("b/שלום רב 1/עולם"), ["b/", "שלום רב", " 1/", "עולם", ""]);
     }
 }

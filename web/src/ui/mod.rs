@@ -29,7 +29,7 @@ pub use field::{Check, Select, SelectField, TextField};
 pub use icon::{IconName, icon};
 pub use keys::key_list;
 pub use latest::{Latest, use_latest};
-pub use list::{one_line, use_list};
+pub use list::{in_parts, one_line, use_list};
 pub use menu::Menu;
 pub use message::message_ends;
 pub use notice::{Announcer, Empty, Notice};

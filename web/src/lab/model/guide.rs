@@ -40,7 +40,7 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
         }
         Operation::Crash(node) if was_cut => format!("{} is down.", view.called(*node)),
         Operation::Crash(node) => {
-            format!("{} is down. Now write something new: it finds its way around.", view.called(*node))
+            format!("{} is down. Now write something new: the others still get it.", view.called(*node))
         }
         Operation::Cut(_) => "Nothing passes between the two sides. Now write something new.".to_owned(),
         Operation::Heal if spread.converged => "The two sides are one cluster again.".to_owned(),

@@ -36,7 +36,7 @@ pub fn events(view: &View, on: &Callback<Action>) -> Html {
         actions: back(on),
         notes: html! { <p class="field-hint">{ "When much happens, the list keeps only a part, and drops what nodes believed first." }</p> },
         rows: rows.collect(),
-        first_hint: (!view.log.has_any(view.now_us)).then_some("Press Play, or step event by event."),
+        empty: (!view.log.has_any(view.now_us)).then_some(("Nothing has happened yet", "Press Play, or step event by event.")),
     }
     .html()
 }

@@ -246,6 +246,9 @@ impl<'a> Case<'a> {
                 "That node if it can, or whoever finds its link broken and takes over. Failing that: "
             }
             (Reason::Upstream | Reason::NoLink, _) => "That node, as soon as it can. Failing that: ",
+            (Reason::NotChosen, Some(strategy)) if strategy.is_eager() => {
+                "A node that passes it on, if any still does. Failing that: "
+            }
             (Reason::Slow, _) => "What was sent to it, once it gets round to that. Failing that: ",
             _ => "",
         };

@@ -329,9 +329,9 @@ impl Around {
                     self.remembered.witnesses[source as usize] = Some(member);
                 }
             }
-            Question::Minutes(source, _) => {
+            Question::Minutes(source, member) => {
                 if let Ok(MinuteList { minutes }) = read(value) {
-                    self.remembered.minutes[source as usize] = Rc::new(minutes);
+                    self.remembered.minutes[source as usize] = Some((member, Rc::new(minutes)));
                 }
             }
             Question::Earlier => {

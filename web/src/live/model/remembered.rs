@@ -35,8 +35,8 @@ pub struct Remembered {
     pub incidents: [Option<Rc<Vec<IncidentView>>>; 3],
     /// Who told them.
     pub witnesses: [Option<NodeId>; 3],
-    /// Minutes, oldest first.
-    pub minutes: [Rc<Vec<MinuteView>>; 2],
+    /// Minutes, oldest first, and whose they are.
+    pub minutes: [Option<(NodeId, Rc<Vec<MinuteView>>)>; 2],
     /// What happened at the observed node before what the feed holds, oldest first; none before it told.
     pub events: Option<Rc<Vec<Rc<Line>>>>,
 }
@@ -88,12 +88,12 @@ impl Remembered {
     }
 
     /// The minutes of the observed node, and before them those of the other one.
-    pub fn minutes(&self) -> impl Iterator<Item = &MinuteView> + Clone {
-        let first_us = self.minutes[0].first().map_or(u64::MAX, |first| first.until_us);
-        self.minutes[1]
-            .iter()
-            .filter(move |minute| minute.until_us + APART_US < first_us)
-            .chain(&*self.minutes[0])
+    pub fn minutes(&self) -> impl Iterator<Item = (&NodeId, &MinuteView)> + Clone {
+        let of = |source: usize| {
+            self.minutes[source].iter().flat_map(|(node, all)| all.iter().map(move |it| (node, it)))
+        };
+        let first_us = of(0).next().map_or(u64::MAX, |(_, first)| first.until_us);
+        of(1).filter(move |(_, minute)| minute.until_us + APART_US < first_us).chain(of(0))
     }
 }
 
@@ -112,6 +112,16 @@ fn complete<'a>((ours, witness): &mut Told<'a>, other: &IncidentView, seen_by: O
             (ours.until_us, *witness) = (other.until_us.or(ours.until_us), seen_by);
             ours.reason.clone_from(&other.reason);
         }
+    }
+    // Nobody can hear that a service has changed before it has: who hears it much later was frozen or cut off.
+    let ended_sooner =
+        other.until_us.is_some_and(|us| us >= ours.since_us && Some(us + APART_US) < ours.until_us);
+    if ours.service.is_some()
+        && ended_sooner
+        && other.then == ours.then
+        && other.since_us <= ours.since_us + APART_US
+    {
+        (*ours, *witness) = (other.clone(), seen_by);
     }
     // What is over is told in the name of one witness, with its reason only.
     if ours.reason.is_empty() && ours.until_us.is_none() {
@@ -273,6 +283,19 @@ mod tests {
         assert!(said([(35, 36), (10, 36)]).starts_with("b could not reach c for 26 s"), "a was frozen");
         assert!(said([(12, 36), (10, 36)]).starts_with("a could not reach c for 24 s"));
         assert!(said([(29, 60), (10, 30)]).starts_with("a could not reach c for 31 s"), "b reached it then");
+    }
+
+    #[test]
+    fn a_service_is_up_again_when_the_first_hears_of_it() {
+        let shop = |until_s| IncidentView {
+            service: Some("shop".into()),
+            then: Some("up".into()),
+            ..down("c", 10, Some(until_s), "")
+        };
+        let [a, b] = [27, 13].map(|until_s| Some(Rc::new(vec![shop(until_s)])));
+        let witnesses = [Some(id("a")), Some(id("b")), None];
+        let remembered = Remembered { incidents: [a, b, None], witnesses, ..Remembered::default() };
+        assert_eq!(remembered.troubles()[0].sentence(0), "b saw shop on c down for 3.0 s, then up");
     }
 
     #[test]

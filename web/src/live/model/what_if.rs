@@ -75,7 +75,7 @@ pub(in crate::live) fn handover(view: &View) -> Option<Handover> {
         count => format!(" ({count} of them down)"),
     };
     let words = format!(
-        "Made from cluster {} as {} saw it: {}{down}, {}. {travels} Its zones, losses, load and machines are not simulated.{left_out}",
+        "Made from cluster {} as {} saw it: {}{down}, {}. {travels} Its zones, losses, load, machines and times to live are not simulated, and numbers keep 17 digits. A link or file of this run holds its values.{left_out}",
         status.cluster,
         status.node,
         counted(cast.names.len(), "member", "members"),

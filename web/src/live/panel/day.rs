@@ -27,14 +27,15 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
     let view = props.model.view.borrow();
     let (now_us, steps) = (view.told_at().0, props.hours * 60);
     let start_us = now_us.saturating_sub(steps * MINUTE_US);
-    let minutes = view.around.remembered.minutes().filter(|minute| minute.until_us >= start_us);
-    let most = minutes.clone().map(|minute| minute.members_active).max().unwrap_or(1).max(1);
-    let parts =
-        minutes.clone().map(|minute| (minute.until_us, Some(minute.members_active as f32 / most as f32)));
+    let minutes = view.around.remembered.minutes().filter(|(_, minute)| minute.until_us >= start_us);
+    let most = minutes.clone().map(|(_, minute)| minute.members_active).max().unwrap_or(1).max(1);
+    let parts = minutes
+        .clone()
+        .map(|(_, minute)| (minute.until_us, Some(minute.members_active as f32 / most as f32)));
     let at_us = chosen_us.unwrap_or(now_us).max(start_us);
-    let nearest = minutes.min_by_key(|minute| minute.until_us.abs_diff(at_us));
-    let mut said = match nearest.filter(|minute| minute.until_us.abs_diff(at_us) <= 2 * MINUTE_US) {
-        Some(minute) => sentence(minute, now_us),
+    let nearest = minutes.min_by_key(|(_, minute)| minute.until_us.abs_diff(at_us));
+    let mut said = match nearest.filter(|(_, minute)| minute.until_us.abs_diff(at_us) <= 2 * MINUTE_US) {
+        Some((node, minute)) => sentence(node, minute, now_us),
         None => format!("No minute around {} is remembered.", when(at_us, now_us)),
     };
     let troubles = view.around.remembered.troubles();
@@ -43,7 +44,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
     let near = troubles.iter().filter(|it| it.first().since_us.abs_diff(at_us) <= reach_us);
     if let Some(nearest) = near.clone().min_by_key(|it| it.first().since_us.abs_diff(at_us)) {
         said += &format!(
-            " {} near it, the nearest at {}: {}.",
+            " {} near the slider, the nearest at {}: {}.",
             counted(near.count(), "incident", "incidents"),
             when(nearest.first().since_us, now_us),
             nearest.sentence(now_us)
@@ -64,9 +65,9 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
     }
 }
 
-fn sentence(minute: &MinuteView, now_us: u64) -> String {
+fn sentence(node: &rumormill_core::NodeId, minute: &MinuteView, now_us: u64) -> String {
     format!(
-        "The minute until {}: {} up at its end, {} new to the node, {} sent, {}.",
+        "The minute until {}, as {node} counted it: {} up at its end, {} new, {} sent, {}.",
         when(minute.until_us, now_us),
         counted(minute.members_active as usize, "member", "members"),
         counted(minute.writes as usize, "write", "writes"),

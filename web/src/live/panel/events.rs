@@ -65,8 +65,13 @@ impl Live {
             actions: Html::from_iter([pause, back]),
             notes: Html::from_iter([looked.unwrap_or(incidents), warnings(&view, behind)]),
             rows: rows.collect(),
-            first_hint: (view.feed.count() == 0)
-                .then_some("Events stand here the moment the node tells them."),
+            empty: match view.around.remembered.events {
+                Some(_) => None,
+                None if behind.is_some() => {
+                    Some(("Not known", "At this moment the page had not been told yet."))
+                }
+                None => Some(("Not told yet", "Events stand here the moment the node tells them.")),
+            },
         }
         .html()
     }

@@ -10,7 +10,10 @@ use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, in_order, write_f
 use crate::live::session::Model;
 use crate::{
     browser::{page, time::Timeout},
-    ui::{Badge, Button, ButtonKind, Column, Empty, IconName, Panel, Tone, one_line, use_latest, use_list},
+    ui::{
+        Badge, Button, ButtonKind, Column, Empty, IconName, Panel, Tone, in_parts, one_line, use_latest,
+        use_list,
+    },
 };
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
@@ -92,10 +95,16 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
         </>
     };
     let columns = ["Key", "Type", "Value", "Written", "Actions"].map(Column::text).to_vec();
-    let is_found = |seen: &EntryView| {
-        list.finds(&[&seen.key])
-            || list.finds(&[&shown(&seen.value), &indented(&seen.value).unwrap_or_default()])
+    // A value is found as it is shown, and as its texts read.
+    let is_in = |value: &Json| {
+        let text = shown(value);
+        list.finds(&[
+            &text,
+            &indented(value).unwrap_or_default(),
+            &text.replace("\\\"", "\"").replace("\\\\", "\\"),
+        ])
     };
+    let is_found = |seen: &EntryView| list.finds(&[&seen.key]) || is_in(&seen.value);
     let found: Vec<_> = view.entries.values().filter(|entry| is_found(&entry.view)).collect();
     let title = match found.len() {
         _ if count == 0 => "Keys".to_owned(),
@@ -180,7 +189,7 @@ fn entry_row(
                 <td class="mono" onclick={&toggle}>{ one_line(&shown_key(&seen.key)) }</td>
                 <td class="sub">{ type_word(seen) }{ left_ms.map(|_| ", expires") }</td>
                 <td class="mono">
-                    <button type="button" class="text-button entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir="auto"
+                    <button type="button" class="text-button entry-line" onclick={&toggle} aria-expanded={is_open.to_string()} dir={direction(&seen.value)}
                         data-testid={format!("live-value-{}", seen.key)}>{ in_order(&seen.value, &line) }</button>
                 </td>
                 <td class="sub num"><div class="one-line">{ &written }</div></td>
@@ -196,7 +205,7 @@ fn entry_row(
             if is_open || is_conflict(seen) {
                 <tr class="entry-whole" data-testid="live-entry-whole"><td colspan="5">
                     if is_open {
-                        <p class="mono"><b><bdi>{ shown_key(&seen.key) }</bdi></b></p>
+                        <p class="mono"><b>{ in_parts(&shown_key(&seen.key)) }</b></p>
                         <p class="sub">{ type_word(seen) }{ (!written.is_empty()).then(|| format!(", written {written}")) }{ expiry }</p>
                     }
                     { whole(seen, indented(&seen.value).unwrap_or(text), props) }
@@ -204,6 +213,11 @@ fn entry_row(
             }
         </>
     }
+}
+
+/// JSON reads from the left, whatever its texts do.
+fn direction(value: &Json) -> &'static str {
+    if form(value) == Form::Text { "auto" } else { "ltr" }
 }
 
 /// What kind of value stands under a key.
@@ -246,7 +260,7 @@ fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen<EntryView>) -> H
 /// All of a value. The values of a conflict have each the way to keep it alone, the elements of a set each the way out.
 fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     let is_conflict = is_conflict(seen);
-    let whole = html! { <p class="entry-value mono" dir="auto">{ in_order(&seen.value, &text) }</p> };
+    let whole = html! { <p class="entry-value mono" dir={direction(&seen.value)}>{ in_order(&seen.value, &text) }</p> };
     if !is_conflict && seen.kind != Kind::Set {
         return whole;
     }

@@ -9,7 +9,7 @@ use crate::live::model::words;
 use crate::live::session::Model;
 use crate::{
     browser::element,
-    ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField},
+    ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField, in_parts},
 };
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
@@ -322,26 +322,26 @@ pub(super) fn in_order(value: &Json, text: &str) -> Html {
 }
 
 fn isolated(value: &Json) -> Html {
-    html! { <bdi>{ in_order(value, &shown(value)) }</bdi> }
+    html! { <bdi dir={(form(value) != Form::Text).then_some("ltr")}>{ in_order(value, &shown(value)) }</bdi> }
 }
 
 fn fate(asked: &Asked) -> Html {
     // Each keeps its own direction of writing.
-    let of = |what: &Json, link: &str, key: &str| html! { <>{ isolated(what) }{ link }<bdi>{ shown_key(key) }</bdi></> };
+    let of = |what: &Json, link: &str, key: &str| html! { <>{ isolated(what) }{ link }{ in_parts(&shown_key(key)) }</> };
     let is = |key: &str, value: &Json, more: &str| {
-        html! { <><bdi>{ shown_key(key) }</bdi>{ " = " }{ isolated(value) }{ more.to_owned() }</> }
+        html! { <>{ in_parts(&shown_key(key)) }{ " = " }{ isolated(value) }{ more.to_owned() }</> }
     };
     let what = match &asked.ask {
         Command::Set { key, value } => is(key, value, ""),
         Command::Put { key, value } => is(key, value, ", all others settled"),
         Command::Add { key, element } => of(element, " into ", key),
         Command::Remove { key, element } => of(element, " out of ", key),
-        Command::Delete { key } => html! { <>{ "delete " }<bdi>{ shown_key(key) }</bdi></> },
+        Command::Delete { key } => html! { <>{ "delete " }{ in_parts(&shown_key(key)) }</> },
         // Questions are not kept among the writes.
         Command::Query { at, .. } | Command::Configure { at, .. } => at.to_string().into(),
         Command::Increment { key, by } => {
             let sign = if *by < 0 { '−' } else { '+' };
-            html! { <><bdi>{ shown_key(key) }</bdi>{ format!(" {sign} {}", by.unsigned_abs()) }</> }
+            html! { <>{ in_parts(&shown_key(key)) }{ format!(" {sign} {}", by.unsigned_abs()) }</> }
         }
     };
     let (state, words) = match &asked.fate {
