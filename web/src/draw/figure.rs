@@ -158,11 +158,7 @@ mod tests {
     #[test]
     fn a_few_nodes_are_named_in_every_figure() {
         let names: Vec<String> = (1..=5).map(|node| format!("n{node}")).collect();
-        let zones = crate::draw::zones::Zones {
-            titles: vec![Default::default()],
-            of_nodes: vec![0; 5],
-            outliers: vec![],
-        };
+        let zones = Zones { titles: vec![Default::default()], of_nodes: vec![0; 5], outliers: vec![] };
         let cluster = Cluster { names, name_chars_max: 6, zones, ..Cluster::default() };
         for view_kind in ViewKind::all().filter(|it| it.has_places()) {
             assert_eq!(
