@@ -73,7 +73,7 @@ pub fn answer(cells: &Cells) -> Option<String> {
         (Some((_, quick)), Some((cheap, row))) if span(calm_us(quick)) == span(calm_us(row)) => {
             let (took, cost) = (span(calm_us(row)), bytes(row[0].bytes));
             format!(
-                "Take {}: of those that repair, it sends the least, {cost}, and none is quicker than its {took}, when nothing goes wrong.",
+                "Take {}: of those that repair, it sends the least ({cost}) and none is quicker ({took}) when nothing goes wrong.",
                 called(cheap)
             )
         }

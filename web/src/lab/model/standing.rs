@@ -16,6 +16,8 @@ pub enum Standing {
     Quiet,
     /// The latest write is on its way.
     Spreading,
+    /// No node that is up has the latest write.
+    Missing,
     /// All have the latest write, older ones are on their way.
     Settling,
     /// All nodes that are up hold the same.
@@ -32,6 +34,7 @@ impl Standing {
             _ if spread.up == 0 => Self::AllDown,
             _ if spread.cut => Self::Partitioned,
             None => Self::Quiet,
+            Some(_) if spread.informed == 0 => Self::Missing,
             Some(_) if all && spread.converged => Self::Converged,
             Some(_) if !spread.owed && !spread.repairs => Self::Diverged,
             Some(_) if all => Self::Settling,
@@ -57,6 +60,7 @@ impl Standing {
             Self::AllDown => "No node is up".to_owned(),
             Self::Quiet => "Quiet".to_owned(),
             Self::Spreading => format!("Spreading {informed} of {up}"),
+            Self::Missing => format!("Latest write missing, 0 of {up}"),
             Self::Settling => format!("Settling, {informed} of {up} have the latest"),
             Self::Converged => format!("Converged, {up} of {up}"),
             Self::Partitioned if spread.since_us.is_none() => "Partitioned".to_owned(),
@@ -74,6 +78,9 @@ impl Standing {
             Self::AllDown => "Every node has crashed or left. Restart one.",
             Self::Quiet => "Nothing has been written yet: all nodes hold the same, which is nothing.",
             Self::Spreading => "The latest write is on its way to the others.",
+            Self::Missing => {
+                "No node that is up is known to have the latest write. Only a message or saved data can still bring it."
+            }
             Self::Settling => "Everyone has the latest write, but some still lack an older one.",
             Self::Converged => "All nodes that are up hold exactly the same.",
             Self::Partitioned => "The network is cut: nothing passes between its parts until it is healed.",
@@ -89,7 +96,7 @@ impl Standing {
             Self::Spreading | Self::Settling => Tone::Busy,
             Self::Converged => Tone::Good,
             Self::Partitioned => Tone::Warn,
-            Self::AllDown | Self::Diverged => Tone::Bad,
+            Self::AllDown | Self::Missing | Self::Diverged => Tone::Bad,
         }
     }
 }
@@ -129,6 +136,7 @@ mod tests {
         check(|s| s.informed = 100, Standing::Settling, "Settling, 100 of 100 have the latest");
         check(|s| (s.owed, s.repairs) = (false, false), Standing::Diverged, "Diverged, 74 of 100");
         check(|s| s.owed = false, Standing::Spreading, "Spreading 74 of 100");
+        check(|s| s.informed = 0, Standing::Missing, "Latest write missing, 0 of 100");
         check(|s| s.up = 0, Standing::AllDown, "No node is up");
         assert_eq!(Standing::Nothing.words(&Spread::default()), "No run");
     }

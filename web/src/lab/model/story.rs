@@ -187,7 +187,7 @@ const SCENES: &[Scene] = &[
         during: "Time goes back, and the cut ends two seconds earlier.",
         result: |view, story| {
             format!(
-                "Healed two seconds earlier, all have coffee after {}, not {}. Both runs stay below. You can drag the bar of time back \
+                "Healed two seconds earlier, all have coffee {} after it was written, not {}. Both runs stay below. You can drag the bar of time back \
                  in any run, and act otherwise.",
                 span(took_us(view)),
                 span(story.took_before_us)

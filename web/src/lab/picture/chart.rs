@@ -106,7 +106,8 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
     let mut free_from = f32::NEG_INFINITY;
     for together in chart.series.operations().chunk_by(|a, b| a.0 == b.0) {
         let (at_us, operation) = &together[0];
-        let more = if together.len() > 1 { format!(" +{}", together.len() - 1) } else { String::new() };
+        let more =
+            if together.len() > 1 { format!(" and {} more", together.len() - 1) } else { String::new() };
         let text = name(operation, &called) + &more;
         let x = plot.at(*at_us, 0.0).x;
         // A little more than a letter of the font takes.

@@ -209,6 +209,9 @@ impl<'a> Case<'a> {
         let now = self.sim.now();
         let name = self.name(node);
         match reason {
+            Reason::Down if self.sources().next().is_none() => {
+                return "Nobody who is running has it. Only a node that had it can bring it back, by a restart with its data.".into();
+            }
             Reason::Down => return format!("Restart {name}: it asks the others when it joins again."),
             Reason::Paused => return format!("Resume {name}: what waits is handled then."),
             Reason::Forgotten => {

@@ -135,6 +135,7 @@ fn it_went_with_the_node_that_wrote_it() {
     played.write(0);
     played.act(Act::Crash { node: 0 });
     played.check(5, Reason::Forgotten, "Nobody who is running has it", "write it again");
+    played.check(0, Reason::Down, "is not running", "restart with its data");
 }
 
 #[test]

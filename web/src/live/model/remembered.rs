@@ -17,6 +17,9 @@ const APART_US: u64 = 5_000_000;
 /// A first check takes less, in microseconds. A guess.
 const FIRST_CHECK_US: u64 = 1_000_000;
 
+/// How a service's incident ends for a node that has lost the service's node.
+const GONE: &str = "gone with its node";
+
 /// Who is asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
@@ -48,7 +51,12 @@ impl Remembered {
         for (source, (told, witness)) in self.incidents.iter().zip(&self.witnesses).enumerate() {
             let known = all.len();
             for other in told.iter().flat_map(|told| told.iter()) {
-                match all[..known].iter_mut().find(|(ours, _)| is_same(ours, other)) {
+                // What lasts for another one says nothing of what is over here.
+                let is_open = |it: &IncidentView| it.until_us.is_none();
+                match all[..known]
+                    .iter_mut()
+                    .find(|(ours, _)| is_same(ours, other) && (is_open(ours) || !is_open(other)))
+                {
                     Some(ours) => complete(ours, other, witness.as_ref()),
                     // How things stand now is the observed node's to say.
                     None if source == 0 || other.until_us.is_some() => {
@@ -78,10 +86,17 @@ impl Remembered {
                 && it.began_earlier
                 && it.until_us.is_some_and(|us| us < it.since_us + FIRST_CHECK_US)
         };
-        for (incident, witness) in self.incidents().into_iter().filter(|(it, _)| !is_start(it)) {
+        let all = self.incidents();
+        let missed: Vec<NodeId> = all
+            .iter()
+            .filter(|(it, _)| it.service.is_none() && it.until_us.is_none())
+            .map(|(it, _)| it.node.clone())
+            .collect();
+        for (incident, witness) in all.into_iter().filter(|(it, _)| !is_start(it)) {
+            let is_unheard = incident.service.is_some() && missed.contains(&incident.node);
             match troubles.iter_mut().find(|it| it.witness == witness && it.takes(&incident)) {
                 Some(trouble) => trouble.incidents.push(incident),
-                None => troubles.push(Trouble { witness, incidents: vec![incident] }),
+                None => troubles.push(Trouble { witness, is_unheard, incidents: vec![incident] }),
             }
         }
         troubles
@@ -100,32 +115,30 @@ impl Remembered {
 /// An incident, and who saw it.
 type Told<'a> = (IncidentView, Option<&'a NodeId>);
 
-/// A node that was started, frozen or cut off meanwhile has seen only the end of an incident. Whoever saw all of it tells it.
+/// A node that was started, frozen or cut off meanwhile has seen only a part of an incident. One that is over is told in the
+/// name of a witness, so it is always that one's own record, whole. One that lasts may have begun when another one says.
 fn complete<'a>((ours, witness): &mut Told<'a>, other: &IncidentView, seen_by: Option<&'a NodeId>) {
-    let is_earlier = other.since_us + if ours.began_earlier { 0 } else { APART_US } < ours.since_us;
-    let lasts_as_long = other.until_us.is_none_or(|until_us| {
-        until_us > ours.since_us && ours.until_us.is_some_and(|ours_us| until_us + APART_US >= ours_us)
-    });
-    if is_earlier && lasts_as_long && (other.state == ours.state || ours.began_earlier) {
-        (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
-        if ours.until_us.is_some() {
-            (ours.until_us, *witness) = (other.until_us.or(ours.until_us), seen_by);
+    let is_earlier = match ours.began_earlier {
+        true => other.since_us < ours.since_us,
+        false => other.since_us + APART_US < ours.since_us && other.state == ours.state,
+    };
+    let Some((ours_us, other_us)) = ours.until_us.zip(other.until_us) else {
+        if is_earlier && other.until_us.is_none() {
+            (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
+        }
+        if ours.reason.is_empty() {
             ours.reason.clone_from(&other.reason);
         }
-    }
+        return;
+    };
+    let saw_more = is_earlier && other_us + APART_US >= ours_us;
     // Nobody can hear that a service has changed before it has: who hears it much later was frozen or cut off.
-    let ended_sooner =
-        other.until_us.is_some_and(|us| us >= ours.since_us && Some(us + APART_US) < ours.until_us);
-    if ours.service.is_some()
-        && ended_sooner
-        && other.then == ours.then
+    let heard_sooner = other.service.is_some()
+        && other.then.as_deref() != Some(GONE)
         && other.since_us <= ours.since_us + APART_US
-    {
+        && other_us + APART_US < ours_us;
+    if other_us > ours.since_us && (saw_more || heard_sooner) {
         (*ours, *witness) = (other.clone(), seen_by);
-    }
-    // What is over is told in the name of one witness, with its reason only.
-    if ours.reason.is_empty() && ours.until_us.is_none() {
-        ours.reason.clone_from(&other.reason);
     }
 }
 
@@ -146,6 +159,8 @@ pub fn is_open(incident: &IncidentView) -> bool {
 #[derive(Debug)]
 pub struct Trouble<'a> {
     witness: Option<&'a NodeId>,
+    /// Is it of services whose node does not answer at present?
+    is_unheard: bool,
     /// At least one, the newest first.
     incidents: Vec<IncidentView>,
 }
@@ -209,8 +224,10 @@ impl Trouble<'_> {
             ("down", Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
             ("down", Some("restarted")) => format!("{unreached}, then {it} had restarted"),
             ("suspected", Some("alive")) => format!("{witness} suspected {who} for {lasted}{why}"),
+            (_, None) if self.is_unheard => format!("{who}: {state}{why} when {node} was last heard"),
+            (_, Some("restarted")) => format!("{saw}, then {it} had restarted"),
             (_, None) => format!("{who} {has} been {state} for {lasted}{why}"),
-            (_, Some("gone with its node")) => format!("{saw}, until it counted {node} as gone"),
+            (_, Some(GONE)) => format!("{saw}, until it counted {node} as gone"),
             (_, Some("left")) => format!("{saw}, then given up"),
             (_, Some(then)) => format!("{saw}, then {then}"),
         }
@@ -296,6 +313,39 @@ mod tests {
         let witnesses = [Some(id("a")), Some(id("b")), None];
         let remembered = Remembered { incidents: [a, b, None], witnesses, ..Remembered::default() };
         assert_eq!(remembered.troubles()[0].sentence(0), "b saw shop on c down for 3.0 s, then up");
+    }
+
+    #[test]
+    fn what_is_over_is_always_the_record_of_the_witness_that_is_named() {
+        let spans = [(0, Some(8)), (2, Some(30)), (1, None), (20, Some(29)), (28, None), (29, Some(31))];
+        let thens = [GONE, "up"];
+        let all: Vec<IncidentView> = (0..24)
+            .map(|at| IncidentView {
+                service: Some("shop".into()),
+                began_earlier: at / 12 == 0,
+                then: spans[at % 6].1.map(|_| thens[at / 6 % 2].into()),
+                ..down("c", spans[at % 6].0, spans[at % 6].1, &at.to_string())
+            })
+            .collect();
+        for pair in all.iter().flat_map(|a| all.iter().map(move |b| [a, b])) {
+            let [a, b] = pair.map(|it| Some(Rc::new(vec![it.clone()])));
+            let witnesses = [Some(id("a")), Some(id("b")), None];
+            let remembered = Remembered { incidents: [a, b, None], witnesses, ..Remembered::default() };
+            for (told, witness) in remembered.incidents().into_iter().filter(|(it, _)| it.until_us.is_some())
+            {
+                assert_eq!(&told, pair[usize::from(witness == Some(&id("b")))]);
+            }
+        }
+    }
+
+    #[test]
+    fn of_a_service_behind_a_cut_only_the_last_word_is_known() {
+        let told = vec![
+            IncidentView { service: Some("shop".into()), ..down("c", 10, None, "") },
+            down("c", 9, None, ""),
+        ];
+        let remembered = Remembered { incidents: [Some(Rc::new(told)), None, None], ..Remembered::default() };
+        assert_eq!(remembered.troubles()[0].sentence(0), "shop on c: down when c was last heard");
     }
 
     #[test]

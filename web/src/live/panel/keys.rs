@@ -101,7 +101,7 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
         list.finds(&[
             &text,
             &indented(value).unwrap_or_default(),
-            &text.replace("\\\"", "\"").replace("\\\\", "\\"),
+            &text.replace("\\\"", "\"").replace("\\\\", "\\").replace('\n', "↵"),
         ])
     };
     let is_found = |seen: &EntryView| list.finds(&[&seen.key]) || is_in(&seen.value);
@@ -239,7 +239,10 @@ fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen<EntryView>) -> H
     let (key, is_possible) = (&seen.key, props.can_replace(seen));
     let (label, title) = match is_possible || !props.can_write {
         true => ("Delete", format!("Delete {key} at every node")),
-        false => ("Changed", "It reads otherwise now. Look at it live, and delete it again".to_owned()),
+        false => (
+            "Changed",
+            "Somebody has changed it. Keep it, look at its present value, and delete it again".to_owned(),
+        ),
     };
     let (ask, on_ask, on_done) =
         (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), choose(doomed, None));

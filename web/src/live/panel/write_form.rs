@@ -53,6 +53,8 @@ pub(in crate::live) struct Draft {
     stood_ms: Option<u64>,
     /// Empty for a value that stays; none for one that expires when the present one does.
     ttl_s: Option<String>,
+    /// The newest request before the form was last sent: beside an error its receipt would look like success.
+    request_before: Option<u64>,
 }
 
 impl Draft {
@@ -144,10 +146,12 @@ impl Draft {
                 let last = view.requests.iter().next().filter(|asked| asked.ask.key() == key);
                 let is_mine = stood.is_none() || last.is_some_and(|asked| !asked.is_done());
                 if !is_mine && stood.as_ref() != now {
-                    let reads = now.map_or("is gone.".to_owned(), |now| format!("reads {}", shown(now)));
+                    let reads = now.map_or("was deleted or had expired.".to_owned(), |now| {
+                        format!("read {}", shown(now))
+                    });
                     *stood = now.cloned();
                     return Err(format!(
-                        "This key has changed meanwhile. Press Set again to write yours. The key {reads}"
+                        "This key has changed meanwhile. Press Set again to write yours. When you pressed, the key {reads}"
                     ));
                 }
                 let value = value_from(content);
@@ -213,7 +217,8 @@ pub(super) fn write_form(
         let (state, model, on_ask) = (state.clone(), model.clone(), on_ask.clone());
         Callback::from(move |event: SubmitEvent| {
             event.prevent_default();
-            let mut draft = state.get().0.clone();
+            let request_before = model.view.borrow().requests.iter().next().map(|asked| asked.id);
+            let mut draft = Draft { request_before, ..state.get().0.clone() };
             let write = draft
                 .ttl_ms(&model.view.borrow(), model.now_ms())
                 .and_then(|ttl_ms| Ok((draft.ask(&model.view.borrow())?, ttl_ms)));
@@ -223,6 +228,7 @@ pub(super) fn write_form(
     };
     let ((draft, error), view) = (state.get().clone(), model.view.borrow());
     let (has_lines, fates) = (draft.has_lines(), view.requests.iter().take(FATES_MAX).enumerate());
+    let outdated = draft.request_before.filter(|_| error.is_some());
     let is_long = has_lines || draft.key.len().max(draft.content.len()) > SHORT_BYTES_MAX;
     let left_s = draft.left_ms(&view, model.now_ms()).map(|ms| ms.div_ceil(1_000).to_string());
     let (ttl_s, is_multi_value) = (draft.ttl_s.clone().or(left_s), draft.is_multi_value(&view));
@@ -266,7 +272,7 @@ pub(super) fn write_form(
                 </p>
             }
             <ul class="fates" data-testid="live-fates">
-                { for fates.filter(|(at, asked)| (*at == 0 && error.is_none()) || !asked.is_done()).map(|(_, asked)| fate(asked)) }
+                { for fates.filter(|(at, asked)| (*at == 0 && Some(asked.id) != outdated) || !asked.is_done()).map(|(_, asked)| fate(asked)) }
             </ul>
         </form>
     }
@@ -466,10 +472,10 @@ mod tests {
         let mut draft = draft(Verb::Set, "", "red");
         draft.name("color ".to_owned(), &reads("blue"));
         let told = draft.ask(&view).expect_err("it reads green now");
-        assert!(told.contains("reads green"), "{told}");
+        assert!(told.contains("read green"), "{told}");
         let sent = Command::Set { key: "color ".to_owned(), value: json!("red").into() };
         assert_eq!(draft.ask(&view), Ok(sent.clone()), "now that is known");
         assert_eq!(draft.ask(&reads("red")), Ok(sent), "the change was its own");
-        assert!(draft.ask(&View::default()).expect_err("it is deleted").contains("is gone"));
+        assert!(draft.ask(&View::default()).expect_err("it is deleted").contains("was deleted"));
     }
 }
