@@ -123,12 +123,31 @@ impl Browser {
         &self.client
     }
 
-    /// Loads a page.
+    /// Loads a page, and waits until it has started.
     ///
     /// # Panics
     /// When it cannot be loaded at all.
     pub async fn open(&self, url: &str) {
         self.client.goto(url).await.unwrap_or_else(|error| panic!("cannot open {url}: {error}"));
+        self.started().await;
+    }
+
+    /// The same for the page that is open.
+    ///
+    /// # Panics
+    /// When it cannot be loaded at all.
+    pub async fn reload(&self) {
+        self.client.refresh().await.unwrap_or_else(|error| panic!("cannot load the page again: {error}"));
+        self.started().await;
+    }
+
+    /// The dashboard's program may start after its page has loaded, and then replaces all that the body holds.
+    async fn started(&self) {
+        let is_loading = "return document.querySelector('.boot')?.textContent === 'Loading…'";
+        until("the page to start", ELEMENT_LIMIT, async || {
+            (self.client.execute(is_loading, vec![]).await.ok()? == false).then_some(())
+        })
+        .await;
     }
 
     /// Changes the window and the preferences; the page sees it at once.

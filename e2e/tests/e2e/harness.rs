@@ -44,6 +44,18 @@ async fn the_look_reaches_the_page_and_a_screenshot_is_a_picture_of_it() {
 }
 
 #[tokio::test]
+async fn a_page_that_starts_late_is_open_only_once_it_has_started() {
+    let server = FileServer::start(&settings::dist(), "/");
+    let browser = Browser::start().await;
+    let late = "const start = WebAssembly.instantiateStreaming;
+        WebAssembly.instantiateStreaming = (...given) =>
+            new Promise((go) => setTimeout(go, 1000)).then(() => start(...given));";
+    browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": late })).await;
+    browser.open(&server.url()).await;
+    assert_eq!(browser.script("return document.querySelector('.boot') === null", vec![]).await, true);
+}
+
+#[tokio::test]
 async fn what_one_test_leaves_behind_no_other_finds() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;

@@ -43,10 +43,10 @@ async fn it_can_be_installed_and_works_without_a_network_wherever_it_is_mounted(
     let url = server.url();
     drop(server);
     browser.open(&format!("{url}#/live")).await;
-    browser.client().refresh().await.expect("the page can be loaded again");
+    browser.reload().await;
     browser.text("[data-testid=status-chip]", |text| text == "Not connected").await;
     browser.open(&format!("{url}#/lab?view=grid")).await;
-    browser.client().refresh().await.expect("the page can be loaded again");
+    browser.reload().await;
     // The worker's program is there as well, both parts of it.
     browser.text("[data-testid=status-chip]", |text| text == "Quiet").await;
     browser.click("[data-testid=play]").await;

@@ -51,7 +51,7 @@ async fn every_view_of_the_lab_paints_has_no_barrier_and_stands_in_the_address()
     check(&browser, "lab-help").await;
 
     browser.open(&format!("{}#/lab?view=grid&sel=12", server.url())).await;
-    browser.client().refresh().await.expect("the page loads again");
+    browser.reload().await;
     browser.text(&by_testid("inspector"), |text| text.contains("Node n12")).await;
     is_chosen(&browser, "grid").await;
 
@@ -61,7 +61,7 @@ async fn every_view_of_the_lab_paints_has_no_barrier_and_stands_in_the_address()
     click(&browser, "more").await;
     click(&browser, "theme-toggle").await;
     click(&browser, "theme-toggle").await;
-    browser.client().refresh().await.expect("the page loads again");
+    browser.reload().await;
     browser.text(STATUS, |text| text == "Quiet").await;
     assert_ne!(browser.script(ground, vec![]).await, light, "the dark theme is kept");
     browser.assert_quiet_console().await;

@@ -104,7 +104,7 @@ async fn a_tab_that_is_loaded_again_is_the_same_member_and_one_that_closes_goes_
         (browser.script("return window.isBusy === true", vec![]).await == json!(true)).then_some(())
     })
     .await;
-    browser.client().refresh().await.expect("the page can be loaded again");
+    browser.reload().await;
     assert_eq!(is_member(&browser).await, name);
     until("a later life of the tab", LIMIT, async || {
         let again = is_held(&cluster, 2, &name, "alive").await;
