@@ -202,18 +202,16 @@ impl App {
     /// Goes where the address leads. One that names no place leads to the node that served the page, else to the Lab.
     fn follow(&mut self, hash: &str) {
         let asked = Route::parse(hash);
+        let first = if self.own_node.is_some() { Place::Live } else { Place::Lab };
+        let is_new = asked.is_none() || self.visited[Place::Live as usize].is_none();
+        let mut route = asked.unwrap_or_else(|| Route::to(first, ""));
         // Live shows the node that served the page, unless it has been told or shown another one.
-        let is_open = |route: &Route| {
-            route.place == Place::Live
-                && route.query.is_empty()
-                && self.visited[Place::Live as usize].is_none()
-        };
-        let route = match (asked, &self.own_node) {
-            (Some(route), Some(_)) if !is_open(&route) => route,
-            (_, Some(node)) => Route::to(Place::Live, &Link::to(node).to_string()),
-            (Some(route), None) => route,
-            (None, None) => Route::to(Place::Lab, ""),
-        };
+        if let Some(own) = self.own_node.as_ref().filter(|_| route.place == Place::Live && is_new) {
+            let link = Link::parse(&route.query);
+            if link.node.is_none() {
+                route = Route::to(Place::Live, &Link { node: Some(own.to_string()), ..link }.to_string());
+            }
+        }
         if route.to_string() != hash {
             page::replace_hash(&route.to_string());
         }

@@ -105,9 +105,7 @@ impl Membership {
         let wrong = self.list.member(&told.id).filter(is_same)?.clone();
         self.deaths.doubted.remove(&told.id);
         self.list.forget(&told.id);
-        if told.metadata < wrong.metadata {
-            told.metadata = wrong.metadata.clone();
-        }
+        told.join_metadata(&wrong);
         Some(Arc::new(wrong))
     }
 

@@ -146,10 +146,15 @@ impl Member {
                 (joined, other)
             }
         };
-        if joined.metadata < lesser.metadata {
-            joined.metadata = lesser.metadata.clone();
-        }
+        joined.join_metadata(lesser);
         joined
+    }
+
+    /// Takes the tags and services of another record of the same node, if they are newer.
+    pub(super) fn join_metadata(&mut self, other: &Self) {
+        if self.metadata < other.metadata {
+            self.metadata = other.metadata.clone();
+        }
     }
 
     /// Does this record know anything better than that one?

@@ -197,6 +197,15 @@ async fn who_is_not_there_is_told_from_who_is_no_node_and_who_lets_nobody_in() {
 }
 
 #[tokio::test]
+async fn a_link_that_names_no_node_shows_the_one_that_served_the_page() {
+    let cluster = Cluster::demo(1, &[]).await;
+    let browser = Browser::start().await;
+    browser.open(&format!("{}#/live?view=zones", cluster.url(0))).await;
+    is_seen_by(&browser, "n1").await;
+    assert_eq!(browser.script("return location.hash.endsWith('&view=zones')", vec![]).await, true);
+}
+
+#[tokio::test]
 async fn the_page_looks_through_another_node_by_its_address() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     see_through_says(&browser, "n1").await;

@@ -48,7 +48,7 @@ async fn it_can_be_installed_and_works_without_a_network_wherever_it_is_mounted(
     browser.open(&format!("{url}#/lab?view=grid")).await;
     browser.reload().await;
     // The worker's program is there as well, both parts of it.
-    browser.text("[data-testid=status-chip]", |text| text == "Quiet").await;
+    browser.text("[data-testid=status-chip]", |text| text == "No write yet").await;
     browser.click("[data-testid=play]").await;
     browser.text("[data-testid=status-chip]", |text| text == "Converged, 50 of 50").await;
     browser.screenshot("lab-offline").await;

@@ -339,7 +339,7 @@ fn listed(value: &exact::Json) -> serde_json::Result<Vec<exact::Json>> {
     serde_json::from_str(value.0.get())
 }
 
-fn stored(value: &exact::Json) -> Result<Value, ChangeError> {
+pub(super) fn stored(value: &exact::Json) -> Result<Value, ChangeError> {
     Ok(Value::raw(&value.0)?)
 }
 

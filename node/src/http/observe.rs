@@ -5,6 +5,7 @@
 
 use super::door::Door;
 use super::grant::{Grant, needed_by, too_little};
+use super::keys::stored;
 use super::peers;
 use super::problem::{Failure, problem};
 use super::upgrade::{Socket, close, upgrade};
@@ -23,7 +24,7 @@ use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_api::exact::{Command, EntryView, Reply, RequestWithTtl, ServerMessage};
 use rumormill_api::{Gone, MemberView, OBSERVE_SUBPROTOCOL, Role, StatusView};
-use rumormill_core::store::{Key, VALUE_BYTES_MAX, Value};
+use rumormill_core::store::{Key, VALUE_BYTES_MAX};
 use rumormill_core::{Address, CloseCode, Kind, NodeId, TraceRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -444,10 +445,10 @@ async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply
 
 fn checked(ask: &Command, ttl: Option<Duration>) -> Result<Checked, ChangeError> {
     Ok(match ask {
-        Command::Set { value, .. } => Checked::set(Value::raw(&value.0)?, ttl)?,
-        Command::Put { value, .. } => Checked::Put(Value::raw(&value.0)?),
-        Command::Add { element, .. } => Checked::Add(Value::raw(&element.0)?),
-        Command::Remove { element, .. } => Checked::Remove(Value::raw(&element.0)?),
+        Command::Set { value, .. } => Checked::set(stored(value)?, ttl)?,
+        Command::Put { value, .. } => Checked::Put(stored(value)?),
+        Command::Add { element, .. } => Checked::Add(stored(element)?),
+        Command::Remove { element, .. } => Checked::Remove(stored(element)?),
         Command::Delete { .. } => Checked::Delete,
         Command::Increment { by, .. } => Checked::Increment(*by),
         Command::Query { .. } | Command::Configure { .. } => {

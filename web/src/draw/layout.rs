@@ -63,6 +63,8 @@ pub struct Layout {
     pub nodes: Vec<Point>,
     /// The middle of the ring.
     pub center: Point,
+    /// Names beside the levels of a tree end there at the latest; without it, wherever they do.
+    pub(super) right_edge: Option<f32>,
     /// The radius of the outermost row.
     pub radius: f32,
     pub node_radius: f32,

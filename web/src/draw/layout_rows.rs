@@ -174,9 +174,8 @@ fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
         Names::Nowhere
     };
     let names_px = names_px(low, node_radius);
-    let center = Point::new(EDGE + wide / 2.0, TOP);
     Layout {
-        center,
+        right_edge: Some(wide + 2.0 * EDGE),
         nodes,
         node_radius,
         names,

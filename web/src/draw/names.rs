@@ -91,7 +91,7 @@ pub fn beside(layout: &Layout, names: &[String], most: usize, first: Option<u32>
         let is_free = words.iter().all(|(other, word)| is_apart(other, half_px(word) + GAP_PX, LINE_PX))
             && (layout.shape == Shape::Ring
                 || layout.nodes.iter().all(|node| is_apart(node, radius, radius + LINE_PX / 2.0)));
-        if is_free && (layout.shape != Shape::Levels || place.x + half <= 2.0 * layout.center.x) {
+        if is_free && layout.right_edge.is_none_or(|edge| place.x + half <= edge) {
             words.push((place, name.clone()));
         }
     }

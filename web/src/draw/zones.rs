@@ -64,7 +64,7 @@ impl Zones {
             nodes: zones.iter().zip(turns).map(place).collect(),
             node_radius,
             shape: Shape::Levels,
-            center: Point::new(width / 2.0, height / 2.0),
+            right_edge: Some(width),
             ..Layout::default()
         };
         let centers: Vec<Point> = (0..titles.len()).map(center).collect();

@@ -134,7 +134,7 @@ impl Lab {
         html! {
             <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_places())}
                 caption={view.caption(self.stage.rows()).map(AttrValue::from)} options={super::panel::view_options::options(view, on)}
-                selection={selection(view)} sheets={self.stage.sheets.clone()} {table}
+                selection={selection(view)} canvases={self.stage.canvases.clone()} {table}
                 on_pointer={ctx.link().callback(Msg::Pointer)} />
         }
     }
@@ -378,7 +378,7 @@ mod tests {
         let (mut view, _) = View::new();
         let said = |view: &View| spoken(view, status(view).1);
         (view.told_run, view.spread.up) = (view.run, 100);
-        assert_eq!(said(&view), "Quiet");
+        assert_eq!(said(&view), "No write yet");
         view.now_us = 6_400_000;
         view.spread = Spread {
             since_us: Some(500_000),

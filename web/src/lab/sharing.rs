@@ -187,7 +187,7 @@ impl Lab {
         let saved = match kept {
             Kept::Picture => {
                 let ground = Palette::of(ctx.props().is_dark).ground;
-                files::save_picture(&self.file("png"), &self.stage.sheets.each_ref(), ground)
+                files::save_picture(&self.file("png"), &self.stage.canvases.each_ref(), ground)
             }
             Kept::Curve => {
                 let text = csv::curve(self.view.borrow().series.samples());

@@ -50,9 +50,9 @@ pub(super) fn html(curve: Curve, of: &'static str, slider: Html, marks: Html, st
 }
 
 /// What a mark says, and whether there is room for it behind the last one that was said. Places are in percent.
-pub(super) fn words(mark: &Mark, has_company: bool, at: f64, free_from: &mut f64) -> (String, bool) {
+pub(super) fn words(mark: &Mark, at: f64, free_from: &mut f64) -> (String, bool) {
     let words = match mark {
-        Mark::Down(id) if has_company => format!("{id} and more down"),
+        Mark::DownWithOthers(id) => format!("{id} and more down"),
         Mark::Down(id) => format!("{id} down"),
         Mark::Wrote(key) => format!("{key} changed"),
     };
@@ -85,7 +85,7 @@ mod tests {
     fn words_never_lie_over_each_other() {
         let mut free_from = 0.0;
         let color = Mark::Wrote("color".to_owned());
-        let said = [10.0, 12.0, 60.0, 99.0].map(|at| words(&color, false, at, &mut free_from).1);
+        let said = [10.0, 12.0, 60.0, 99.0].map(|at| words(&color, at, &mut free_from).1);
         assert_eq!(said, [true, false, true, false]);
     }
 }

@@ -4,6 +4,7 @@
 use super::member::MemberRow;
 use super::model::remembered;
 use super::model::state::View;
+use super::msg::{Beside, Msg};
 use super::panel::configure::Configure;
 use super::panel::health::HealthPanel;
 use super::panel::inspector::inspector;
@@ -11,7 +12,7 @@ use super::panel::keys::KeysPanel;
 use super::panel::members::MembersTable;
 use super::panel::spread::SpreadPanel;
 use super::panel::traffic::TrafficPanel;
-use super::place::{AGE_EVERY_MS, Beside, Live, Msg};
+use super::place::{AGE_EVERY_MS, Live};
 use crate::route::{Place, Route};
 use crate::share::dialog as share;
 use crate::ui::{self, Button, ButtonKind, Empty, IconName, Panel, way};

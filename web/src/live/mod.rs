@@ -10,6 +10,7 @@ pub(crate) mod panel;
 mod course;
 mod layout;
 pub mod member;
+mod msg;
 mod observed;
 mod place;
 mod place_acts;

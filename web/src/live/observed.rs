@@ -6,8 +6,9 @@ use super::dial::address::NodeAddress;
 use super::model::knowledge::minority;
 use super::model::state::View;
 use super::model::time::Time;
+use super::msg::Msg;
 use super::panel::status;
-use super::place::{Live, Msg};
+use super::place::Live;
 use super::session::clock_ms;
 use crate::{
     browser::page,

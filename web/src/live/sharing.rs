@@ -2,8 +2,9 @@
 
 use super::model::knowledge;
 use super::model::state::View;
+use super::msg::Msg;
 use super::panel::members::MEMBER_FIELDS;
-use super::place::{Live, Msg};
+use super::place::Live;
 use super::session::Model;
 use crate::{
     browser::{files, page},

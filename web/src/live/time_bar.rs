@@ -5,8 +5,9 @@ use super::course::{self, curve, words};
 use super::model::history::Mark;
 use super::model::state::View;
 use super::model::time::{STEP_MS, Slider, Time, Turn, percent, span_us};
+use super::msg::Msg;
 use super::panel::day::DayBar;
-use super::place::{Live, Msg};
+use super::place::Live;
 use super::session::{Model, clock_ms};
 use crate::format::{age, zone};
 use crate::ui::time_bar::{StepButton, TimeBar, mark, slider};
@@ -15,9 +16,6 @@ use yew::prelude::*;
 
 /// How far the bar can go back, in hours; without any, as far as this page has watched.
 const SPANS: [(&str, &str); 4] = [("", "Minutes"), ("1", "1 hour"), ("6", "6 hours"), ("24", "24 hours")];
-
-/// Members that go down within so many microseconds have one label.
-const TOGETHER_US: u64 = 2_000_000;
 
 const GO_ON: StepButton = ("Go on from here, behind the present", IconName::Play, "p", "go-on");
 
@@ -176,13 +174,10 @@ impl Live {
             (range.value_ms(self.time, now_us), on_turn.reform(move |ms| range.turn(ms)));
         let slider = slider("live-scrubber", value_ms, range.max_ms, STEP_MS, state.to_owned(), on_seek);
         let mut free_from = 0.0;
-        let downs = || history.marks().filter(|(_, what)| matches!(what, Mark::Down(_)));
         let marks = history.marks().map(|(at_us, what)| {
             let at = percent(*at_us, now_us, span_us);
-            let is_with_it = |(us, other): &&(u64, Mark)| other != what && us.abs_diff(*at_us) < TOGETHER_US;
-            let has_company = matches!(what, Mark::Down(_)) && downs().any(|other| is_with_it(&other));
-            let (words, has_room) = words(what, has_company, at, &mut free_from);
-            let class = if matches!(what, Mark::Down(_)) { "mark mark-fault" } else { "mark" };
+            let (words, has_room) = words(what, at, &mut free_from);
+            let class = if matches!(what, Mark::Wrote(_)) { "mark" } else { "mark mark-fault" };
             mark(class, at, has_room.then_some(words))
         });
         let curve = curve(history.in_sync(), now_us.saturating_sub(span_us), now_us);

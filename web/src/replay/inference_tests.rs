@@ -71,6 +71,7 @@ fn what_a_dead_node_wrote_is_known_from_those_who_learned_of_it() {
     assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.complete_us), (4, 4, None));
     let writes = frame.text.expect("asked for").writes;
     assert_eq!((writes.len(), writes[0].node, writes[0].key.as_str()), (1, 4, "color"));
+    assert!(!writes[0].is_recorded, "it may only have passed the write on");
     let gaps = recording.facts().gaps.join(" ");
     assert!(gaps.contains("came from where nothing was recorded"), "{gaps}");
     recording.seek(1_000_000);

@@ -327,6 +327,7 @@ fn line(cluster: &Cluster, write: &Written) -> WriteLine {
         number: write.number,
         at_us: write.at_us,
         node: write.node,
+        is_recorded: write.is_recorded,
         key: write.key.as_str().to_owned(),
         informed: cluster.informed(write),
     }

@@ -1,7 +1,7 @@
 //! The list of events, newest first, with its search and its switches. Each place keeps its events itself.
 
 use super::sentences::{Filter, FilterEdit, Topic};
-use super::{Empty, Panel};
+use super::{Empty, Panel, in_parts};
 use crate::browser::element;
 use yew::prelude::*;
 
@@ -79,9 +79,9 @@ pub fn row(
         <li {key} class="event" data-kind={kind}>
             <time class="num mono">{ time }</time>
             if inspect.is_some() {
-                <button type="button" class="text-button event-message" title="Inspect the message" onclick={inspect}>{ text }</button>
+                <button type="button" class="text-button event-message" title="Inspect the message" onclick={inspect}>{ in_parts(&text) }</button>
             } else {
-                <span>{ text }</span>
+                <span>{ in_parts(&text) }</span>
             }
         </li>
     }

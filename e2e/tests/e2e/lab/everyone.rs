@@ -62,7 +62,7 @@ async fn every_view_of_the_lab_paints_has_no_barrier_and_stands_in_the_address()
     click(&browser, "theme-toggle").await;
     click(&browser, "theme-toggle").await;
     browser.reload().await;
-    browser.text(STATUS, |text| text == "Quiet").await;
+    browser.text(STATUS, |text| text == "No write yet").await;
     assert_ne!(browser.script(ground, vec![]).await, light, "the dark theme is kept");
     browser.assert_quiet_console().await;
 }

@@ -62,7 +62,7 @@ async fn any_moment_is_a_move_of_the_slider_away_and_acting_there_forks() {
     let then = text(&browser, "covered").await;
     assert!(then.ends_with("of 50") && then != "50 of 50", "on its way: {then}");
     moment(&browser, 0.2).await;
-    status(&browser, "Quiet").await;
+    status(&browser, "No write yet").await;
     moment(&browser, 0.7).await;
     until("the same again", LIMIT, async || (text(&browser, "covered").await == then).then_some(())).await;
 
@@ -113,7 +113,7 @@ async fn a_worker_that_cannot_be_loaded_is_said_and_tried_again() {
         .await;
     fs::rename(&away, &script).expect("it can be moved back");
     click(&browser, "failed-again").await;
-    status(&browser, "Quiet").await;
+    status(&browser, "No write yet").await;
     rounds(&browser, 2).await;
     status(&browser, "Converged, 50 of 50").await;
 }

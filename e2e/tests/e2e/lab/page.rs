@@ -29,7 +29,7 @@ pub(super) async fn lab_as(look: Look) -> (Browser, FileServer) {
     let browser = Browser::start().await;
     browser.look(look).await;
     browser.open(&format!("{}#/lab?view=grid", server.url())).await;
-    browser.text(STATUS, |text| text == "Quiet").await;
+    browser.text(STATUS, |text| text == "No write yet").await;
     view(&browser, "ring").await;
     (browser, server)
 }

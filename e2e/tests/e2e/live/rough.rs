@@ -225,7 +225,7 @@ async fn a_page_whose_storage_is_denied_says_so_and_works() {
         get() { throw new DOMException('The request was denied.', 'SecurityError'); } });";
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": deny })).await;
     browser.open(&format!("{}#/lab?view=grid", server.url())).await;
-    browser.text("[data-testid=status-chip]", |text| text == "Quiet").await;
+    browser.text("[data-testid=status-chip]", |text| text == "No write yet").await;
     browser.text("[data-testid=unstored]", |text| text.contains("denies this page its storage")).await;
     browser.screenshot("storage-denied").await;
     choose(&browser, "[data-testid=more]").await;

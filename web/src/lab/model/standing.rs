@@ -58,7 +58,7 @@ impl Standing {
             Self::Nothing => "No run".to_owned(),
             Self::Starting => "Starting…".to_owned(),
             Self::AllDown => "No node is up".to_owned(),
-            Self::Quiet => "Quiet".to_owned(),
+            Self::Quiet => "No write yet".to_owned(),
             Self::Spreading => format!("Spreading {informed} of {up}"),
             Self::Missing => format!("Latest write missing, 0 of {up}"),
             Self::Settling => format!("Settling, {informed} of {up} have the latest"),
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn every_standing_has_its_words() {
         check(|_| {}, Standing::Spreading, "Spreading 74 of 100");
-        check(|s| s.since_us = None, Standing::Quiet, "Quiet");
+        check(|s| s.since_us = None, Standing::Quiet, "No write yet");
         check(|s| s.cut = true, Standing::Partitioned, "Partitioned, 74 of 100 have it");
         let converged = |s: &mut Spread| (s.informed, s.converged, s.paths_cut) = (100, true, 1);
         check(converged, Standing::Converged, "Converged, 100 of 100, 1 path cut");

@@ -249,7 +249,7 @@ fn a_cut_of_one_way_parts_nobody_is_told_and_can_be_healed() {
     pair.act(Action::Other("7".into()));
     pair.fault("o");
     let words = |view: &View| view.standing().words(&view.spread);
-    assert_eq!(words(&pair.view), "Quiet, 1 path cut");
+    assert_eq!(words(&pair.view), "No write yet, 1 path cut");
     assert_eq!((pair.view.parts, pair.view.spread.has_cuts()), (1, true));
     assert_eq!(pair.view.signs, PathSigns { cut: true, ..PathSigns::default() });
     let trouble = |view: &View| view.detail.as_ref().expect("selected").trouble.facts();

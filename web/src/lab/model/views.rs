@@ -159,8 +159,9 @@ impl View {
             let least =
                 if self.replay.is_some() && write.informed < self.spread.up { "at least " } else { "" };
             let words = format!(
-                "“{}” from {}, {}: {least}{} of {}",
+                "“{}” {} {}, {}: {least}{} of {}",
                 write.key,
+                if write.is_recorded { "from" } else { "first known at" },
                 self.called(write.node),
                 seconds(write.at_us),
                 write.informed,

@@ -41,7 +41,7 @@ pub struct PicturePanelProps {
     /// The selection in words, for screen readers.
     pub selection: AttrValue,
     /// The canvases, the lowest first.
-    pub sheets: [NodeRef; 3],
+    pub canvases: [NodeRef; 3],
     /// The table, if it is in sight.
     pub table: Html,
     pub on_pointer: Callback<(Pointer, Point)>,
@@ -92,8 +92,8 @@ fn picture(props: &PicturePanelProps) -> Html {
     let label = format!("{} of {}. Arrow keys select a node.", props.view_kind.title(), nodes(props.nodes));
     html! {
         <>
-            { for props.sheets[..2].iter().map(|sheet| html! { <canvas class="lab-canvas" ref={sheet} aria-hidden="true"></canvas> }) }
-            <canvas class="lab-canvas" ref={&props.sheets[2]}
+            { for props.canvases[..2].iter().map(|canvas| html! { <canvas class="lab-canvas" ref={canvas} aria-hidden="true"></canvas> }) }
+            <canvas class="lab-canvas" ref={&props.canvases[2]}
                 id={RING_ID} tabindex="0" role="application" aria-label={label} aria-describedby="ring-selection"
                 data-testid="ring" {onclick} onpointerdown={on(Pointer::Down)} onpointermove={on(Pointer::Moved)}
                 onpointerup={on(Pointer::Up)} onpointerout={on(Pointer::Up)}>

@@ -17,7 +17,7 @@ use yew::NodeRef;
 pub struct Stage {
     /// The canvases of the picture, the lowest first: edges, names and cuts; messages; nodes. Each is painted only when it
     /// changes: a thousand nodes take most of a frame where there is no graphics card.
-    pub sheets: [NodeRef; 3],
+    pub canvases: [NodeRef; 3],
     /// The course of the run, in the time bar.
     pub chart: NodeRef,
     painters: [Painter; 3],
@@ -60,7 +60,10 @@ pub struct Light<'a> {
 impl Stage {
     /// Takes the canvases once they are on the page.
     pub fn attach(&mut self) {
-        self.painters.iter_mut().zip(&self.sheets).for_each(|(painter, sheet)| painter.attach(sheet, None));
+        self.painters
+            .iter_mut()
+            .zip(&self.canvases)
+            .for_each(|(painter, canvas)| painter.attach(canvas, None));
         self.chart_painter.attach(&self.chart, None);
     }
 

@@ -20,6 +20,7 @@ pub(in crate::lab) fn writes(sim: &Sim) -> Vec<WriteLine> {
         number: watch.number,
         at_us: watch.at.as_micros(),
         node: watch.node,
+        is_recorded: true,
         key: watch.key.clone(),
         informed: watch.informed(),
     };

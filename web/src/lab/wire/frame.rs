@@ -252,8 +252,10 @@ pub struct WriteLine {
     /// Counts the run's writes, from 1.
     pub number: u64,
     pub at_us: u64,
-    /// The node that wrote it.
+    /// The node that wrote it, or else the first that is known to have had it.
     pub node: u32,
+    /// Is it known where and when it was made?
+    pub is_recorded: bool,
     pub key: String,
     /// How many nodes that are up have it.
     pub informed: u32,

@@ -47,6 +47,8 @@ struct Moment {
 pub enum Mark {
     /// A member was held to be down from here on.
     Down(NodeId),
+    /// So were others at about the same time.
+    DownWithOthers(NodeId),
     /// Something was written.
     Wrote(String),
 }
@@ -140,14 +142,14 @@ impl History {
     }
 
     fn note_mark(&mut self, at_us: u64, mark: Mark) {
-        let is_close = |(last_us, last): &(u64, Mark)| {
-            let is_same = match (last, &mark) {
-                (Mark::Wrote(_), Mark::Wrote(_)) => true,
-                (last, mark) => last == mark,
-            };
-            is_same && at_us.abs_diff(*last_us) < MARKS_APART_US
+        let is_write = |mark: &Mark| matches!(mark, Mark::Wrote(_));
+        let is_close = |(last_us, last): &&mut (u64, Mark)| {
+            is_write(last) == is_write(&mark) && at_us.abs_diff(*last_us) < MARKS_APART_US
         };
-        if self.marks.iter().rev().take(4).any(is_close) {
+        if let Some((_, last)) = self.marks.iter_mut().rev().take(4).find(is_close) {
+            if let (Mark::Down(first), true) = (&*last, *last != mark) {
+                *last = Mark::DownWithOthers(first.clone());
+            }
             return;
         }
         if self.marks.len() == MARKS_MAX {
@@ -362,8 +364,7 @@ mod tests {
         view.feed.add_account(account(vec![down(3 * S + 9, "e")], true));
         history.note(&view);
         let marks: Vec<_> = history.marks().cloned().collect();
-        let at = |at_us, name| (at_us, Mark::Down(id(name)));
-        assert_eq!(marks, [at(2 * S - 9, "c"), at(2 * S + 9, "d"), at(3 * S, "e")]);
+        assert_eq!(marks, [(2 * S - 9, Mark::DownWithOthers(id("c")))], "c, d and e went down together");
         assert_eq!(history.step(2 * S + 9, Step::Event), Some(3 * S), "no further than now");
         assert_eq!(history.step(3 * S, Step::Event), None);
         assert_eq!(history.step(2 * S - 9, Step::BackEvent), Some(S), "as far back as is known");

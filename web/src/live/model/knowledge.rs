@@ -220,7 +220,7 @@ pub fn part_in_sync(view: &View, now_ms: u64) -> Option<f32> {
     (all > 0 && view.is_current()).then(|| well as f32 / all as f32)
 }
 
-/// A warning and its title, if the observed node holds at least half of the nodes to be down, and more than one. Pages in
+/// The title and the words of a warning, if the observed node holds at least half of the nodes to be down, and more than one. Pages in
 /// browsers come and go, and do not count.
 pub fn minority(view: &View) -> Option<(String, String)> {
     let own = short(view.node().filter(|_| view.is_current())?);

@@ -46,16 +46,15 @@ pub struct Remembered {
 
 impl Remembered {
     /// Each incident once, with who told it: those that last, then the others, the newest first.
-    fn incidents(&self) -> Vec<Told<'_>> {
-        let mut all: Vec<Told<'_>> = Vec::new();
+    fn incidents(&self) -> Vec<WitnessedIncident<'_>> {
+        let mut all: Vec<WitnessedIncident<'_>> = Vec::new();
         for (source, (told, witness)) in self.incidents.iter().zip(&self.witnesses).enumerate() {
             let known = all.len();
             for other in told.iter().flat_map(|told| told.iter()) {
                 // What lasts for another one says nothing of what is over here.
-                let is_open = |it: &IncidentView| it.until_us.is_none();
                 match all[..known]
                     .iter_mut()
-                    .find(|(ours, _)| is_same(ours, other) && (is_open(ours) || !is_open(other)))
+                    .find(|(ours, _)| is_same(ours, other) && (lasts(ours) || !lasts(other)))
                 {
                     Some(ours) => complete(ours, other, witness.as_ref()),
                     // How things stand now is the observed node's to say.
@@ -73,7 +72,7 @@ impl Remembered {
     /// The incident of a member that has not ended.
     pub fn of_member(&self, id: &NodeId) -> Option<IncidentView> {
         let mut all = self.incidents().into_iter().map(|(incident, _)| incident);
-        all.find(|it| it.node == *id && it.service.is_none() && it.until_us.is_none())
+        all.find(|it| it.node == *id && it.service.is_none() && lasts(it))
     }
 
     /// Each trouble once: those that last, then the others, the newest first. Incidents that begin and end together, alike and
@@ -89,7 +88,7 @@ impl Remembered {
         let all = self.incidents();
         let missed: Vec<NodeId> = all
             .iter()
-            .filter(|(it, _)| it.service.is_none() && it.until_us.is_none())
+            .filter(|(it, _)| it.service.is_none() && lasts(it))
             .map(|(it, _)| it.node.clone())
             .collect();
         for (incident, witness) in all.into_iter().filter(|(it, _)| !is_start(it)) {
@@ -113,11 +112,15 @@ impl Remembered {
 }
 
 /// An incident, and who saw it.
-type Told<'a> = (IncidentView, Option<&'a NodeId>);
+type WitnessedIncident<'a> = (IncidentView, Option<&'a NodeId>);
 
 /// A node that was started, frozen or cut off meanwhile has seen only a part of an incident. One that is over is told in the
 /// name of a witness, so it is always that one's own record, whole. One that lasts may have begun when another one says.
-fn complete<'a>((ours, witness): &mut Told<'a>, other: &IncidentView, seen_by: Option<&'a NodeId>) {
+fn complete<'a>(
+    (ours, witness): &mut WitnessedIncident<'a>,
+    other: &IncidentView,
+    seen_by: Option<&'a NodeId>,
+) {
     let is_earlier = match ours.began_earlier {
         true => other.since_us < ours.since_us,
         false => other.since_us + APART_US < ours.since_us && other.state == ours.state,
@@ -150,9 +153,13 @@ fn is_same(a: &IncidentView, b: &IncidentView) -> bool {
     (&a.node, &a.service) == (&b.node, &b.service) && !is_lesser && !is_before(a, b) && !is_before(b, a)
 }
 
+fn lasts(incident: &IncidentView) -> bool {
+    incident.until_us.is_none()
+}
+
 /// Does it last, and want attention? A member that has left does not.
 pub fn is_open(incident: &IncidentView) -> bool {
-    incident.until_us.is_none() && incident.state != "left"
+    lasts(incident) && incident.state != "left"
 }
 
 /// What happened to some members, or to some services of one member, at about the same time.

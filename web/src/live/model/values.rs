@@ -38,6 +38,11 @@ pub fn form(value: &Json) -> Form {
     }
 }
 
+/// The direction of writing, as HTML names it. JSON reads from the left, whatever its texts do.
+pub fn direction(value: &Json) -> &'static str {
+    if form(value) == Form::Text { "auto" } else { "ltr" }
+}
+
 /// What a list holds; nothing of any other value.
 pub fn parts(value: &Json) -> Vec<Json> {
     serde_json::from_str(value.0.get()).unwrap_or_default()
@@ -47,13 +52,27 @@ pub fn parts(value: &Json) -> Vec<Json> {
 pub fn typed(value: &Json) -> String {
     let text = serde_json::from_str::<String>(value.0.get()).ok();
     // A field makes a line feed of every carriage return.
-    let is_plain = |text: &String| !text.contains('\r') && RawValue::from_string(text.clone()).is_err();
+    let is_plain = |text: &String| !text.contains('\r') && serde_json::from_str::<&RawValue>(text).is_err();
     text.filter(is_plain).unwrap_or_else(|| value.0.get().to_owned())
 }
 
 /// The same where it is read: a text also has quotes if one could not see where it begins or ends.
 pub fn shown(value: &Json) -> String {
     shown_key(&typed(value))
+}
+
+/// The texts in which a search finds a value: as it is shown, indented, and as its own texts read. Each is made only
+/// when the one before did not do.
+pub fn readings(value: &Json) -> impl Iterator<Item = String> {
+    let ways: [fn(&Json) -> Option<String>; 3] = [
+        |value| Some(shown(value)),
+        indented,
+        |value| {
+            let unescaped = || shown(value).replace("\\\"", "\"").replace("\\\\", "\\").replace('\n', "↵");
+            value.0.get().contains('\\').then(unescaped)
+        },
+    ];
+    ways.into_iter().filter_map(move |way| way(value))
 }
 
 /// The name of a key where it is read.
@@ -106,6 +125,14 @@ mod tests {
         check("true", json!(true));
         check("", json!(""));
         check(" two \n lines\n", json!(" two \n lines\n"));
+    }
+
+    #[test]
+    fn a_value_has_another_reading_only_if_that_differs() {
+        let read = |value: Value| readings(&value.into()).collect::<Vec<_>>();
+        assert_eq!(read(json!({ "a": "b" })), [r#"{"a":"b"}"#]);
+        assert_eq!(read(json!("one\ntwo")), ["one\ntwo", "one↵two"]);
+        assert_eq!(read(json!(["C:\\"])), [r#"["C:\\"]"#, r#"["C:\"]"#]);
     }
 
     #[test]

@@ -151,12 +151,12 @@ fn operations(key: &str, kind: Kind, value: &Json, cast: &Cast<'_>) -> Vec<Opera
             .map(|it| Operation::Add { node, key: key.clone(), element: text(it) })
             .collect(),
         // What stands beside each other was written at once, each at a node of its own.
-        Kind::MultiValue if parts(value).len() <= cast.up.len() => {
+        Kind::MultiValue => {
             let put =
                 |(node, it): (&u32, Json)| Operation::Put { node: *node, key: key.clone(), value: text(&it) };
-            cast.up.iter().zip(parts(value)).map(put).collect()
+            let values = Some(parts(value)).filter(|values| values.len() <= cast.up.len());
+            cast.up.iter().zip(values.unwrap_or_default()).map(put).collect()
         }
-        Kind::MultiValue => Vec::new(),
     }
 }
 

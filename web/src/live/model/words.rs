@@ -13,6 +13,11 @@ pub fn short(id: &rumormill_core::NodeId) -> String {
     if name.len() > 24 { format!("{}…{}", &name[..6], &name[name.len() - 12..]) } else { name.to_owned() }
 }
 
+/// The tags of a member or a service.
+pub fn tags<'a>(tags: impl IntoIterator<Item = (&'a String, &'a String)>) -> String {
+    tags.into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")
+}
+
 pub fn kind(kind: Kind) -> &'static str {
     match kind {
         Kind::Register => "register",

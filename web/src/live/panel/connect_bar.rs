@@ -2,8 +2,9 @@
 //! judges nothing.
 
 use crate::live::model::words::short;
+use crate::live::msg::Msg;
 use crate::live::panel::status::is_wanted;
-use crate::live::place::{Live, Msg};
+use crate::live::place::Live;
 use crate::{
     browser::element,
     ui::{Button, ButtonKind, IconName, Select, close},

@@ -1,5 +1,6 @@
 //! The services of all members, whatever needs attention first. It shows what the observed node says.
 
+use crate::live::model::words::tags;
 use crate::live::session::Model;
 use crate::ui::{Badge, Column, Empty, Panel, Tone, one_line, use_list};
 use rumormill_api::ServiceView;
@@ -35,7 +36,7 @@ pub(in crate::live) fn HealthPanel(props: &HealthProps) -> Html {
                     it.health.as_str(),
                     &place(it),
                     &it.reason,
-                    &tags(it),
+                    &tags(&it.tags),
                 ])
             };
             list.table(
@@ -56,10 +57,6 @@ fn place(service: &ServiceView) -> String {
     service.address.as_ref().map_or_else(String::new, |host| format!("{host}{port}"))
 }
 
-fn tags(service: &ServiceView) -> String {
-    service.tags.iter().map(|(name, value)| format!("{name}={value} ")).collect()
-}
-
 fn row(service: &ServiceView) -> Html {
     let (tone, word) = match service.health {
         Health::Up => (Tone::Good, "up"),
@@ -72,7 +69,7 @@ fn row(service: &ServiceView) -> Html {
             <td><Badge text={word} {tone} /></td>
             <td>{ one_line(service.node.as_str()) }</td>
             <td class="mono">{ one_line(&place(service)) }</td>
-            <td><bdi>{ &service.reason }</bdi>{ " " }<bdi class="sub">{ tags(service) }</bdi></td>
+            <td><bdi>{ &service.reason }</bdi>{ " " }<bdi class="sub">{ tags(&service.tags) }</bdi></td>
         </tr>
     }
 }

@@ -133,10 +133,9 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
         _ => {}
     }
     add("Name", row.id.to_string());
-    let tags = view.members.get(&row.id).into_iter().flat_map(|member| &member.view.tags);
-    let tags: Vec<String> = tags.map(|(name, value)| format!("{name}={value}")).collect();
+    let tags = words::tags(view.members.get(&row.id).into_iter().flat_map(|member| &member.view.tags));
     if !tags.is_empty() {
-        add("Tags", tags.join(", "));
+        add("Tags", tags);
     }
     add("Address", row.address.clone().unwrap_or_else(|| "none".to_owned()));
     add("Incarnation", row.incarnation.to_string());

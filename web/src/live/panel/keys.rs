@@ -4,7 +4,7 @@
 use crate::format::{age, counted, group};
 use crate::lab::model::story;
 use crate::live::model::state::{SeenEntry, View};
-use crate::live::model::values::{Form, form, indented, parts, shown, shown_key};
+use crate::live::model::values::{Form, direction, form, indented, parts, readings, shown, shown_key};
 use crate::live::model::words;
 use crate::live::panel::write_form::{CONTENT_ID, Draft, Write, in_order, write_form};
 use crate::live::session::Model;
@@ -95,16 +95,8 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
         </>
     };
     let columns = ["Key", "Type", "Value", "Written", "Actions"].map(Column::text).to_vec();
-    // A value is found as it is shown, and as its texts read.
-    let is_in = |value: &Json| {
-        let text = shown(value);
-        list.finds(&[
-            &text,
-            &indented(value).unwrap_or_default(),
-            &text.replace("\\\"", "\"").replace("\\\\", "\\").replace('\n', "↵"),
-        ])
-    };
-    let is_found = |seen: &EntryView| list.finds(&[&seen.key]) || is_in(&seen.value);
+    let is_found =
+        |seen: &EntryView| list.finds(&[&seen.key]) || readings(&seen.value).any(|text| list.finds(&[&text]));
     let found: Vec<_> = view.entries.values().filter(|entry| is_found(&entry.view)).collect();
     let title = match found.len() {
         _ if count == 0 => "Keys".to_owned(),
@@ -213,11 +205,6 @@ fn entry_row(
             }
         </>
     }
-}
-
-/// JSON reads from the left, whatever its texts do.
-fn direction(value: &Json) -> &'static str {
-    if form(value) == Form::Text { "auto" } else { "ltr" }
 }
 
 /// What kind of value stands under a key.

@@ -184,7 +184,8 @@ impl SpreadPanel {
         let chart = paths(&measure.curve(), measure.within_us(), band, is_over);
         let (informed, of) = measure.informed();
         let (done, all) = self.workers.queue().progress();
-        let state = match (is_over, done >= all || self.failed.is_some()) {
+        let is_computed = done >= all;
+        let state = match (is_over, is_computed || self.failed.is_some()) {
             (true, true) => "done",
             (true, false) => "simulating",
             (false, _) => "measuring",
@@ -194,14 +195,14 @@ impl SpreadPanel {
                 data-key={measure.key.clone()}>
                 { drawn(&chart, &format!("{informed} of {of} members have {}", measure.key)) }
                 <div class="spread-words">
-                    <p data-testid="live-spread-words"><b class="mono">{ shown_key(&measure.key) }</b>{ wrote_at(measure) }{ verdict(measure, band, is_over, self.is_guess()) }</p>
+                    <p data-testid="live-spread-words"><b class="mono">{ shown_key(&measure.key) }</b>{ wrote_at(measure) }{ verdict(measure, band.filter(|_| is_computed), is_over, self.is_guess()) }</p>
                     <p class="spread-legend sub">
                         <i class="key key-fresh"></i>{ "measured " }
                         if !chart.doubt.is_empty() {
                             <i class="key key-doubt"></i>{ "as far as clocks can tell " }
                         }
                         <i class="key key-band"></i>{ "where 90 of 100 simulated runs lie" }
-                        if done < all && self.failed.is_none() { { format!(" ({done} of {all} computed)") } }
+                        if !is_computed && self.failed.is_none() { { format!(" ({done} of {all} computed)") } }
                     </p>
                     if let Some(why) = &self.failed {
                         <p class="field-error" role="alert">{ format!("Nothing can be predicted: {why}") }</p>

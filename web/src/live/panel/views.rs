@@ -4,13 +4,14 @@
 use crate::lab::model::view_kind::ViewKind;
 use crate::lab::panel::view_options::{views, who_has, window};
 use crate::live::model::state::{Revisions, View};
+use crate::live::msg::Msg;
 use crate::live::panel::beliefs::BeliefsMatrix;
 use crate::live::panel::connect_bar::seen_from;
 use crate::live::panel::members::MembersTable;
 use crate::live::picture::{input::tree_of_strategy, view::PictureView};
-use crate::live::place::{Live, Msg};
+use crate::live::place::Live;
 use crate::live::session::Model;
-use crate::ui::Check;
+use crate::ui::{Check, in_parts};
 use rumormill_core::sort::sort;
 use yew::prelude::*;
 
@@ -74,7 +75,7 @@ impl Live {
                     </div>
                 </header>
                 if let Some(words) = self.caption(model) {
-                    <p class="live-caption" data-testid="live-caption">{ words }</p>
+                    <p class="live-caption" data-testid="live-caption">{ in_parts(&words) }</p>
                 }
                 <div class="live-shown">{ shown }</div>
             </section>

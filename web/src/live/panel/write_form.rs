@@ -4,7 +4,9 @@
 use crate::live::model::requests::{Asked, Fate};
 use crate::live::model::shortcuts::WRITE_ID;
 use crate::live::model::state::View;
-use crate::live::model::values::{Form, form, indented, parts, shown, shown_key, typed, value_from};
+use crate::live::model::values::{
+    Form, direction, form, indented, parts, shown, shown_key, typed, value_from,
+};
 use crate::live::model::words;
 use crate::live::session::Model;
 use crate::{
@@ -328,7 +330,7 @@ pub(super) fn in_order(value: &Json, text: &str) -> Html {
 }
 
 fn isolated(value: &Json) -> Html {
-    html! { <bdi dir={(form(value) != Form::Text).then_some("ltr")}>{ in_order(value, &shown(value)) }</bdi> }
+    html! { <bdi dir={direction(value)}>{ in_order(value, &shown(value)) }</bdi> }
 }
 
 fn fate(asked: &Asked) -> Html {

@@ -53,7 +53,7 @@ pub(in crate::live) fn has_mark(has: News) -> Html {
 }
 
 /// The shape for it, as the picture has it.
-pub(in crate::live) fn mark_of(has: News) -> Html {
+fn mark_of(has: News) -> Html {
     node_sign(State::Alive, has)
 }
 

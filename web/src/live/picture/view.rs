@@ -243,7 +243,7 @@ impl PictureView {
         self.is_changed.then(|| {
             let scene = input::scene(&self.figure.layout, &self.rows, &self.in_flight, motion, now);
             let [between, nodes] = Scene { selected: self.selected, ..scene }.layers(&self.figure);
-            [self.figure.layers(), between, nodes].concat()
+            self.figure.layers().into_iter().chain(between).chain(nodes).collect()
         })
     }
 
