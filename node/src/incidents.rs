@@ -40,7 +40,8 @@ impl Incidents {
                 // Whoever was down and counts as having left was forgotten: that ends an incident and begins none.
                 let is_forgotten = status == Status::Left && matches!(was, Some(Status::Down | Status::Left));
                 self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
-                if was.is_none() {
+                // Whoever had lost touch with a member may hear of its goodbye late.
+                if was.is_none() || (status == Status::Left && *was == Some(Status::Suspect)) {
                     self.note_began_earlier((id, None));
                 }
                 let cause =
@@ -114,7 +115,9 @@ impl Incidents {
         let generation = members.member(node).map(|member| member.generation).unwrap_or_default();
         if let Some((open, run)) = self.open(subject) {
             // A suspicion that comes true is one incident.
-            if open.state == state || (is_trouble && open.state == Status::Suspect.as_str()) {
+            if open.state == state
+                || (state == Status::Down.as_str() && open.state == Status::Suspect.as_str())
+            {
                 return state.clone_into(&mut open.state);
             }
             let then = if service.is_none() && *run != generation { "restarted" } else { state };
@@ -204,6 +207,7 @@ mod tests {
             &["suspect (refused) 1..2 alive", "left () 3.."],
         );
         check(&[(1, Alive), (1, Alive), (2, Alive)], &["down () 2..2 restarted"]);
+        check(&[(1, Alive), (1, Suspect), (1, Left)], &["suspect (refused) 1..2 left", "left () <2.."]);
         check(&[(1, Down), (1, Left)], &["down (refused) <0..1 left"]);
     }
 

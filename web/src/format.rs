@@ -68,7 +68,10 @@ pub fn age(ms: u64) -> String {
             let minutes = (ms + 30_000) / 60_000;
             format!("{} h {} min", minutes / 60, minutes % 60)
         }
-        _ => format!("{} days", ms / 86_400_000),
+        _ => {
+            let hours = ms.saturating_add(1_800_000) / 3_600_000;
+            format!("{} days {} h", hours / 24, hours % 24)
+        }
     }
 }
 
@@ -77,7 +80,8 @@ pub fn at_least(ms: u64) -> String {
     let step_ms = match ms {
         0..10_000 => 100,
         10_000..600_000 => 1_000,
-        _ => 60_000,
+        600_000..172_800_000 => 60_000,
+        _ => 3_600_000,
     };
     format!("at least {}", age(ms - ms % step_ms))
 }
@@ -199,7 +203,8 @@ mod tests {
             (3_569_999, "59 min"),
             (3_570_000, "1 h 0 min"),
             (7_500_000, "2 h 5 min"),
-            (172_800_000, "2 days"),
+            (172_800_000, "2 days 0 h"),
+            (259_190_000, "3 days 0 h"),
         ];
         for (ms, expected) in cases {
             assert_eq!(age(ms), expected, "{ms} ms");

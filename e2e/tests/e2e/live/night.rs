@@ -42,14 +42,14 @@ async fn what_happened_before_the_page_was_opened_is_told_and_all_keys_can_be_re
     beside(&browser, "members").await;
     browser.click("[data-testid=live-member-n3]").await;
     let is_told = |text: &str| {
-        text.starts_with("Down, missed since ")
+        text.starts_with("Down, missed by n")
             && text.contains(" failed: ")
             && text.ends_with("rumormill forget n3")
     };
     browser.text("[data-testid=live-inspector-trouble]", is_told).await;
     browser.click("[data-testid=live-deselect]").await;
     beside(&browser, "events").await;
-    browser.text("[data-testid=live-incidents] li", |text| text.contains("n3 has been down for")).await;
+    browser.text("[data-testid=live-incidents] li", |text| text.contains("n3 is down, missed by n")).await;
     browser.text("[data-testid=live-event-list]", |text| text.contains("-259”")).await;
     browser.assert_quiet_console().await;
 }

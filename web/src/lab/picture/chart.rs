@@ -106,8 +106,10 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
     let mut free_from = f32::NEG_INFINITY;
     for together in chart.series.operations().chunk_by(|a, b| a.0 == b.0) {
         let (at_us, operation) = &together[0];
-        let more =
-            if together.len() > 1 { format!(" and {} more", together.len() - 1) } else { String::new() };
+        let more = match together.len() - 1 {
+            0 => String::new(),
+            more => format!(" and {}", crate::format::counted(more, "more act", "more acts")),
+        };
         let text = name(operation, &called) + &more;
         let x = plot.at(*at_us, 0.0).x;
         // A little more than a letter of the font takes.

@@ -111,12 +111,16 @@ impl<'a> Case<'a> {
             return Vec::new();
         }
         let mut reached: Vec<u32> = self.sources().collect();
-        let mut others: Vec<u32> =
-            (0..self.sim.nodes()).filter(|node| self.engine(*node).is_some()).collect();
+        let mut others: Vec<u32> = (0..self.sim.nodes()).collect();
         while let Some(from) = reached.pop() {
-            reached.extend(others.extract_if(.., |node| !self.sim.is_cut(from, *node)));
+            let next = others.extract_if(.., |node| !self.sim.is_cut(from, *node));
+            reached.extend(next.filter(|node| self.engine(*node).is_some()));
         }
         others
+    }
+
+    fn is_cut_off(&self, node: u32) -> bool {
+        self.cut_off.get_or_init(|| self.find_cut_off()).contains(&node)
     }
 
     fn reason(&self, node: u32, up: u32) -> (Reason, String) {
@@ -145,7 +149,7 @@ impl<'a> Case<'a> {
                 "Nobody who is running has it: it went with the nodes that crashed.".into(),
             );
         }
-        if self.cut_off.get_or_init(|| self.find_cut_off()).contains(&node) {
+        if self.is_cut_off(node) {
             return (
                 Reason::Cut,
                 format!("Everyone who has it is on the other side of the cut from {name}."),
@@ -209,14 +213,16 @@ impl<'a> Case<'a> {
         let now = self.sim.now();
         let name = self.name(node);
         match reason {
-            Reason::Down if self.sources().next().is_none() => {
-                return "Nobody who is running has it. Only a node that had it can bring it back, by a restart with its data.".into();
+            Reason::Down | Reason::Forgotten if self.sources().next().is_none() => {
+                return "Nobody can send it, unless a crashed node still has it and restarts with its data. Otherwise write it again.".into();
+            }
+            Reason::Down if self.is_cut_off(node) => {
+                return format!(
+                    "Restart {name} and heal the network: everyone who has it is behind the cut."
+                );
             }
             Reason::Down => return format!("Restart {name}: it asks the others when it joins again."),
             Reason::Paused => return format!("Resume {name}: what waits is handled then."),
-            Reason::Forgotten => {
-                return "Nothing, unless one of them restarts with its data: write it again.".into();
-            }
             Reason::UnderWay => {
                 let left = self.under_way(node).map_or(0, |flight| flight.arrives_at.since(now).as_micros());
                 return format!("It arrives in {}.", seconds(left));

@@ -115,6 +115,8 @@ fn it_is_not_running_or_paused() {
     played.run(3_000);
     played.check(9, Reason::Down, "n09 is not running.", "Restart n09");
     played.check(8, Reason::Paused, "n08 is paused", "Resume n08");
+    played.act(Act::Partition { groups: vec![vec![9], (0..15).filter(|node| *node != 9).collect()] });
+    played.check(9, Reason::Down, "n09 is not running.", "Restart n09 and heal the network");
 }
 
 #[test]
@@ -135,7 +137,7 @@ fn it_went_with_the_node_that_wrote_it() {
     played.write(0);
     played.act(Act::Crash { node: 0 });
     played.check(5, Reason::Forgotten, "Nobody who is running has it", "write it again");
-    played.check(0, Reason::Down, "is not running", "restart with its data");
+    played.check(0, Reason::Down, "is not running", "restarts with its data");
 }
 
 #[test]

@@ -70,9 +70,8 @@ impl Remembered {
     }
 
     /// The incident of a member that has not ended.
-    pub fn of_member(&self, id: &NodeId) -> Option<IncidentView> {
-        let mut all = self.incidents().into_iter().map(|(incident, _)| incident);
-        all.find(|it| it.node == *id && it.service.is_none() && lasts(it))
+    pub fn of_member(&self, id: &NodeId) -> Option<WitnessedIncident<'_>> {
+        self.incidents().into_iter().find(|(it, _)| it.node == *id && it.service.is_none() && lasts(it))
     }
 
     /// Each trouble once: those that last, then the others, the newest first. Incidents that begin and end together, alike and
@@ -86,13 +85,22 @@ impl Remembered {
                 && it.until_us.is_some_and(|us| us < it.since_us + FIRST_CHECK_US)
         };
         let all = self.incidents();
-        let missed: Vec<NodeId> = all
-            .iter()
-            .filter(|(it, _)| it.service.is_none() && lasts(it))
-            .map(|(it, _)| it.node.clone())
-            .collect();
-        for (incident, witness) in all.into_iter().filter(|(it, _)| !is_start(it)) {
-            let is_unheard = incident.service.is_some() && missed.contains(&incident.node);
+        let is_missed =
+            |node: &NodeId| all.iter().any(|(it, _)| it.node == *node && it.service.is_none() && lasts(it));
+        // That a witness lost sight of a service ends no outage of which the whole is known.
+        let is_part = |part: &IncidentView| {
+            part.then.as_deref() == Some(GONE)
+                && all.iter().any(|(whole, _)| {
+                    is_same(whole, part)
+                        && whole.state == part.state
+                        && whole.since_us <= part.since_us + APART_US
+                        && (lasts(whole) || whole.until_us > part.until_us)
+                        && whole.then.as_deref() != Some(GONE)
+                })
+        };
+        for (seen, witness) in all.iter().filter(|(it, _)| !is_start(it) && !is_part(it)) {
+            let (incident, witness) = (seen.clone(), *witness);
+            let is_unheard = seen.service.is_some() && is_missed(&seen.node);
             match troubles.iter_mut().find(|it| it.witness == witness && it.takes(&incident)) {
                 Some(trouble) => trouble.incidents.push(incident),
                 None => troubles.push(Trouble { witness, is_unheard, incidents: vec![incident] }),
@@ -112,36 +120,35 @@ impl Remembered {
 }
 
 /// An incident, and who saw it.
-type WitnessedIncident<'a> = (IncidentView, Option<&'a NodeId>);
+pub type WitnessedIncident<'a> = (IncidentView, Option<&'a NodeId>);
 
-/// A node that was started, frozen or cut off meanwhile has seen only a part of an incident. One that is over is told in the
-/// name of a witness, so it is always that one's own record, whole. One that lasts may have begun when another one says.
+/// A node that was started, frozen or cut off meanwhile has seen only a part of an incident, or more than there was. So each is
+/// told in the name of a witness, and its times are always that one's own.
 fn complete<'a>(
     (ours, witness): &mut WitnessedIncident<'a>,
     other: &IncidentView,
     seen_by: Option<&'a NodeId>,
 ) {
-    let is_earlier = match ours.began_earlier {
-        true => other.since_us < ours.since_us,
-        false => other.since_us + APART_US < ours.since_us && other.state == ours.state,
-    };
-    let Some((ours_us, other_us)) = ours.until_us.zip(other.until_us) else {
-        if is_earlier && other.until_us.is_none() {
-            (ours.since_us, ours.began_earlier) = (other.since_us, other.began_earlier);
+    let is_earlier = other.state == ours.state
+        && other.since_us + if ours.began_earlier { 0 } else { APART_US } < ours.since_us;
+    let is_better = match ours.until_us.zip(other.until_us) {
+        None => is_earlier && lasts(other),
+        Some((ours_us, other_us)) => {
+            let saw_more = is_earlier && other_us + APART_US >= ours_us;
+            // Nobody can hear that a service has changed before it has: who hears it much later was frozen or cut off.
+            let heard_sooner = other.service.is_some()
+                && other.then.as_deref() != Some(GONE)
+                && other.since_us <= ours.since_us + APART_US
+                && other_us + APART_US < ours_us;
+            other_us > ours.since_us && (saw_more || heard_sooner)
         }
-        if ours.reason.is_empty() {
-            ours.reason.clone_from(&other.reason);
-        }
-        return;
     };
-    let saw_more = is_earlier && other_us + APART_US >= ours_us;
-    // Nobody can hear that a service has changed before it has: who hears it much later was frozen or cut off.
-    let heard_sooner = other.service.is_some()
-        && other.then.as_deref() != Some(GONE)
-        && other.since_us <= ours.since_us + APART_US
-        && other_us + APART_US < ours_us;
-    if other_us > ours.since_us && (saw_more || heard_sooner) {
-        (*ours, *witness) = (other.clone(), seen_by);
+    let mut lesser = other.clone();
+    if is_better {
+        (lesser, *witness) = (std::mem::replace(ours, lesser), seen_by);
+    }
+    if lasts(ours) && lasts(&lesser) && ours.reason.is_empty() {
+        ours.reason = lesser.reason;
     }
 }
 
@@ -150,7 +157,11 @@ fn is_same(a: &IncidentView, b: &IncidentView) -> bool {
         |a: &IncidentView, b: &IncidentView| a.until_us.is_some_and(|us| us + APART_US < b.since_us);
     // A suspicion that passed here is not the outage that another one saw.
     let is_lesser = a.state == "suspect" && a.until_us.is_some() && b.state == "down";
-    (&a.node, &a.service) == (&b.node, &b.service) && !is_lesser && !is_before(a, b) && !is_before(b, a)
+    let is_goodbye = |it: &IncidentView| it.state == "left";
+    (&a.node, &a.service, is_goodbye(a)) == (&b.node, &b.service, is_goodbye(b))
+        && !is_lesser
+        && !is_before(a, b)
+        && !is_before(b, a)
 }
 
 fn lasts(incident: &IncidentView) -> bool {
@@ -204,7 +215,7 @@ impl Trouble<'_> {
             self.incidents.iter().map(|it| it.service.as_deref().unwrap_or(it.node.as_str())).collect();
         sort(&mut names);
         let who = if service.is_some() { format!("{} on {node}", listed(&names)) } else { listed(&names) };
-        let (has, it) = if names.len() > 1 { ("have", "they") } else { ("has", "it") };
+        let (has, is, it) = if names.len() > 1 { ("have", "are", "they") } else { ("has", "is", "it") };
         let spans_ms =
             self.incidents.iter().map(|it| it.until_us.unwrap_or(now_us).saturating_sub(it.since_us) / 1_000);
         let least_ms = spans_ms.clone().min();
@@ -219,23 +230,33 @@ impl Trouble<'_> {
         };
         let witness = self.witness.map_or("a member", NodeId::as_str);
         let is_shared = !reason.is_empty() && self.incidents.iter().all(|it| it.reason == *reason);
-        let why = if is_shared { format!(" ({reason})") } else { String::new() };
+        // A check begins its reason with the time, which the line has already.
+        let untimed =
+            reason.strip_prefix("since ").and_then(|rest| rest.split_once("Z: ")).map(|(_, rest)| rest);
+        let why = if is_shared { format!(" ({})", untimed.unwrap_or(reason)) } else { String::new() };
         let state = if state == "suspect" { "suspected" } else { state };
-        // What is over is told as its witness saw it: others may have seen it sooner, or not at all.
-        let saw = format!("{witness} saw {who} {state} for {lasted}{why}");
-        let unreached = format!("{witness} could not reach {who} for {lasted}{why}");
+        // Others may have seen it sooner, or not at all.
+        let saw = match (service, state) {
+            (Some(_), _) => format!("{witness} saw {who} {state} for {lasted}{why}"),
+            (None, "suspected") => format!("{witness} suspected {who} for {lasted}{why}"),
+            (None, _) => format!("{witness} could not reach {who} for {lasted}{why}"),
+        };
         match (state, then.as_deref()) {
             ("left", None) => format!("{who} left {lasted} ago"),
-            ("left", Some(_)) => format!("{who} left, and came back after {lasted}"),
-            ("down", Some("alive")) => format!("{unreached}: a cut or a freeze"),
-            ("down", Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
-            ("down", Some("restarted")) => format!("{unreached}, then {it} had restarted"),
-            ("suspected", Some("alive")) => format!("{witness} suspected {who} for {lasted}{why}"),
+            ("left", Some(_)) => {
+                format!("{who} left, and {witness} saw {} back after {lasted}", it.replace("they", "them"))
+            }
+            (_, None) if service.is_none() => {
+                format!("{who} {is} {state}, missed by {witness} for {lasted}{why}")
+            }
             (_, None) if self.is_unheard => format!("{who}: {state}{why} when {node} was last heard"),
-            (_, Some("restarted")) => format!("{saw}, then {it} had restarted"),
             (_, None) => format!("{who} {has} been {state} for {lasted}{why}"),
+            ("down", Some("alive")) => format!("{saw}: a cut or a freeze"),
+            (_, Some("alive")) => saw,
+            (_, Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
+            (_, Some("restarted")) => format!("{saw}, then {it} had restarted"),
             (_, Some(GONE)) => format!("{saw}, until it counted {node} as gone"),
-            (_, Some("left")) => format!("{saw}, then given up"),
+            (_, Some("left")) => format!("{saw}, then {it} had left or been given up"),
             (_, Some(then)) => format!("{saw}, then {then}"),
         }
     }
@@ -323,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_over_is_always_the_record_of_the_witness_that_is_named() {
+    fn an_incident_is_always_the_record_of_the_witness_that_is_named() {
         let spans = [(0, Some(8)), (2, Some(30)), (1, None), (20, Some(29)), (28, None), (29, Some(31))];
         let thens = [GONE, "up"];
         let all: Vec<IncidentView> = (0..24)
@@ -338,11 +359,44 @@ mod tests {
             let [a, b] = pair.map(|it| Some(Rc::new(vec![it.clone()])));
             let witnesses = [Some(id("a")), Some(id("b")), None];
             let remembered = Remembered { incidents: [a, b, None], witnesses, ..Remembered::default() };
-            for (told, witness) in remembered.incidents().into_iter().filter(|(it, _)| it.until_us.is_some())
-            {
+            for (told, witness) in remembered.incidents() {
                 assert_eq!(&told, pair[usize::from(witness == Some(&id("b")))]);
             }
         }
+    }
+
+    #[test]
+    fn a_goodbye_is_no_part_of_the_suspicion_before_it() {
+        let suspected = IncidentView {
+            state: "suspect".into(),
+            then: Some("left".into()),
+            ..down("c", 10, Some(40), "")
+        };
+        let left = |since_s, began_earlier| IncidentView {
+            state: "left".into(),
+            began_earlier,
+            ..down("c", since_s, None, "")
+        };
+        let [a, b] = [vec![suspected, left(40, true)], vec![left(30, false)]].map(|told| Some(Rc::new(told)));
+        let witnesses = [Some(id("a")), Some(id("b")), None];
+        let remembered = Remembered { incidents: [a, b, None], witnesses, ..Remembered::default() };
+        let said: Vec<_> = remembered.troubles().iter().map(|it| it.sentence(50_000_000)).collect();
+        assert_eq!(said, ["c left 20 s ago", "a suspected c for 30 s, then it had left or been given up"]);
+    }
+
+    #[test]
+    fn an_outage_of_a_service_is_one_line_however_often_a_witness_lost_sight_of_it() {
+        let db = |since_s, until_s: Option<u64>| IncidentView {
+            service: Some("db".into()),
+            began_earlier: since_s > 10,
+            then: until_s.map(|_| GONE.into()),
+            ..down("c", since_s, until_s, "since 2030-01-01T00:00:10Z: refused")
+        };
+        let own = vec![db(10, Some(20)), db(30, Some(40)), db(50, None)];
+        let [a, b] = [own, vec![db(10, None)]].map(|told| Some(Rc::new(told)));
+        let remembered = Remembered { incidents: [a, b, None], ..Remembered::default() };
+        let said: Vec<_> = remembered.troubles().iter().map(|it| it.sentence(60_000_000)).collect();
+        assert_eq!(said, ["db on c has been down for 50 s (refused)"]);
     }
 
     #[test]
@@ -366,7 +420,7 @@ mod tests {
         let said = |remembered: &Remembered| {
             remembered.troubles().iter().map(|it| it.sentence(130_000_000)).collect::<Vec<_>>()
         };
-        assert_eq!(said(&remembered)[0], "c has been down for at least 30 s");
+        assert_eq!(said(&remembered)[0], "c is down, missed by a member for at least 30 s");
         let oldest = vec![
             down("c", 10, None, "refused"),
             down("a", 80, Some(100), ""),
@@ -375,7 +429,7 @@ mod tests {
         ];
         remembered.incidents[1] = Some(Rc::new(oldest));
         let expected = [
-            "c has been down for 2 min 0 s (refused)",
+            "c is down, missed by a member for 2 min 0 s (refused)",
             "a member could not reach d for 15 s, then it had restarted",
             "a member could not reach a for 20 s, then it had restarted",
         ];

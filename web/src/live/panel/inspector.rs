@@ -70,13 +70,16 @@ fn trouble(row: &MemberRow, view: &View) -> Html {
         _ => return Html::default(),
     };
     let incident = view.around.remembered.of_member(&row.id);
-    let since = incident.as_ref().map(|incident| {
+    let since = incident.as_ref().map(|(incident, witness)| {
         // It counts from the suspicion, and others may have heard it since.
-        let what = if row.health == Health::Down { ", missed" } else { "" };
+        let what = match witness.filter(|_| row.health != Health::Left) {
+            Some(witness) => format!(", missed by {}", words::short(witness)),
+            None => String::new(),
+        };
         let at_least = if incident.began_earlier { " at least" } else { "" };
         format!("{what}{at_least} since {}", when(incident.since_us, view.told_at().0))
     });
-    let why = match incident.filter(|incident| !incident.reason.is_empty()) {
+    let why = match incident.map(|(incident, _)| incident).filter(|incident| !incident.reason.is_empty()) {
         _ if row.health == Health::Left => String::new(),
         Some(incident) => format!("The last link to {} failed: {}. ", place(row), incident.reason),
         None => "It gave no answer. ".to_owned(),

@@ -146,7 +146,7 @@ impl Draft {
                 let now = view.register(&key).map(|entry| &entry.value);
                 // A write of this form that is under way, or was refused, does not stand there.
                 let last = view.requests.iter().next().filter(|asked| asked.ask.key() == key);
-                let is_mine = stood.is_none() || last.is_some_and(|asked| !asked.is_done());
+                let is_mine = last.is_some_and(|asked| !asked.is_done());
                 if !is_mine && stood.as_ref() != now {
                     let reads = now.map_or("was deleted or had expired.".to_owned(), |now| {
                         format!("read {}", shown(now))
@@ -161,10 +161,10 @@ impl Draft {
                     return Err(words);
                 }
                 if is_multi_value {
-                    *stood = stood.is_some().then(|| value_from(&format!("[{}]", value.0)));
+                    *stood = Some(value_from(&format!("[{}]", value.0)));
                     return Ok(Command::Put { key, value });
                 }
-                *stood = stood.is_some().then(|| value.clone());
+                *stood = Some(value.clone());
                 Ok(Command::Set { key, value })
             }
             Verb::Insert if content.trim().is_empty() => Err("Type what to put into the set.".to_owned()),
@@ -431,9 +431,14 @@ mod tests {
     #[test]
     fn a_slip_does_not_turn_json_into_a_text() {
         let view = holding(EntryView { value: json!({"id": 1}).into(), ..entry("k", 0) });
-        assert!(draft(Verb::Set, "k", r#"{"id":1,}"#).ask(&view).is_err_and(|why| why.contains("column 9")));
-        assert!(draft(Verb::Set, "k", "plain").ask(&view).is_ok());
-        assert!(draft(Verb::Set, "other", "[draft] title").ask(&view).is_ok());
+        let set = |key: &str, content| {
+            let mut draft = draft(Verb::Set, "", content);
+            draft.name(key.to_owned(), &view);
+            draft.ask(&view)
+        };
+        assert!(set("k", r#"{"id":1,}"#).is_err_and(|why| why.contains("column 9")));
+        assert!(set("k", "plain").is_ok());
+        assert!(set("other", "[draft] title").is_ok());
     }
 
     #[test]
@@ -479,5 +484,6 @@ mod tests {
         assert_eq!(draft.ask(&view), Ok(sent.clone()), "now that is known");
         assert_eq!(draft.ask(&reads("red")), Ok(sent), "the change was its own");
         assert!(draft.ask(&View::default()).expect_err("it is deleted").contains("was deleted"));
+        assert!(draft.ask(&view).expect_err("it is made anew").contains("read green"));
     }
 }
