@@ -22,7 +22,7 @@ use page::{
     set_in_page, show_table, there_is,
 };
 use reqwest::Method;
-use rumormill_e2e::{Browser, FileServer, settings, until};
+use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
 use serde_json::json;
 use std::{net::TcpListener, time::Duration};
 use tokio::time::sleep;
