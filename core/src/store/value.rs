@@ -35,12 +35,12 @@ pub enum InvalidValue {
     /// It was larger than [`VALUE_BYTES_MAX`].
     #[error("a value may be {VALUE_BYTES_MAX} bytes at most")]
     TooLong,
-    /// It holds a number that is larger than any that programs know.
-    #[error("a number in it is too large; write it as text, in quotes")]
-    TooLarge,
     /// It was deeper than [`VALUE_DEPTH_MAX`].
     #[error("a value may have {VALUE_DEPTH_MAX} lists and objects inside each other at most")]
     TooDeep,
+    /// It holds a number that is larger than any that programs know.
+    #[error("a number in it is too large; write it as text, in quotes")]
+    TooLarge,
 }
 
 impl Value {
