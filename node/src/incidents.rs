@@ -11,6 +11,9 @@ const KEPT_MAX: usize = 256;
 /// A link that failed so long before a member is suspected says why. A guess: longer than a probe takes.
 const CAUSE_WITHIN: Duration = Duration::from_secs(10);
 
+/// How a service stands that its node names no longer.
+const WITHDRAWN: &str = "withdrawn";
+
 /// The incidents that one node has seen, oldest first, each with the run of its member.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
@@ -52,7 +55,7 @@ impl Incidents {
             }
             // The services of a member that is gone are part of its own incident.
             Event::Service { node, name, health, reason } => {
-                let state = health.map_or("withdrawn", Health::as_str);
+                let state = health.map_or(WITHDRAWN, Health::as_str);
                 let is_trouble = health.is_some_and(|health| health != Health::Up);
                 let service = (node.clone(), name.to_string());
                 let was_known = self.services.remove(&service);
@@ -120,7 +123,9 @@ impl Incidents {
             {
                 return state.clone_into(&mut open.state);
             }
-            let then = if service.is_none() && *run != generation { "restarted" } else { state };
+            // A node that starts again has no services until it has published them.
+            let is_restart = *run != generation && (service.is_none() || state == WITHDRAWN);
+            let then = if is_restart { "restarted" } else { state };
             (open.until_us, open.then) = (Some(now.as_micros()), Some(then.to_owned()));
         }
         if is_trouble {
@@ -229,6 +234,19 @@ mod tests {
         }
         let earlier: Vec<_> = incidents.list().incidents.iter().map(|it| it.began_earlier).collect();
         assert_eq!(earlier, [true, false, true]);
+    }
+
+    #[test]
+    fn a_restart_withdraws_no_service() {
+        let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        for (run, health) in [(1, Some(Health::Down)), (2, None), (2, Some(Health::Down)), (2, None)] {
+            let members =
+                [Member::new(node.clone(), Generation(run), Status::Alive, None)].into_iter().collect();
+            let event = Event::Service { node: node.clone(), name: "web".into(), health, reason: "".into() };
+            incidents.on_event(&event, &members, Instant::from_micros(2));
+        }
+        let ends: Vec<_> = incidents.list().incidents.into_iter().filter_map(|it| it.then).collect();
+        assert_eq!(ends, ["restarted", WITHDRAWN]);
     }
 
     #[test]

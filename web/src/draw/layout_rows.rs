@@ -65,10 +65,10 @@ impl Layout {
         levelled(count, &levels, width, height)
     }
 
-    /// The nodes by how deep they are in a tree of which the parents are known; those without a place in it at the
+    /// The nodes by how deep they are in a tree of which the parents are known; those without a parent at the
     /// bottom.
     pub fn by_parents(parents: &[Option<u32>], width: f32, height: f32) -> Self {
-        let count = parents.len() as u32;
+        let (count, parents) = (parents.len() as u32, &rooted(parents));
         let mut levels =
             vec![(0..count).filter(|&node| parents[node as usize] == Some(node)).collect::<Vec<u32>>()];
         let mut children: Vec<Vec<u32>> = vec![Vec::new(); parents.len()];
@@ -100,6 +100,30 @@ impl Layout {
             levels.into_iter().map(|nodes| Level { slots: nodes.len() as u32, nodes }).collect();
         levelled(count, &levels, width, height)
     }
+}
+
+/// The same parents, but that every way up ends at a root. One that breaks off or runs in a circle, as after a restart, goes on
+/// at the first root.
+fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
+    let root = (0..).zip(parents).find(|(node, parent)| **parent == Some(*node)).map(|(node, _)| node);
+    let mut parents = parents.to_vec();
+    // From where each node was first reached.
+    let mut reached_from = vec![None; parents.len()];
+    for start in 0..parents.len() {
+        let mut node = start;
+        while let Some(parent) = parents[node].map(|it| it as usize).filter(|it| *it != node) {
+            if reached_from[node].is_some() {
+                break;
+            }
+            reached_from[node] = Some(start);
+            if parents.get(parent).is_none_or(Option::is_none) || reached_from[parent] == Some(start) {
+                parents[node] = root.or(Some(node as u32));
+                break;
+            }
+            node = parent;
+        }
+    }
+    parents
 }
 
 /// From whom each node gets what is new, if it starts at `root`: the shortest ways over the links; the root its own
@@ -259,6 +283,18 @@ mod tests {
             }
             let [left, right] = [2 * parent + 1, 2 * parent + 2].map(|child| layout.nodes[child as usize].x);
             assert!((layout.nodes[parent as usize].x - (left + right) / 2.0).abs() < 0.1, "{parent}");
+        }
+    }
+
+    #[test]
+    fn whoever_has_a_parent_stands_above_those_that_have_none() {
+        // Every choice of parents for four nodes; the fifth has none.
+        for choice in 0..6_u32.pow(4) {
+            let parent = |node: u32| Some(choice / 6_u32.pow(node) % 6).filter(|it| *it < 5);
+            let parents: Vec<Option<u32>> = (0..4).map(parent).chain([None]).collect();
+            let nodes = Layout::by_parents(&parents, 400.0, 400.0).nodes;
+            let is_above: Vec<bool> = nodes.iter().map(|place| place.y < nodes[4].y).collect();
+            assert_eq!(is_above, parents.iter().map(Option::is_some).collect::<Vec<_>>(), "{parents:?}");
         }
     }
 

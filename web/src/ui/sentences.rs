@@ -295,7 +295,7 @@ fn node_event(who: &str, event: &Event) -> String {
             format!("{who} found its name in use by an earlier node, and stops")
         }
         Event::Service { node, name, health, reason } => {
-            let how = health.map_or("withdrawn", rumormill_core::Health::as_str);
+            let how = health.map_or("no longer published", rumormill_core::Health::as_str);
             let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
             format!("{who} holds service {name} of {node} to be {how}{why}")
         }

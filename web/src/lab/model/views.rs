@@ -128,7 +128,7 @@ impl View {
             ViewKind::Writes => Some(self.matrix_caption("Row: a node. Column: a write, the latest first")),
             ViewKind::SpaceTime if nodes > LANES_MAX => {
                 Some(match self.selected.and_then(|node| self.name(node)) {
-                    Some(name) => format!("{name} and those linked to it"),
+                    Some(name) => format!("{name} and up to {} of those linked to it", LANES_OF_SOME - 1),
                     None => format!("The first {LANES_OF_SOME}: select one to see its peers"),
                 })
             }

@@ -65,13 +65,23 @@ pub(in crate::lab) fn shown(sim: &Sim, look: &Look) -> Shown {
     match &look.view {
         Asked::Nothing => Shown::Nothing,
         Asked::Links => Shown::Links(links(sim)),
-        Asked::Way => Shown::Way((0..sim.nodes()).map(|node| Some(learned(node)?.from)).collect()),
+        Asked::Way => Shown::Way(way(sim, watch)),
         Asked::Beliefs(first) => Shown::Beliefs(beliefs(sim, *first)),
         Asked::Writes(first) => Shown::Writes(who_has(sim, *first)),
         Asked::Lanes(lanes, _) => {
             Shown::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at.as_micros())).collect())
         }
     }
+}
+
+/// From whom each node learned of a write. One that has crashed since keeps its place if the write went on through it.
+fn way(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
+    let mut parents = vec![None; sim.nodes() as usize];
+    let paths = watch.into_iter().flat_map(|watch| (0..sim.nodes()).map(|node| watch.path(node)));
+    for (node, learned) in paths.flatten() {
+        parents[node as usize] = Some(learned.from);
+    }
+    parents
 }
 
 /// Who sends what is new to whom.

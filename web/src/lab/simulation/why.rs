@@ -127,7 +127,8 @@ impl<'a> Case<'a> {
         let name = self.name(node);
         let view = self.sim.node(node);
         if view.engine.is_none() {
-            return (Reason::Down, [name, " is not running."].concat());
+            let wrote = if node == self.watch.node { " wrote it, but" } else { "" };
+            return (Reason::Down, [name, wrote, " is not running."].concat());
         }
         if view.paused {
             return (

@@ -120,6 +120,18 @@ fn it_is_not_running_or_paused() {
 }
 
 #[test]
+fn the_way_of_a_write_outlasts_its_writer() {
+    use crate::lab::wire::protocol::{Asked, Look};
+    let mut played = Played::new(Strategy::Hybrid, FREE, 0);
+    played.write(0);
+    played.run(1_000);
+    let look = Look { view: Asked::Way, ..Look::default() };
+    let before = crate::lab::simulation::look_views::shown(&played.sim, &look);
+    played.act(Act::Crash { node: 0 });
+    assert_eq!(crate::lab::simulation::look_views::shown(&played.sim, &look), before);
+}
+
+#[test]
 fn nobody_has_chosen_it() {
     let mut played = Played::new(Strategy::Random, FREE, 0);
     played.write(0);
@@ -137,7 +149,7 @@ fn it_went_with_the_node_that_wrote_it() {
     played.write(0);
     played.act(Act::Crash { node: 0 });
     played.check(5, Reason::Forgotten, "Nobody who is running has it", "write it again");
-    played.check(0, Reason::Down, "is not running", "restarts with its data");
+    played.check(0, Reason::Down, "n00 wrote it, but is not running", "restarts with its data");
 }
 
 #[test]

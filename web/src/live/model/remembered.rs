@@ -253,6 +253,7 @@ impl Trouble<'_> {
             (_, None) => format!("{who} {has} been {state} for {lasted}{why}"),
             ("down", Some("alive")) => format!("{saw}: a cut or a freeze"),
             (_, Some("alive")) => saw,
+            (_, Some("restarted")) if service.is_some() => format!("{saw}, until {node} had restarted"),
             (_, Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
             (_, Some("restarted")) => format!("{saw}, then {it} had restarted"),
             (_, Some(GONE)) => format!("{saw}, until it counted {node} as gone"),

@@ -72,7 +72,7 @@ pub(in crate::live) fn handover(view: &View) -> Option<Handover> {
     };
     let down = match cast.down.len() {
         0 => String::new(),
-        count => format!(" ({count} of them down)"),
+        count => format!(" ({count} of them down, and crashed here once it plays)"),
     };
     let words = format!(
         "Made from cluster {} as {} saw it: {}{down}, {}. {travels} Its zones, losses, load, machines and times to live are not simulated, and numbers keep 17 digits. A link or file of this run holds its values.{left_out}",
@@ -268,7 +268,7 @@ mod tests {
             ]
         );
         let words = model.model_of.unwrap_or_default();
-        for part in ["of 3 round trips", "Left out: 1 entry", "3 members (1 of them down)", "4 entries"] {
+        for part in ["of 3 round trips", "Left out: 1 entry", "3 members (1 of them down", "4 entries"] {
             assert!(words.contains(part), "{part}: {words}");
         }
     }

@@ -60,14 +60,14 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
     html! {
         <>
             <p class="live-minute num" data-testid="live-minute">{ said }</p>
-            { course::html(curve(parts, start_us, now_us), "Members that were up", slider, marks.collect(), format!("−{} h", props.hours)) }
+            { course::html(curve(parts, start_us, now_us), "Members that were up or suspected", slider, marks.collect(), format!("−{} h", props.hours)) }
         </>
     }
 }
 
 fn sentence(node: &rumormill_core::NodeId, minute: &MinuteView, now_us: u64) -> String {
     format!(
-        "The minute until {}, as {node} counted it: {} up at its end, {} new, {} sent, {}.",
+        "The minute until {}, as {node} counted it: {} up or suspected at its end, {} new, {} sent, {}.",
         when(minute.until_us, now_us),
         counted(minute.members_active as usize, "member", "members"),
         counted(minute.writes as usize, "write", "writes"),

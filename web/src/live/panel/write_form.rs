@@ -21,7 +21,7 @@ use yew::prelude::*;
 /// The `id` of the field for the value.
 pub(in crate::live) const CONTENT_ID: &str = "live-write-content";
 
-/// How many of the latest requests are shown: the last one, and others while they are not done.
+/// How many of the latest requests are shown: the last one, and others that have no answer.
 const FATES_MAX: usize = 3;
 
 /// Up to this length key and value stand side by side.
@@ -267,6 +267,7 @@ pub(super) fn write_form(
             } else {
                 <p class="field-hint" id="live-write-help">
                     { draft.misfit(&view).or_else(|| draft.slip(&view)).unwrap_or_else(|| help(&draft, can_write, is_multi_value)) }
+                    { (has_lines && can_write).then_some(" Enter begins a new line; with Ctrl it sends.") }
                     if may_expire {
                         { " " }<button type="button" class="link-button" data-testid="live-expire"
                             onclick={on_ttl.reform(|_| "60".to_owned())}>{ "Let it expire" }</button>
@@ -274,7 +275,7 @@ pub(super) fn write_form(
                 </p>
             }
             <ul class="fates" data-testid="live-fates">
-                { for fates.filter(|(at, asked)| (*at == 0 && Some(asked.id) != outdated) || !asked.is_done()).map(|(_, asked)| fate(asked)) }
+                { for fates.filter(|(at, asked)| (*at == 0 && Some(asked.id) != outdated) || matches!(asked.fate, Fate::Pending | Fate::Unknown)).map(|(_, asked)| fate(asked)) }
             </ul>
         </form>
     }
@@ -283,9 +284,6 @@ pub(super) fn write_form(
 fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
     if !can_write {
         return "Nothing can be written while there is no connection.".to_owned();
-    }
-    if draft.has_lines() {
-        return "Enter begins a new line; with Ctrl it sends.".to_owned();
     }
     let (is_blank, value) = (draft.content.trim().is_empty(), value_from(&draft.content));
     let is_rewritten = form(&value) == Form::Number && value.0.get() != draft.content.trim();
@@ -365,9 +363,10 @@ fn fate(asked: &Asked) -> Html {
             ("done", format!("done in {took_ms} ms: there was nothing to change"))
         }
         Fate::Refused(reason) => ("refused", format!("refused: {reason}")),
-        Fate::Unknown => {
-            ("unknown", "connection lost before the answer: it may or may not be written".to_owned())
-        }
+        Fate::Unknown => (
+            "unknown",
+            "connection lost before the answer: it may or may not be written, now or later".to_owned(),
+        ),
     };
     receipt("live-fate", what, state, words.into())
 }
