@@ -162,10 +162,8 @@ async fn a_denied_write_says_why_and_keeps_what_was_typed() {
     );
     browser.click("[data-testid=live-delete-kept]").await;
     browser.click("[data-testid=live-delete-sure]").await;
-    until("two refusals", LIMIT, async || {
-        (count(&browser, "[data-testid=live-fate][data-fate=refused]").await == 2).then_some(())
-    })
-    .await;
+    browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("delete kept")).await;
+    assert_eq!(count(&browser, "[data-testid=live-fate]").await, 1, "it takes the place of the first");
     is_in_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 }
