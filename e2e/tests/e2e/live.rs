@@ -56,6 +56,7 @@ async fn the_page_changes_no_digit_and_deletes_nothing_that_it_has_not_shown() {
     there_is(&browser, "[data-testid=live-delete-sure]:enabled").await;
     cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "theirs" })).await;
     there_is(&browser, "[data-testid=live-delete-sure]:disabled").await;
+    browser.text("[data-testid=live-entry-whole]", |text| text.starts_with("It has changed meanwhile")).await;
 }
 
 #[tokio::test]

@@ -1,19 +1,25 @@
 //! How a cell is shown: its curve, and its figures in words.
 
 use super::answer::Cell;
-use crate::draw::chart::{Plot, svg};
+use crate::draw::chart::{Plot, path, svg};
 use crate::format::{nodes, span};
 use yew::prelude::*;
 
 /// Where curves end that are drawn on one scale.
 pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Option<u64> {
-    let took = cells.clone().filter_map(|cell| cell.band.took_us).map(|[.., most_us]| most_us).max();
+    let took = cells
+        .clone()
+        .filter_map(|cell| cell.band.unluckiest.1.or(cell.band.took_us.map(|[.., us]| us)))
+        .max();
     took.or_else(|| cells.filter_map(|cell| cell.band.points.last()).map(|(end_us, _)| *end_us).max())
 }
 
 pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
-    let [band, median] = cell.band.paths(&Plot::in_svg(end_us.unwrap_or(1)));
-    html! { <i>{ svg(&[("compare-band", &band), ("compare-line", &median)], None) }</i> }
+    let plot = Plot::in_svg(end_us.unwrap_or(1));
+    let [band, median] = cell.band.paths(&plot);
+    // A run that waits for one last node is hidden behind the line.
+    let worst = cell.band.unluckiest.1.map(|us| path(&<[_; 2]>::from(plot.span(us, us)))).unwrap_or_default();
+    html! { <i>{ svg(&[("compare-band", &band), ("compare-end", &worst), ("compare-line", &median)], None) }</i> }
 }
 
 pub(super) fn took(cell: &Cell) -> String {

@@ -120,7 +120,7 @@ impl Live {
                 { way(marked("Services", failing, "not up"), "live-open-services", beside(Beside::Services)) }
                 { way("How it spread", "live-open-spread", beside(Beside::Spread)) }
                 { way("Traffic", "live-open-traffic", beside(Beside::Traffic)) }
-                { way("Join from here", "live-open-tab", beside(Beside::Tab)) }
+                { way(if self.writes_as_tab { "You write as this tab" } else { "Join from here" }, "live-open-tab", beside(Beside::Tab)) }
                 { way("Try it in the Lab", "live-what-if", link.callback(|_: MouseEvent| Msg::WhatIf)) }
                 if view.is_current() {
                     { way("Configure", "live-configure-open", link.callback(|_: MouseEvent| Msg::Configure(true))) }

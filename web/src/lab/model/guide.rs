@@ -25,7 +25,7 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
             format!("{} knows something new. {then}", view.called(0))
         }
         Operation::Write { .. } if spread.cut => {
-            "Only this side can hear of it. Now heal the network.".to_owned()
+            "Only the writer’s side can hear of it. Now heal the network.".to_owned()
         }
         Operation::Write { node, .. } if !is_complete => {
             format!("{} knows something new.", view.called(*node))

@@ -128,7 +128,10 @@ fn each_step_leads_to_the_next() {
     let words = said(Some(Trial::Write), 9_000_000);
     assert!(words.starts_with("All 49 have it") && words.ends_with("Now cut the network."), "{words}");
     assert!(said(Some(Trial::Cut), 10_000_000).ends_with("Now write something new."));
-    assert_eq!(said(Some(Trial::Write), 11_000_000), "Only this side can hear of it. Now heal the network.");
+    assert_eq!(
+        said(Some(Trial::Write), 11_000_000),
+        "Only the writer’s side can hear of it. Now heal the network."
+    );
     assert_eq!(said(Some(Trial::Heal), 20_000_000), "The two sides are one cluster again.");
 }
 

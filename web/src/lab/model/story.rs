@@ -64,7 +64,8 @@ const CUT: Scene = Scene {
     view_kind: ViewKind::Ring,
     operations: || vec![Operation::Cut((25..50).collect())],
     result: |_, _| {
-        "Nothing passes between the two halves. No node needs anybody’s permission to write, so both go on working.".into()
+        "Nothing passes between the two halves. No node needs anybody’s permission to write, so both go on working. \
+         Whoever gives no answer is first suspected, and then counts as down until it is heard again.".into()
     },
     ..FIRST
 };
@@ -149,7 +150,8 @@ const SCENES: &[Scene] = &[
         during: "n00 finds its link to n20 broken, and takes over that node’s job.",
         result: |view, _| {
             format!(
-                "n00 found its link to n20 broken and told the nine itself. All {} have it after {}: any node can take another’s place.",
+                "n00 found its link to n20 broken and told the nine itself. All {} have it after {}: any node can take another’s place. \
+                 A write is only lost if all who have it lose their data.",
                 view.spread.up,
                 span(took_us(view))
             )

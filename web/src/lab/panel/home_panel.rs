@@ -38,7 +38,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
             <div class="stack">
                 if let Some(preset) = &preset {
                     <p class="preset-text" data-testid="preset-text">
-                        if preset.setup != props.setup { <b>{ "With its own settings: " }</b> }
+                        if preset.setup != props.setup { <b>{ "You have changed its settings. Before that: " }</b> }
                         { preset.text }
                     </p>
                 }

@@ -74,9 +74,7 @@ impl AtRisk {
             if writes.is_overdue && writes.changed.is_none() {
                 let before = &writes.last.0;
                 let all = before.keys().chain(entries.keys().filter(|at| !before.contains_key(at)));
-                writes.changed = Some(
-                    all.filter(|at| writes.has_changed(at, entries)).take(KEYS_MAX + 1).cloned().collect(),
-                );
+                writes.changed = Some(all.filter(|at| writes.has_changed(at, entries)).cloned().collect());
             }
         }
     }
@@ -127,7 +125,8 @@ impl Writes {
     /// What the run last read under those of these keys that still read otherwise.
     fn last_shown(&self, changed: &[(String, Kind)], now: &Entries) -> String {
         let mut words = Vec::new();
-        for at in changed.iter().take(KEYS_MAX).filter(|at| self.has_changed(at, now)) {
+        let mut differing = changed.iter().filter(|at| self.has_changed(at, now));
+        for at in differing.by_ref().take(KEYS_MAX) {
             let mut value =
                 self.last.0.get(at).map_or("nothing".to_owned(), |entry| shown(&entry.view.value));
             if let Some((end, _)) = value.char_indices().nth(VALUE_CHARS_MAX) {
@@ -135,7 +134,7 @@ impl Writes {
             }
             words.push(format!("{value} under “{}”", at.0));
         }
-        let more = (changed.len() > KEYS_MAX).then_some("more that differs");
+        let more = differing.next().map(|_| "more that differs");
         listed(&words.iter().map(String::as_str).chain(more).collect::<Vec<_>>())
     }
 }
@@ -224,6 +223,25 @@ mod tests {
         go_on_through(view, "b", Status::Down, 3_000);
         warnings(view, 1, 3_000);
         assert_eq!(warnings(view, 1, 6_000).len(), 1);
+    }
+
+    #[test]
+    fn what_has_arrived_since_the_warning_began_hides_no_loss() {
+        let entries = |keys: &[&str]| -> Entries {
+            let mut view = View::default();
+            let (status, entries) =
+                (Box::new(status("a", 1)), keys.iter().map(|key| entry(key, 0)).collect());
+            view.apply(ServerMessage::Update { at_us: 0, status, members: vec![], entries, gone: vec![] }, 0);
+            Rc::unwrap_or_clone(view.entries)
+        };
+        let (run, last) = ((id("a"), Generation(7)), (Rc::new(entries(&["b", "c", "d", "e", "lost"])), 0));
+        let writes = Writes { made: 5, last, lacked_ms: Some(0), ..Writes::default() };
+        let mut at_risk = AtRisk { runs: Map::from_iter([(run, writes)]) };
+        at_risk.compare(&entries(&[]), PATIENCE_MS);
+        let writes = at_risk.runs.values().next().expect("it is still lacked");
+        let changed = writes.changed.as_ref().expect("it is overdue");
+        assert!(writes.last_shown(changed, &entries(&[])).ends_with("more that differs"));
+        assert_eq!(writes.last_shown(changed, &entries(&["b", "c", "d", "e"])), "0 under “lost”");
     }
 
     #[test]

@@ -106,6 +106,8 @@ impl Remembered {
                 None => troubles.push(Trouble { witness, is_unheard, incidents: vec![incident] }),
             }
         }
+        let order = |it: &Trouble<'_>| (is_open(it.first()), it.first().since_us);
+        sort_by(&mut troubles, |a, b| order(b).cmp(&order(a)));
         troubles
     }
 
@@ -311,8 +313,8 @@ mod tests {
         let expected = [
             (50, "db and web on e have been down for 10 s (full)"),
             (50, "web on f has been down for 10 s (full)"),
-            (10, "a member could not reach b and c for 18 s to 20 s, then they had restarted"),
             (11, "a member could not reach d for 39 s, then it had restarted"),
+            (10, "a member could not reach b and c for 18 s to 20 s, then they had restarted"),
         ];
         assert_eq!(said, expected.map(|(at, words)| (at, words.to_owned())));
     }

@@ -90,7 +90,7 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     let actions = html! {
         <>
             { list.search(count, "Only keys whose name or value holds") }
-            <Button label={if props.is_wide { "Show the picture" } else { "Whole width" }} kind={ButtonKind::Quiet}
+            <Button label={if props.is_wide { "Show the picture" } else { "Hide the picture" }} kind={ButtonKind::Quiet}
                 testid="live-keys-wide" onclick={props.on_wide.clone()} />
         </>
     };
@@ -174,6 +174,8 @@ fn entry_row(
         text.chars().take(LINE_MAX).map(|letter| if letter == '\n' { '↵' } else { letter }).collect();
     let left_ms = seen.expires_us.map(|us| us.saturating_sub(view.node_clock_us(props.now_ms)) / 1_000);
     let expiry = left_ms.map(|ms| format!(", expires in {}", age(ms)));
+    let meant = doomed.as_ref().filter(|meant| meant.key == seen.key);
+    let is_overtaken = props.can_write && meant.is_some_and(|meant| !props.can_replace(meant));
     let written = origin(entry, view, props.now_ms);
     html! {
         <key={format!("{} {}", seen.kind, seen.key)}>
@@ -186,7 +188,7 @@ fn entry_row(
                 </td>
                 <td class="sub num"><div class="one-line">{ &written }</div></td>
                 <td class="cell-act">
-                    if let Some(meant) = doomed.as_ref().filter(|meant| meant.key == seen.key) {
+                    if let Some(meant) = meant {
                         { is_sure(meant, props, doomed) }
                     } else {
                         { who }{ act }
@@ -194,8 +196,11 @@ fn entry_row(
                     }
                 </td>
             </tr>
-            if is_open || is_conflict(seen) {
+            if is_open || is_conflict(seen) || is_overtaken {
                 <tr class="entry-whole" data-testid="live-entry-whole"><td colspan="5">
+                    if is_overtaken {
+                        <p class="field-error" role="alert">{ "It has changed meanwhile. To delete it all the same, go back and begin again." }</p>
+                    }
                     if is_open {
                         <p class="mono"><b>{ in_parts(&shown_key(&seen.key)) }</b></p>
                         <p class="sub">{ type_word(seen) }{ (!written.is_empty()).then(|| format!(", written {written}")) }{ expiry }</p>
@@ -224,13 +229,6 @@ fn is_conflict(seen: &EntryView) -> bool {
 /// A deleted key is gone at every node, and nobody can bring it back: so it takes two clicks.
 fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen<EntryView>) -> Html {
     let (key, is_possible) = (&seen.key, props.can_replace(seen));
-    let (label, title) = match is_possible || !props.can_write {
-        true => ("Delete", format!("Delete {key} at every node")),
-        false => (
-            "Changed",
-            "Somebody has changed it. Keep it, look at its present value, and delete it again".to_owned(),
-        ),
-    };
     let (ask, on_ask, on_done) =
         (Command::Delete { key: key.to_owned() }, props.on_ask.clone(), choose(doomed, None));
     let onclick = Callback::from(move |()| {
@@ -239,7 +237,7 @@ fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen<EntryView>) -> H
     });
     html! {
         <>
-            <Button {label} kind={ButtonKind::Danger} {title}
+            <Button label="Delete" kind={ButtonKind::Danger} title={format!("Delete {key} at every node")}
                 disabled={!is_possible} {onclick} testid="live-delete-sure" />
             <Button label={format!("Keep {key}")} icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet}
                 onclick={choose::<_, ()>(doomed, None)} testid="live-delete-keep" />
