@@ -37,7 +37,10 @@ pub struct Watch {
     pub at: Instant,
     /// Kept when a node loses its data: what it had sent is still under way.
     learned: Vec<Option<Learned>>,
-    has: Vec<bool>,
+    /// How nodes had learned of it before they lost their data and learned of it again, oldest first.
+    earlier: Vec<(u32, Learned)>,
+    /// Since when each node has it without a break.
+    has: Vec<Option<Instant>>,
     informed: u32,
     hops_max: u32,
 }
@@ -53,16 +56,30 @@ impl Watch {
         let writer = engine.state().writer().clone();
         let sequence = engine.state().sequence();
         let place = engine.state().place(&writer, sequence).cloned();
-        let (mut learned, mut has) = (vec![None; nodes as usize], vec![false; nodes as usize]);
+        let (mut learned, mut has) = (vec![None; nodes as usize], vec![None; nodes as usize]);
         learned[node as usize] = Some(Learned { at: now, hops: 0, from: node, by: None });
-        has[node as usize] = true;
-        let key = key.into();
-        Self { number, node, writer, sequence, place, key, at: now, learned, has, informed: 1, hops_max: 0 }
+        has[node as usize] = Some(now);
+        let (key, earlier) = (key.into(), Vec::new());
+        Self {
+            number,
+            node,
+            writer,
+            sequence,
+            place,
+            key,
+            at: now,
+            learned,
+            earlier,
+            has,
+            informed: 1,
+            hops_max: 0,
+        }
     }
 
     /// When and how a node learned of it; none if it does not have it.
     pub fn learned(&self, node: u32) -> Option<Learned> {
-        self.has.get(node as usize).filter(|has| **has).and_then(|_| self.learned[node as usize])
+        let at = (*self.has.get(node as usize)?)?;
+        Some(Learned { at, ..self.learned[node as usize]? })
     }
 
     /// The way on which it came to a node, from the node that wrote it on: each
@@ -70,13 +87,14 @@ impl Watch {
     /// over a node that has lost its data since tells how it had learned.
     pub fn path(&self, node: u32) -> Vec<(u32, Learned)> {
         let mut path = Vec::new();
-        let mut next = self.learned(node).map(|learned| (node, learned));
+        let mut next =
+            self.learned(node).and(self.learned.get(node as usize).copied().flatten().map(|it| (node, it)));
         while let Some((node, learned)) = next {
             path.push((node, learned));
-            // Whoever lost its data and learned again may be its own teacher's pupil.
-            let earlier = |from: &u32| path.iter().all(|(on, _)| on != from);
-            let from = Some(learned.from).filter(earlier);
-            next = from.and_then(|from| self.learned[from as usize].map(|learned| (from, learned)));
+            let earlier = self.earlier.iter().copied().filter(|(sender, _)| *sender == learned.from);
+            let mut of_sender =
+                earlier.chain(self.learned[learned.from as usize].map(|it| (learned.from, it)));
+            next = of_sender.rfind(|(_, it)| it.hops < learned.hops && it.at <= learned.at);
         }
         path.reverse();
         path
@@ -94,7 +112,7 @@ impl Watch {
 
     /// When it was learned, node by node, in the order of nodes.
     pub fn iter(&self) -> impl Iterator<Item = Option<Learned>> {
-        self.learned.iter().zip(&self.has).map(|(learned, has)| learned.filter(|_| *has))
+        (0..self.has.len() as u32).map(|node| self.learned(node))
     }
 
     /// Has a node seen it, by its own word?
@@ -112,12 +130,13 @@ impl Watch {
         engine: &Engine<Store>,
         now: Instant,
     ) -> bool {
-        if self.has[node as usize] || !self.is_seen(engine) {
+        if self.has[node as usize].is_some() || !self.is_seen(engine) {
             return false;
         }
         let hops = self.learned[from as usize].map_or(0, |learned| learned.hops).saturating_add(1);
-        self.learned[node as usize] = Some(Learned { at: now, hops, from, by: Some(by) });
-        self.has[node as usize] = true;
+        let before = self.learned[node as usize].replace(Learned { at: now, hops, from, by: Some(by) });
+        self.earlier.extend(before.map(|before| (node, before)));
+        self.has[node as usize] = Some(now);
         self.informed += 1;
         self.hops_max = self.hops_max.max(hops);
         true
@@ -126,17 +145,15 @@ impl Watch {
     /// A node is up again, with the data that it had.
     pub(crate) fn recover(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
         if self.is_seen(engine) {
-            let before = self.learned[node as usize];
-            let before = before.unwrap_or(Learned { at: now, hops: 0, from: node, by: None });
-            self.learned[node as usize] = Some(Learned { at: now, ..before });
-            self.has[node as usize] = true;
+            self.learned[node as usize].get_or_insert(Learned { at: now, hops: 0, from: node, by: None });
+            self.has[node as usize] = Some(now);
             self.informed += 1;
         }
     }
 
     /// A node is not up any more.
     pub(crate) fn forget(&mut self, node: u32) {
-        let had = std::mem::take(&mut self.has[node as usize]);
+        let had = self.has[node as usize].take().is_some();
         self.informed -= u32::from(had);
     }
 }

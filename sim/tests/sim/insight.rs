@@ -16,6 +16,12 @@ fn a_path_leads_from_the_writer_hop_by_hop() {
         let mut sim = tuned(strategy, 30);
         set(&mut sim, 4, "color", "red");
         within(&mut sim, 20_000, "informed", |sim| sim.informed() == 30);
+        // The writer and those who have passed it on lose it, or come back with it.
+        for (node, data) in [(4, false), (5, true), (6, false), (0, false), (1, true), (4, false)] {
+            apply(&mut sim, Act::Crash { node });
+            apply(&mut sim, Act::Restart { node, data, moved: false });
+            within(&mut sim, 60_000, "informed again", |sim| sim.informed() == 30);
+        }
         let watch = sim.latest().expect("there was a write");
         for node in 0..30 {
             let path = watch.path(node);
