@@ -77,6 +77,8 @@ impl Incidents {
                 self.failed.drain(..self.failed.len().saturating_sub(KEPT_MAX));
                 self.failed.push_back((peer.clone(), now, reason.to_string()));
             }
+            // What failed before that explains nothing after it.
+            Event::LinkUp { peer, .. } => self.failed.retain(|(failed, ..)| failed != peer),
             _ => {}
         }
     }
@@ -234,6 +236,22 @@ mod tests {
         }
         let earlier: Vec<_> = incidents.list().incidents.iter().map(|it| it.began_earlier).collect();
         assert_eq!(earlier, [true, false, true]);
+    }
+
+    #[test]
+    fn a_link_that_failed_before_one_was_made_is_no_reason() {
+        let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let member = Member::new(id.clone(), Generation(1), Status::Suspect, None);
+        let (incarnation, status) = (member.incarnation, member.status);
+        let members = [member].into_iter().collect();
+        for event in [
+            Event::LinkDown { peer: Some(id.clone()), code: None, reason: "refused".into() },
+            Event::LinkUp { peer: id.clone(), dialed: true },
+            Event::Member { id, incarnation, status, was: Some(Status::Alive) },
+        ] {
+            incidents.on_event(&event, &members, Instant::from_micros(2));
+        }
+        assert_eq!(incidents.list().incidents[0].reason, "");
     }
 
     #[test]

@@ -47,7 +47,7 @@ impl Component for Curves {
             Some(why) => format!("The comparison stopped: {why}"),
             None => format!(
                 "Who has the news over time, when one message in ten gets lost. The line is the median of {SEEDS} runs; the \
-                 pale area reaches to the best and the worst. At the upright stroke the worst run had told all."
+                 pale area reaches to the best and the worst. The worst ends at the dashed line."
             ),
         };
         html! {

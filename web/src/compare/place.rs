@@ -139,7 +139,7 @@ impl Component for Compare {
                         { field(Field::Nodes) }
                         { field(Field::Latency) }
                         <p class="field-hint" data-testid="compare-progress">
-                            { format!("One zone, a latency that {varies}, and one node writes; how long until all have it? Medians of {SEEDS} runs each; the worst ends at the stroke") }
+                            { format!("One zone, a latency that {varies}, and one node writes; how long until all have it? The worst run ends at the dashed line. Medians of {SEEDS} runs each") }
                             if done < all { { format!(", {done} of {all} done") } }
                             { "." }
                         </p>

@@ -14,7 +14,7 @@ use crate::{
     browser::page,
     ui::{Notice, Tone},
 };
-use rumormill_core::NodeId;
+use rumormill_core::{NodeId, Status};
 use yew::prelude::*;
 
 /// How long the notice of another observed node stays, in microseconds.
@@ -53,10 +53,14 @@ impl Live {
         html! { <div class="live-trouble">{ trouble }{ cluster }{ moved }{ minority }{ unmade }{ for at_risk }</div> }
     }
 
-    /// The members and where the page reaches them: where it did before, or else where other nodes do.
+    /// The members and where the page reaches them: where it did before, or else where other nodes do. Whoever is down for
+    /// a node that is silent now comes last: that node may have been cut off.
     pub(super) fn reachable(&self, view: &View) -> Vec<(NodeId, AttrValue)> {
-        let members = status::reachable_members(view).into_iter();
-        members.map(|(id, at)| (id, self.reached.get(&at).cloned().unwrap_or(at))).collect()
+        let mut members = status::addressed_members(view, Status::is_active);
+        if !view.is_current() {
+            members.extend(status::addressed_members(view, |status| status == Status::Down));
+        }
+        members.into_iter().map(|(id, at)| (id, self.reached.get(&at).cloned().unwrap_or(at))).collect()
     }
 
     /// Goes back to the node that was observed when the chosen one cannot be.

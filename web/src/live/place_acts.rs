@@ -84,7 +84,7 @@ impl Live {
             return;
         };
         let mut at = vec![address.gossip_url()];
-        for (_, other) in status::reachable_members(&view) {
+        for (_, other) in status::addressed_members(&view, rumormill_core::Status::is_active) {
             if at.len() < JOIN_AT_MAX
                 && let Ok(other) = read(&other)
                 && !at.contains(&other.gossip_url())

@@ -16,7 +16,7 @@ use std::rc::Rc;
 pub(super) const CUTS_MAX: usize = 1_000_000;
 
 /// By how much the clocks of nodes may differ in a recording. A guess: half the time of a question and its answer.
-const CLOCKS_APART_US: u64 = 50_000;
+pub(super) const CLOCKS_APART_US: u64 = 50_000;
 
 /// For how long a node that has joined fetches what the others have. A guess.
 const CATCHES_UP_US: u64 = 5_000_000;

@@ -1,6 +1,6 @@
 //! The Lab's frames, made from a recording. What a recording cannot tell is left out here and said by the page.
 
-use super::cluster::{Cluster, Written};
+use super::cluster::{CLOCKS_APART_US, Cluster, Written};
 use super::matching::Way;
 use super::recording::Recording;
 use super::why;
@@ -172,7 +172,9 @@ impl Recording {
         match &look.view {
             Asked::Nothing => Shown::Nothing,
             Asked::Links | Asked::Way => {
-                Shown::Way(nodes.map(|node| learned(node).map(|learned| learned.from)).collect())
+                // The writer stays on top, whatever became of it.
+                let parent = |node| Some(if write?.node == node { node } else { learned(node)?.from });
+                Shown::Way(nodes.map(parent).collect())
             }
             Asked::Beliefs(first) => Shown::Beliefs(self.believed(*first)),
             Asked::Writes(first) => Shown::Writes(self.who_has(*first)),
@@ -355,8 +357,8 @@ fn path(write: &Written, node: u32, ways: &[Way]) -> Vec<Hop> {
     let mut path: Vec<Hop> = Vec::new();
     let mut to = node;
     while let Some(learned) = write.learned.get(&to).filter(|learned| learned.from != to) {
-        // Whoever lost its data may have learned from its own pupil.
-        if path.iter().any(|hop| hop.to == to) {
+        // Whoever lost its data has learned again since: how it had learned before is not kept.
+        if path.iter().any(|hop| hop.to == to || hop.at_us + CLOCKS_APART_US < learned.at_us) {
             break;
         }
         let (from, at_us) = (learned.from, learned.at_us);

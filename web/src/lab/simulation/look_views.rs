@@ -74,14 +74,16 @@ pub(in crate::lab) fn shown(sim: &Sim, look: &Look) -> Shown {
     }
 }
 
-/// From whom each node learned of a write. One that has crashed since keeps its place if the write went on through it.
+/// From whom each node learned of a write. One that has crashed or restarted since keeps its place if the write went on
+/// through it.
 fn way(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
-    let mut parents = vec![None; sim.nodes() as usize];
+    let mut first: Vec<Option<Learned>> = vec![None; sim.nodes() as usize];
     let paths = watch.into_iter().flat_map(|watch| (0..sim.nodes()).map(|node| watch.path(node)));
     for (node, learned) in paths.flatten() {
-        parents[node as usize] = Some(learned.from);
+        let first = &mut first[node as usize];
+        *first = first.filter(|first| first.at < learned.at).or(Some(learned));
     }
-    parents
+    first.into_iter().map(|learned| Some(learned?.from)).collect()
 }
 
 /// Who sends what is new to whom.

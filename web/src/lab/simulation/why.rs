@@ -214,6 +214,9 @@ impl<'a> Case<'a> {
         let now = self.sim.now();
         let name = self.name(node);
         match reason {
+            Reason::Forgotten if self.sim.iter().all(|view| view.up) => {
+                return "Nothing: write it again.".into();
+            }
             Reason::Down | Reason::Forgotten if self.sources().next().is_none() => {
                 return "Nobody can send it, unless a crashed node still has it and restarts with its data. Otherwise write it again.".into();
             }

@@ -129,6 +129,9 @@ fn the_way_of_a_write_outlasts_its_writer() {
     let before = crate::lab::simulation::look_views::shown(&played.sim, &look);
     played.act(Act::Crash { node: 0 });
     assert_eq!(crate::lab::simulation::look_views::shown(&played.sim, &look), before);
+    played.act(Act::Restart { node: 0, data: false, moved: false });
+    played.run(5_000);
+    assert_eq!(crate::lab::simulation::look_views::shown(&played.sim, &look), before);
 }
 
 #[test]

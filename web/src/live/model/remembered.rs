@@ -155,8 +155,13 @@ fn complete<'a>(
 }
 
 fn is_same(a: &IncidentView, b: &IncidentView) -> bool {
-    let is_before =
-        |a: &IncidentView, b: &IncidentView| a.until_us.is_some_and(|us| us + APART_US < b.since_us);
+    let is_before = |a: &IncidentView, b: &IncidentView| {
+        // With its node's restart a service's incident ends for all witnesses, and the next may begin at once.
+        let is_cut_short = a.service.is_some() && a.then.as_deref() == Some("restarted") && b.began_earlier;
+        a.until_us.is_some_and(|us| {
+            us + APART_US < b.since_us || (is_cut_short && us < b.since_us + FIRST_CHECK_US)
+        })
+    };
     // A suspicion that passed here is not the outage that another one saw.
     let is_lesser = a.state == "suspect" && a.until_us.is_some() && b.state == "down";
     let is_goodbye = |it: &IncidentView| it.state == "left";
@@ -400,6 +405,19 @@ mod tests {
         let remembered = Remembered { incidents: [a, b, None], ..Remembered::default() };
         let said: Vec<_> = remembered.troubles().iter().map(|it| it.sentence(60_000_000)).collect();
         assert_eq!(said, ["db on c has been down for 50 s (refused)"]);
+    }
+
+    #[test]
+    fn an_outage_before_a_restart_does_not_take_the_place_of_the_one_after_it() {
+        let db = |since_s, until_s, then: &str| IncidentView {
+            service: Some("db".into()),
+            began_earlier: since_s > 26,
+            then: Some(then.into()),
+            ..down("c", since_s, Some(until_s), "")
+        };
+        let before = IncidentView { until_us: Some(30_100_000), ..db(26, 30, "restarted") };
+        let [c, a] = [db(30, 54, "up"), before].map(|told| Some(Rc::new(vec![told])));
+        assert_eq!(Remembered { incidents: [c, a, None], ..Remembered::default() }.troubles().len(), 2);
     }
 
     #[test]

@@ -108,7 +108,8 @@ pub(in crate::live) fn contact(row: &MemberRow) -> String {
     match row.unanswered_ms {
         _ if row.is_self => "this view".to_owned(),
         Some(unanswered_ms) => format!("silent for {}", age(unanswered_ms)),
-        None if row.is_linked => "linked".to_owned(),
+        None if row.is_linked && row.health.is_active() => "linked".to_owned(),
+        None if row.is_linked => "link still open".to_owned(),
         None => "not linked".to_owned(),
     }
 }

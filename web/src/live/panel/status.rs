@@ -30,12 +30,13 @@ pub(in crate::live) fn is_wanted(phase: &Phase) -> bool {
     *phase != Phase::Idle
 }
 
-/// The members that can be looked through, by name: those with an address that are not known to be gone.
-pub(in crate::live) fn reachable_members(view: &View) -> Vec<(NodeId, AttrValue)> {
-    let reachable = view.members.values().filter(|member| member.view.status.is_active());
-    reachable
-        .filter_map(|member| Some((member.view.id.clone(), member.view.address.clone()?.into())))
-        .collect()
+/// The members that have an address and such a status, by name.
+pub(in crate::live) fn addressed_members(
+    view: &View,
+    is_wanted: fn(Status) -> bool,
+) -> Vec<(NodeId, AttrValue)> {
+    let wanted = view.members.values().filter(|member| is_wanted(member.view.status));
+    wanted.filter_map(|member| Some((member.view.id.clone(), member.view.address.clone()?.into()))).collect()
 }
 
 /// The bar at the top: LIVE, through whom, how old, how it stands; controls at its right end. Of a moment of the past that
@@ -182,7 +183,6 @@ fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
 mod tests {
     use super::*;
     use crate::live::fixtures::{member, own, reported, snapshot, status};
-    use rumormill_core::Status;
 
     #[test]
     fn all_is_well_only_where_nobody_is_suspected_or_down() {

@@ -49,8 +49,8 @@ pub(in crate::live) struct Draft {
     verb: Verb,
     key: String,
     content: String,
-    /// What stood there when somebody began to edit it, or wrote it from here.
-    stood: Option<Json>,
+    /// What stood there when somebody began to edit it, or wrote it from here; and whether that expires.
+    stood: Option<(Json, bool)>,
     /// How long that had left.
     stood_ms: Option<u64>,
     /// Empty for a value that stays; none for one that expires when the present one does.
@@ -68,14 +68,14 @@ impl Draft {
         }
         let values = if entry.kind == Kind::MultiValue { parts(&entry.value) } else { Vec::new() };
         let value = values.first().unwrap_or(&entry.value);
-        let (content, stood) = (indented(value).unwrap_or_else(|| typed(value)), Some(entry.value.clone()));
+        let (content, stood) = (indented(value).unwrap_or_else(|| typed(value)), Some(standing(entry)));
         Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ..Self::default() }
     }
 
     /// Another key is typed: its editing begins now.
     fn name(&mut self, key: String, view: &View) {
         (self.key, self.stood_ms, self.ttl_s) = (key, None, None);
-        self.stood = view.register(&self.meant_key(view)).map(|entry| entry.value.clone());
+        self.stood = view.register(&self.meant_key(view)).map(standing);
     }
 
     fn has_lines(&self) -> bool {
@@ -140,18 +140,21 @@ impl Draft {
             return Err("Name a key first, for example config/color.".to_owned());
         }
         let (is_multi_value, slip) = (self.is_multi_value(view), self.slip(view));
+        let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
         let Self { verb, content, stood, .. } = self;
         match verb {
             Verb::Set => {
-                let now = view.register(&key).map(|entry| &entry.value);
+                let now = view.register(&key).map(standing);
                 // A write of this form that is under way, or was refused, does not stand there.
                 let last = view.requests.iter().next().filter(|asked| asked.ask.key() == key);
                 let is_mine = last.is_some_and(|asked| !asked.is_done());
-                if !is_mine && stood.as_ref() != now {
-                    let reads = now.map_or("was deleted or had expired.".to_owned(), |now| {
-                        format!("read {}", shown(now))
-                    });
-                    *stood = now.cloned();
+                if !is_mine && *stood != now {
+                    let reads = match &now {
+                        None => "was deleted or had expired.".to_owned(),
+                        Some((value, true)) => format!("had a time to live, and read {}", shown(value)),
+                        Some((value, false)) => format!("had no time to live, and read {}", shown(value)),
+                    };
+                    *stood = now;
                     return Err(format!(
                         "This key has changed meanwhile. Press Set again to write yours. When you pressed, the key {reads}"
                     ));
@@ -161,10 +164,10 @@ impl Draft {
                     return Err(words);
                 }
                 if is_multi_value {
-                    *stood = Some(value_from(&format!("[{}]", value.0)));
+                    *stood = Some((value_from(&format!("[{}]", value.0)), false));
                     return Ok(Command::Put { key, value });
                 }
-                *stood = Some(value.clone());
+                *stood = Some((value.clone(), expires));
                 Ok(Command::Set { key, value })
             }
             Verb::Insert if content.trim().is_empty() => Err("Type what to put into the set.".to_owned()),
@@ -175,6 +178,10 @@ impl Draft {
             },
         }
     }
+}
+
+fn standing(entry: &EntryView) -> (Json, bool) {
+    (entry.value.clone(), entry.expires_us.is_some())
 }
 
 fn left_ms(entry: &EntryView, now_us: u64) -> Option<u64> {
@@ -409,6 +416,17 @@ mod tests {
         let typed = |text: &str| Draft { ttl_s: Some(text.to_owned()), ..draft.clone() }.ttl_ms(&view, 0);
         assert_eq!(typed(" "), Ok(None));
         assert!(["0", "-1", "soon", "18446744073709551615"].into_iter().all(|text| typed(text).is_err()));
+    }
+
+    #[test]
+    fn a_time_to_live_that_somebody_else_gave_or_took_is_a_change() {
+        let views = [None, Some(90_000_000)].map(|expires_us| EntryView { expires_us, ..entry("k", 1) });
+        for (before, now) in [(0, 1), (1, 0)] {
+            let (mut draft, view) = (Draft::editing(&views[before], 0), holding(views[now].clone()));
+            assert!(draft.ask(&view).is_err_and(|why| why.contains("time to live")));
+            assert!(draft.ask(&view).is_ok(), "now that is known");
+            assert!(draft.ask(&view).is_ok(), "its own write has changed nothing");
+        }
     }
 
     #[test]
