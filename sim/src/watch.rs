@@ -39,8 +39,7 @@ pub struct Watch {
     learned: Vec<Option<Learned>>,
     /// How nodes had learned of it before they lost their data and learned of it again, oldest first.
     earlier: Vec<(u32, Learned)>,
-    /// Since when each node has it without a break.
-    has: Vec<Option<Instant>>,
+    has: Vec<bool>,
     informed: u32,
     hops_max: u32,
 }
@@ -56,9 +55,9 @@ impl Watch {
         let writer = engine.state().writer().clone();
         let sequence = engine.state().sequence();
         let place = engine.state().place(&writer, sequence).cloned();
-        let (mut learned, mut has) = (vec![None; nodes as usize], vec![None; nodes as usize]);
+        let (mut learned, mut has) = (vec![None; nodes as usize], vec![false; nodes as usize]);
         learned[node as usize] = Some(Learned { at: now, hops: 0, from: node, by: None });
-        has[node as usize] = Some(now);
+        has[node as usize] = true;
         let (key, earlier) = (key.into(), Vec::new());
         Self {
             number,
@@ -78,8 +77,7 @@ impl Watch {
 
     /// When and how a node learned of it; none if it does not have it.
     pub fn learned(&self, node: u32) -> Option<Learned> {
-        let at = (*self.has.get(node as usize)?)?;
-        Some(Learned { at, ..self.learned[node as usize]? })
+        self.has.get(node as usize).filter(|has| **has).and_then(|_| self.learned[node as usize])
     }
 
     /// The way on which it came to a node, from the node that wrote it on: each
@@ -87,8 +85,7 @@ impl Watch {
     /// over a node that has lost its data since tells how it had learned.
     pub fn path(&self, node: u32) -> Vec<(u32, Learned)> {
         let mut path = Vec::new();
-        let mut next =
-            self.learned(node).and(self.learned.get(node as usize).copied().flatten().map(|it| (node, it)));
+        let mut next = self.learned(node).map(|learned| (node, learned));
         while let Some((node, learned)) = next {
             path.push((node, learned));
             let earlier = self.earlier.iter().copied().filter(|(sender, _)| *sender == learned.from);
@@ -112,7 +109,7 @@ impl Watch {
 
     /// When it was learned, node by node, in the order of nodes.
     pub fn iter(&self) -> impl Iterator<Item = Option<Learned>> {
-        (0..self.has.len() as u32).map(|node| self.learned(node))
+        self.learned.iter().zip(&self.has).map(|(learned, has)| learned.filter(|_| *has))
     }
 
     /// Has a node seen it, by its own word?
@@ -130,30 +127,30 @@ impl Watch {
         engine: &Engine<Store>,
         now: Instant,
     ) -> bool {
-        if self.has[node as usize].is_some() || !self.is_seen(engine) {
+        if self.has[node as usize] || !self.is_seen(engine) {
             return false;
         }
         let hops = self.learned[from as usize].map_or(0, |learned| learned.hops).saturating_add(1);
         let before = self.learned[node as usize].replace(Learned { at: now, hops, from, by: Some(by) });
         self.earlier.extend(before.map(|before| (node, before)));
-        self.has[node as usize] = Some(now);
+        self.has[node as usize] = true;
         self.informed += 1;
         self.hops_max = self.hops_max.max(hops);
         true
     }
 
-    /// A node is up again, with the data that it had.
+    /// A node is up again, with the data that it had. It learns nothing by that.
     pub(crate) fn recover(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
         if self.is_seen(engine) {
             self.learned[node as usize].get_or_insert(Learned { at: now, hops: 0, from: node, by: None });
-            self.has[node as usize] = Some(now);
+            self.has[node as usize] = true;
             self.informed += 1;
         }
     }
 
     /// A node is not up any more.
     pub(crate) fn forget(&mut self, node: u32) {
-        let had = self.has[node as usize].take().is_some();
+        let had = std::mem::take(&mut self.has[node as usize]);
         self.informed -= u32::from(had);
     }
 }

@@ -18,8 +18,12 @@ fn a_path_leads_from_the_writer_hop_by_hop() {
         within(&mut sim, 20_000, "informed", |sim| sim.informed() == 30);
         // The writer and those who have passed it on lose it, or come back with it.
         for (node, data) in [(4, false), (5, true), (6, false), (0, false), (1, true), (4, false)] {
+            let learned = |sim: &Sim| sim.latest().and_then(|watch| watch.learned(node));
+            let kept = learned(&sim).filter(|_| data);
             apply(&mut sim, Act::Crash { node });
+            run_for(&mut sim, 100);
             apply(&mut sim, Act::Restart { node, data, moved: false });
+            assert_eq!(learned(&sim), kept);
             within(&mut sim, 60_000, "informed again", |sim| sim.informed() == 30);
         }
         let watch = sim.latest().expect("there was a write");
