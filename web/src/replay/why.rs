@@ -122,7 +122,11 @@ fn next(recording: &Recording, write: &Written, node: u32, reason: Reason) -> St
             format!("The key “{}” changes at {}: {from} sends it.", write.key.as_str(), seconds(at_us))
         }
         Some((at_us, None)) => {
-            format!("The key “{}” changes at {}: it writes there itself.", write.key.as_str(), seconds(at_us))
+            format!(
+                "The key “{}” changes at {}: written there, or expired.",
+                write.key.as_str(),
+                seconds(at_us)
+            )
         }
         None if ahead.len() > AHEAD_MAX => format!("Nothing in the next {AHEAD_MAX} events."),
         None => "Nothing up to the end of the recording.".into(),

@@ -287,7 +287,7 @@ fn node_event(who: &str, event: &Event) -> String {
         Event::Changed { key, from: Some(from), .. } => {
             format!("{who} learned of a change to “{key}” from {from}")
         }
-        Event::Changed { key, from: None, .. } => format!("{who} changed “{key}”"),
+        Event::Changed { key, from: None, .. } => format!("{who} changed “{key}”, or let it expire"),
         Event::NameTaken { kept: true, .. } => {
             format!("{who} found its name in use by a later node, and keeps it")
         }

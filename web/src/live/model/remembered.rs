@@ -136,13 +136,15 @@ fn complete<'a>(
     let is_better = match ours.until_us.zip(other.until_us) {
         None => is_earlier && lasts(other),
         Some((ours_us, other_us)) => {
+            // Whoever never missed a member knows only that it has restarted.
+            let missed_it = ours_us == ours.since_us && ours.then == other.then && other.since_us < other_us;
             let saw_more = is_earlier && other_us + APART_US >= ours_us;
             // Nobody can hear that a service has changed before it has: who hears it much later was frozen or cut off.
             let heard_sooner = other.service.is_some()
                 && other.then.as_deref() != Some(GONE)
                 && other.since_us <= ours.since_us + APART_US
                 && other_us + APART_US < ours_us;
-            other_us > ours.since_us && (saw_more || heard_sooner)
+            missed_it || (other_us > ours.since_us && (saw_more || heard_sooner))
         }
     };
     let mut lesser = other.clone();
@@ -163,7 +165,9 @@ fn is_same(a: &IncidentView, b: &IncidentView) -> bool {
         })
     };
     // A suspicion that passed here is not the outage that another one saw.
-    let is_lesser = a.state == "suspect" && a.until_us.is_some() && b.state == "down";
+    let is_lesser = a.state == "suspect"
+        && a.then.as_deref().is_some_and(|then| then != "restarted")
+        && b.state == "down";
     let is_goodbye = |it: &IncidentView| it.state == "left";
     (&a.node, &a.service, is_goodbye(a)) == (&b.node, &b.service, is_goodbye(b))
         && !is_lesser
@@ -263,7 +267,7 @@ impl Trouble<'_> {
             (_, Some("restarted")) if service.is_some() => format!("{saw}, until {node} had restarted"),
             (_, Some("restarted")) if *until_us == Some(*since_us) => format!("{who} restarted"),
             (_, Some("restarted")) => format!("{saw}, then {it} had restarted"),
-            (_, Some(GONE)) => format!("{saw}, until it counted {node} as gone"),
+            (_, Some(GONE)) => format!("{who}: {state}{why} when {witness} lost touch with {node}"),
             (_, Some("left")) => format!("{saw}, then {it} had left or been given up"),
             (_, Some(then)) => format!("{saw}, then {then}"),
         }
@@ -418,6 +422,33 @@ mod tests {
         let before = IncidentView { until_us: Some(30_100_000), ..db(26, 30, "restarted") };
         let [c, a] = [db(30, 54, "up"), before].map(|told| Some(Rc::new(vec![told])));
         assert_eq!(Remembered { incidents: [c, a, None], ..Remembered::default() }.troubles().len(), 2);
+    }
+
+    #[test]
+    fn a_restart_is_one_line_also_if_one_witness_never_missed_the_member() {
+        let seen = [
+            IncidentView { state: "suspect".into(), ..down("e", 36, Some(37), "") },
+            down("e", 38, Some(38), ""),
+        ];
+        for (first, missed_by) in [(0, "a"), (1, "b")] {
+            let [a, b] = [first, 1 - first].map(|at| Some(Rc::new(vec![seen[at].clone()])));
+            let witnesses = [Some(id("a")), Some(id("b")), None];
+            let remembered = Remembered { incidents: [a, b, None], witnesses, ..Remembered::default() };
+            let said: Vec<_> = remembered.troubles().iter().map(|it| it.sentence(0)).collect();
+            assert_eq!(said, [format!("{missed_by} suspected e for 1.0 s, then it had restarted")]);
+        }
+    }
+
+    #[test]
+    fn how_long_a_service_was_down_is_not_known_to_who_lost_its_node() {
+        let db = IncidentView {
+            service: Some("db".into()),
+            then: Some(GONE.into()),
+            ..down("c", 10, Some(46), "")
+        };
+        let remembered =
+            Remembered { incidents: [Some(Rc::new(vec![db])), None, None], ..Remembered::default() };
+        assert_eq!(remembered.troubles()[0].sentence(0), "db on c: down when a member lost touch with c");
     }
 
     #[test]

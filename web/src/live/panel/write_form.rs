@@ -141,6 +141,7 @@ impl Draft {
         }
         let (is_multi_value, slip) = (self.is_multi_value(view), self.slip(view));
         let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
+        self.stood_ms.take_if(|_| !expires);
         let Self { verb, content, stood, .. } = self;
         match verb {
             Verb::Set => {
@@ -426,6 +427,7 @@ mod tests {
             assert!(draft.ask(&view).is_err_and(|why| why.contains("time to live")));
             assert!(draft.ask(&view).is_ok(), "now that is known");
             assert!(draft.ask(&view).is_ok(), "its own write has changed nothing");
+            assert_eq!(draft.ttl_ms(&View::default(), 0), Ok(None), "after a delete none comes back");
         }
     }
 
