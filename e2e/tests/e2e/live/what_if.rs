@@ -33,7 +33,7 @@ async fn a_live_cluster_is_taken_into_the_lab_and_labelled_a_model() {
     let words = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
     assert!(words.starts_with("A model, not a prediction."), "{words}");
     assert!(
-        words.contains("4 members (1 of them down")
+        words.contains("4 members (1 of them down, and crashed here once it plays)")
             && words.contains("2 entries")
             && words.contains("round trips"),
         "{words}"

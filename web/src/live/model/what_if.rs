@@ -268,7 +268,12 @@ mod tests {
             ]
         );
         let words = model.model_of.unwrap_or_default();
-        for part in ["of 3 round trips", "Left out: 1 entry", "3 members (1 of them down", "4 entries"] {
+        for part in [
+            "of 3 round trips",
+            "Left out: 1 entry",
+            "3 members (1 of them down, and crashed here once it plays)",
+            "4 entries",
+        ] {
             assert!(words.contains(part), "{part}: {words}");
         }
     }
