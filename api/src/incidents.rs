@@ -1,6 +1,6 @@
 //! What went wrong with members and services, as a node remembers it.
 
-use rumormill_core::NodeId;
+use rumormill_core::{Generation, NodeId};
 use serde::{Deserialize, Serialize};
 
 /// `GET incidents`: the latest ones since the node started, oldest first.
@@ -18,6 +18,9 @@ pub struct IncidentView {
     /// The member.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
+    /// The run of the member in which it began.
+    #[cfg_attr(feature = "openapi", schema(value_type = u64))]
+    pub generation: Generation,
     /// Its service; none where the member itself is meant.
     pub service: Option<String>,
     /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service.

@@ -14,10 +14,10 @@ const CAUSE_WITHIN: Duration = Duration::from_secs(10);
 /// How a service stands that its node names no longer.
 const WITHDRAWN: &str = "withdrawn";
 
-/// The incidents that one node has seen, oldest first, each with the run of its member.
+/// The incidents that one node has seen, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
-    kept: Vec<(IncidentView, Generation)>,
+    kept: Vec<IncidentView>,
     /// The runs of the members that are in no trouble.
     runs: BTreeMap<NodeId, Generation>,
     /// The services whose health is known. Of any other, trouble may have begun before this node heard of it.
@@ -85,24 +85,24 @@ impl Incidents {
 
     /// All that are kept.
     pub(crate) fn list(&self) -> IncidentList {
-        IncidentList { incidents: self.kept.iter().map(|(incident, _)| incident.clone()).collect() }
+        IncidentList { incidents: self.kept.clone() }
     }
 
-    fn open(&mut self, (node, service): (&NodeId, Option<&str>)) -> Option<&mut (IncidentView, Generation)> {
+    fn open(&mut self, (node, service): (&NodeId, Option<&str>)) -> Option<&mut IncidentView> {
         self.kept
             .iter_mut()
             .rev()
-            .find(|(it, _)| it.until_us.is_none() && it.node == *node && it.service.as_deref() == service)
+            .find(|it| it.until_us.is_none() && it.node == *node && it.service.as_deref() == service)
     }
 
     fn note_began_earlier(&mut self, subject: (&NodeId, Option<&str>)) {
-        if let Some((incident, _)) = self.open(subject) {
+        if let Some(incident) = self.open(subject) {
             incident.began_earlier = true;
         }
     }
 
     fn explain(&mut self, subject: (&NodeId, Option<&str>), reason: &str) {
-        if let Some((incident, _)) = self.open(subject).filter(|(it, _)| it.state != Status::Left.as_str()) {
+        if let Some(incident) = self.open(subject).filter(|it| it.state != Status::Left.as_str()) {
             reason.clone_into(&mut incident.reason);
         }
     }
@@ -118,7 +118,7 @@ impl Incidents {
     ) {
         let (node, service) = subject;
         let generation = members.member(node).map(|member| member.generation).unwrap_or_default();
-        if let Some((open, run)) = self.open(subject) {
+        if let Some(open) = self.open(subject) {
             // A suspicion that comes true is one incident.
             if open.state == state
                 || (state == Status::Down.as_str() && open.state == Status::Suspect.as_str())
@@ -126,7 +126,7 @@ impl Incidents {
                 return state.clone_into(&mut open.state);
             }
             // A node that starts again has no services until it has published them.
-            let is_restart = *run != generation && (service.is_none() || state == WITHDRAWN);
+            let is_restart = open.generation != generation && (service.is_none() || state == WITHDRAWN);
             let then = if is_restart { "restarted" } else { state };
             (open.until_us, open.then) = (Some(now.as_micros()), Some(then.to_owned()));
         }
@@ -143,10 +143,11 @@ impl Incidents {
         now: Instant,
     ) {
         if self.kept.len() == KEPT_MAX {
-            self.kept.remove(self.kept.iter().position(|(it, _)| it.until_us.is_some()).unwrap_or(0));
+            self.kept.remove(self.kept.iter().position(|it| it.until_us.is_some()).unwrap_or(0));
         }
-        let incident = IncidentView {
+        self.kept.push(IncidentView {
             node: node.clone(),
+            generation,
             service: service.map(str::to_owned),
             state: state.to_owned(),
             reason: String::new(),
@@ -154,8 +155,7 @@ impl Incidents {
             began_earlier: false,
             until_us: None,
             then: None,
-        };
-        self.kept.push((incident, generation));
+        });
     }
 }
 
@@ -216,6 +216,15 @@ mod tests {
         check(&[(1, Alive), (1, Alive), (2, Alive)], &["down () 2..2 restarted"]);
         check(&[(1, Alive), (1, Suspect), (1, Left)], &["suspect (refused) 1..2 left", "left () <2.."]);
         check(&[(1, Down), (1, Left)], &["down (refused) <0..1 left"]);
+    }
+
+    #[test]
+    fn a_restart_belongs_to_the_run_that_it_ends() {
+        let mut incidents = Incidents::default();
+        let course = [(1, Status::Alive), (2, Status::Alive), (2, Status::Suspect), (3, Status::Alive)];
+        play(&mut incidents, "c", &course);
+        let runs: Vec<_> = incidents.list().incidents.iter().map(|it| it.generation.0).collect();
+        assert_eq!(runs, [1, 2]);
     }
 
     #[test]

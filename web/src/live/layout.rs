@@ -2,7 +2,6 @@
 //! control does is the place's business.
 
 use super::member::MemberRow;
-use super::model::remembered;
 use super::model::state::View;
 use super::msg::{Beside, Msg};
 use super::panel::configure::Configure;
@@ -16,7 +15,6 @@ use super::place::{AGE_EVERY_MS, Live};
 use crate::route::{Place, Route};
 use crate::share::dialog as share;
 use crate::ui::{self, Button, ButtonKind, Empty, IconName, Panel, way};
-use rumormill_core::Health;
 use yew::prelude::*;
 
 impl Live {
@@ -54,8 +52,11 @@ impl Live {
         let on_ask = link.callback(Msg::Command);
         let deselect = ui::back("live-deselect", link.callback(|()| Msg::Select(None)));
         let ages_ms = model.now_ms() / AGE_EVERY_MS * AGE_EVERY_MS;
-        let can_write =
-            if self.writes_as_tab { self.tab.is_member() } else { self.session.connection().is_live() };
+        let can_write = if self.writes_as_tab {
+            self.tab.is_member()
+        } else {
+            self.session.connection().is_live() && !view.is_read_only
+        };
         html! {
             <>
                 <div class={classes!("lab-body", "live-body", is_stale.then_some("is-stale"), self.is_list().then_some("is-list"))}
@@ -95,7 +96,7 @@ impl Live {
     fn own_tab(&self, ctx: &Context<Self>, view: &View) -> Html {
         let link = ctx.link();
         let row = MemberRow {
-            can_join: view.is_current(),
+            can_join: view.is_current() && !view.is_read_only,
             node_store: view.status.as_ref().map(|status| status.store.hash.clone()),
             writes_as_tab: self.writes_as_tab,
             on_join: link.callback(|()| Msg::Join),
@@ -110,14 +111,12 @@ impl Live {
         let link = ctx.link();
         let beside = |what| link.callback(move |_: MouseEvent| Msg::Beside(what));
         let around = &self.shown_model().view.borrow().around;
-        let open = around.remembered.troubles().iter().filter(|it| remembered::is_open(it.first())).count();
-        let failing =
-            around.services.iter().flat_map(|all| all.iter()).filter(|it| it.health != Health::Up).count();
+        let open = around.remembered.troubles.iter().filter(|it| it.is_open()).count();
         html! {
             <nav class="ways live-ways" aria-label="More">
                 { way(marked("What happened", open, "ongoing"), "live-open-events", beside(Beside::Events)) }
                 { way("Members", "live-open-members", beside(Beside::Members)) }
-                { way(marked("Services", failing, "not up"), "live-open-services", beside(Beside::Services)) }
+                { way(marked("Services", around.services_not_up(), "not up"), "live-open-services", beside(Beside::Services)) }
                 { way("How it spread", "live-open-spread", beside(Beside::Spread)) }
                 { way("Traffic", "live-open-traffic", beside(Beside::Traffic)) }
                 { way(if self.writes_as_tab { "You write as this tab" } else { "Join from here" }, "live-open-tab", beside(Beside::Tab)) }

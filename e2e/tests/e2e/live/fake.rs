@@ -135,7 +135,8 @@ async fn speak(
     let mut at_us = FIRST_SECOND * 1_000_000;
     let (status, members) =
         (Box::new(figures(&manner, 0)), vec![member("fake", true), member("other", false)]);
-    let snapshot = ServerMessage::Snapshot { at_us, status, members, entries: vec![entry(0)], badge: None };
+    let badge = Some("tab.proof".to_owned());
+    let snapshot = ServerMessage::Snapshot { at_us, status, members, entries: vec![entry(0)], badge };
     socket.send(text(&snapshot)).await?;
     if let Some(frame) = manner.frame {
         socket.send(frame).await?;

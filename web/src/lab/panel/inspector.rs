@@ -168,7 +168,7 @@ fn news(detail: &Detail, view: &View) -> String {
             format!("Learned the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
         }
         (None, Some(_)) if detail.inside.is_some() => "Does not have the write yet.".to_owned(),
-        (None, Some(_)) => "Does not have the write.".to_owned(),
+        (None, Some(_)) => "While it does not run, it counts as lacking the write.".to_owned(),
         (_, None) => format!("{}.", no_write(recorded)),
     }
 }

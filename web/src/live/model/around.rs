@@ -16,7 +16,7 @@ use rumormill_api::{
     IncidentList, MemberList, MinuteList, PastView, PeerQuery, SeenView, ServiceList, ServiceView, StatusView,
 };
 use rumormill_core::ordered::{Map, Set};
-use rumormill_core::{NodeId, Status, TraceRecord};
+use rumormill_core::{Health, NodeId, Status, TraceRecord};
 use serde_json::Value;
 use std::rc::Rc;
 
@@ -185,6 +185,11 @@ impl Around {
         self.ask_due(due, own, now_ms)
     }
 
+    /// How many services are degraded or down.
+    pub fn services_not_up(&self) -> usize {
+        self.services.iter().flat_map(|all| all.iter()).filter(|it| it.health != Health::Up).count()
+    }
+
     /// What is to be asked now of what nodes remember.
     pub fn due_remembered(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
         let Some(status) = &view.status else { return Vec::new() };
@@ -323,10 +328,8 @@ impl Around {
                 }
             }
             Question::Incidents(source, member) => {
-                let told = &mut self.remembered.incidents[source as usize];
                 if let Ok(IncidentList { incidents }) = read(value) {
-                    *told = Some(shared(told.as_ref(), incidents));
-                    self.remembered.witnesses[source as usize] = Some(member);
+                    self.remembered.note_incidents(source, member, incidents);
                 }
             }
             Question::Minutes(source, member) => {

@@ -69,6 +69,8 @@ pub struct View {
     /// What other members say.
     pub around: Around,
     pub revisions: Revisions,
+    /// Does the node let this page only read? To any other it gives a badge.
+    pub is_read_only: bool,
     /// The observed node's clock when its store was first told to be as it is now.
     pub moved_us: u64,
     /// The page's clock then.
@@ -114,8 +116,9 @@ impl View {
     pub fn apply(&mut self, notice: ServerMessage, now_ms: u64) -> Applied {
         let mut news = Applied::default();
         match notice {
-            ServerMessage::Snapshot { at_us, status, members, entries, .. } => {
+            ServerMessage::Snapshot { at_us, status, members, entries, badge } => {
                 self.begin(&status, now_ms);
+                self.is_read_only = badge.is_none();
                 // What changed while nobody watched has no time of its own.
                 self.around.moved(None, now_ms);
                 self.members = Rc::default();

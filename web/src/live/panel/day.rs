@@ -3,8 +3,8 @@
 
 use crate::format::{bytes, counted, when};
 use crate::live::course::{self, curve};
-use crate::live::model::remembered::Trouble;
 use crate::live::model::time::percent;
+use crate::live::model::troubles::Trouble;
 use crate::live::session::Model;
 use crate::ui::time_bar::{mark, slider};
 use rumormill_api::MinuteView;
@@ -38,7 +38,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
         Some((node, minute)) => sentence(node, minute, now_us),
         None => format!("No minute around {} is remembered.", when(at_us, now_us)),
     };
-    let troubles = view.around.remembered.troubles();
+    let troubles = &view.around.remembered.troubles;
     // A step of the slider may be several minutes under a finger.
     let reach_us = MINUTE_US.max(steps * MINUTE_US / 200);
     let near = troubles.iter().filter(|it| it.first().since_us.abs_diff(at_us) <= reach_us);

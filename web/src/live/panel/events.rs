@@ -6,7 +6,7 @@ use crate::live::model::feed::{Feed, LINES_MAX, Line, What};
 use crate::live::model::message::Message;
 use crate::live::model::state::View;
 use crate::live::model::time::Turn;
-use crate::live::model::{remembered, words};
+use crate::live::model::words;
 use crate::live::msg::Msg;
 use crate::live::panel::message_panel::message;
 use crate::live::place::Live;
@@ -101,15 +101,15 @@ fn warnings(view: &View, behind: Option<u64>) -> Html {
 /// What went wrong, a line each, as far back as nodes remember.
 fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     let remembered = &view.around.remembered;
-    let (Some(status), Some(_)) = (&view.status, &remembered.incidents[0]) else { return Html::default() };
+    let mut witnesses: Vec<&str> = remembered.witnesses().map(NodeId::as_str).collect();
+    witnesses.dedup();
+    let (Some(status), false) = (&view.status, witnesses.is_empty()) else { return Html::default() };
     // What a node said that is silent does not go on by itself.
     let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };
-    let all = remembered.troubles();
-    let mut witnesses: Vec<&str> = remembered.witnesses.iter().flatten().map(NodeId::as_str).collect();
-    witnesses.dedup();
+    let all = &remembered.troubles;
     let lines = all.iter().zip(0..).filter_map(|(trouble, key)| {
         let (time, text) = (when(trouble.first().since_us, now_us), trouble.sentence(now_us));
-        let kind = if remembered::is_open(trouble.first()) { "ongoing" } else { "over" };
+        let kind = if trouble.is_open() { "ongoing" } else { "over" };
         filter.finds(&text).then(|| row(key, kind, time, text, None))
     });
     html! {

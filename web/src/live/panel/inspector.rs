@@ -70,11 +70,11 @@ fn trouble(row: &MemberRow, view: &View) -> Html {
         _ => return Html::default(),
     };
     let incident = view.around.remembered.of_member(&row.id);
-    let since = incident.as_ref().map(|(incident, witness)| {
+    let since = incident.map(|(incident, witness)| {
         // It counts from the suspicion, and others may have heard it since.
-        let what = match witness.filter(|_| row.health != Health::Left) {
-            Some(witness) => format!(", missed by {}", words::short(witness)),
-            None => String::new(),
+        let what = match row.health {
+            Health::Left => String::new(),
+            _ => format!(", missed by {}", words::short(witness)),
         };
         let at_least = if incident.began_earlier { " at least" } else { "" };
         format!("{what}{at_least} since {}", when(incident.since_us, view.told_at().0))

@@ -235,8 +235,8 @@ impl SpreadPanel {
                 None => "a guess".to_owned(),
             };
             format!(
-                "Predicted for {} nodes, {}, fanout {}, a round every {} ms, messages under way for {} ms ({travels}).",
-                setup.text(Field::Nodes),
+                "Predicted for {}, {}, fanout {}, a round every {} ms, messages under way for {} ms ({travels}).",
+                counted(setup.text(Field::Nodes).parse().unwrap_or_default(), "node", "nodes"),
                 setup.strategy.as_str(),
                 setup.text(Field::Fanout),
                 setup.text(Field::Interval),

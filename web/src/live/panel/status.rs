@@ -139,7 +139,7 @@ fn chip(connection: &Connection, view: &View, rows: &[MemberRow], now_ms: u64) -
         }
         Phase::Live { .. } => match connection.late_ms(now_ms) {
             Some(late_ms) => (format!("Live, but silent for {}", age(late_ms)).into(), Tone::Warn),
-            None => live_chip(rows),
+            None => live_chip(rows, view.around.services_not_up()),
         },
     }
 }
@@ -158,8 +158,11 @@ fn unwell(rows: &[MemberRow]) -> String {
     unwell
 }
 
-fn live_chip(rows: &[MemberRow]) -> (AttrValue, Tone) {
-    let unwell = unwell(rows);
+fn live_chip(rows: &[MemberRow], services_not_up: usize) -> (AttrValue, Tone) {
+    let mut unwell = unwell(rows);
+    if services_not_up > 0 {
+        unwell += &format!(", {} not up", counted(services_not_up, "service", "services"));
+    }
     let tone = |good| if unwell.is_empty() { good } else { Tone::Warn };
     // They are asked each second: until then nobody can say how many have a write.
     let is_in_time = |row: &MemberRow| match row.knowledge {
@@ -185,17 +188,18 @@ mod tests {
     use crate::live::fixtures::{member, own, reported, snapshot, status};
 
     #[test]
-    fn all_is_well_only_where_nobody_is_suspected_or_down() {
-        let chip = |others: &[Status]| {
+    fn all_is_well_only_where_no_member_and_no_service_is_in_trouble() {
+        let chip = |others: &[Status], services_not_up| {
             let mut members = vec![own("a"), reported("b", 5, 0)];
             members.extend(["c", "d"].iter().zip(others).map(|(name, status)| member(name, *status)));
             let mut view = View::default();
             view.apply(snapshot(10_000_000, status("a", 5), members), 1_000);
-            live_chip(&knowledge::rows(&view, 1_000))
+            live_chip(&knowledge::rows(&view, 1_000), services_not_up)
         };
-        assert_eq!(chip(&[]), ("Live · all 2 in sync".into(), Tone::Good));
-        assert_eq!(chip(&[Status::Down]), ("Live · all 2 in sync, c is down".into(), Tone::Warn));
-        let (words, tone) = chip(&[Status::Suspect, Status::Down]);
+        assert_eq!(chip(&[], 0), ("Live · all 2 in sync".into(), Tone::Good));
+        assert_eq!(chip(&[], 1), ("Live · all 2 in sync, 1 service not up".into(), Tone::Warn));
+        assert_eq!(chip(&[Status::Down], 0), ("Live · all 2 in sync, c is down".into(), Tone::Warn));
+        let (words, tone) = chip(&[Status::Suspect, Status::Down], 0);
         assert!(words.ends_with(", c is suspected, d is down") && tone == Tone::Warn, "{words}");
     }
 
@@ -206,7 +210,7 @@ mod tests {
         let mut rows = knowledge::rows(&view, 1_000);
         let said = |rows: &mut [MemberRow], knowledge| {
             rows.iter_mut().filter(|row| !row.is_self).for_each(|row| row.knowledge = knowledge);
-            live_chip(rows).0
+            live_chip(rows, 0).0
         };
         assert_eq!(
             said(&mut rows, Knowledge::Outdated),

@@ -43,16 +43,19 @@ enum Verb {
     Insert,
 }
 
+/// A value, and whether it expires.
+type Reading = (Json, bool);
+
 /// What is about to be written, as it is typed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::live) struct Draft {
     verb: Verb,
     key: String,
     content: String,
-    /// What stood there when somebody began to edit it, or wrote it from here; and whether that expires.
-    stood: Option<(Json, bool)>,
-    /// How long that had left.
-    stood_ms: Option<u64>,
+    /// What stood there when somebody began to edit it, and then what was sent from here. Anything else is somebody else's.
+    known: Vec<Option<Reading>>,
+    /// How long the value had left when its editing began.
+    first_left_ms: Option<u64>,
     /// Empty for a value that stays; none for one that expires when the present one does.
     ttl_s: Option<String>,
     /// The newest request before the form was last sent: beside an error its receipt would look like success.
@@ -68,14 +71,21 @@ impl Draft {
         }
         let values = if entry.kind == Kind::MultiValue { parts(&entry.value) } else { Vec::new() };
         let value = values.first().unwrap_or(&entry.value);
-        let (content, stood) = (indented(value).unwrap_or_else(|| typed(value)), Some(standing(entry)));
-        Self { verb: Verb::Set, key, content, stood, stood_ms: left_ms(entry, now_us), ..Self::default() }
+        let (content, known) = (indented(value).unwrap_or_else(|| typed(value)), vec![Some(reading(entry))]);
+        Self {
+            verb: Verb::Set,
+            key,
+            content,
+            known,
+            first_left_ms: left_ms(entry, now_us),
+            ..Self::default()
+        }
     }
 
     /// Another key is typed: its editing begins now.
     fn name(&mut self, key: String, view: &View) {
-        (self.key, self.stood_ms, self.ttl_s) = (key, None, None);
-        self.stood = view.register(&self.meant_key(view)).map(standing);
+        (self.key, self.first_left_ms, self.ttl_s) = (key, None, None);
+        self.known = vec![view.register(&self.meant_key(view)).map(reading)];
     }
 
     fn has_lines(&self) -> bool {
@@ -117,7 +127,7 @@ impl Draft {
     /// How long the value has left that this would replace. One that expired while it was edited must not stay for ever.
     fn left_ms(&self, view: &View, now_ms: u64) -> Option<u64> {
         view.register(&self.meant_key(view))
-            .map_or(self.stood_ms, |entry| left_ms(entry, view.node_clock_us(now_ms)))
+            .map_or(self.first_left_ms, |entry| left_ms(entry, view.node_clock_us(now_ms)))
             .filter(|_| self.verb == Verb::Set)
     }
 
@@ -141,21 +151,22 @@ impl Draft {
         }
         let (is_multi_value, slip) = (self.is_multi_value(view), self.slip(view));
         let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
-        self.stood_ms.take_if(|_| !expires);
-        let Self { verb, content, stood, .. } = self;
+        self.first_left_ms.take_if(|_| !expires);
+        let Self { verb, content, known, .. } = self;
         match verb {
             Verb::Set => {
-                let now = view.register(&key).map(standing);
-                // A write of this form that is under way, or was refused, does not stand there.
-                let last = view.requests.iter().next().filter(|asked| asked.ask.key() == key);
-                let is_mine = last.is_some_and(|asked| !asked.is_done());
-                if !is_mine && *stood != now {
+                let now = view.register(&key).map(reading);
+                // Until the node has done the last write, an earlier value may still stand there.
+                if view.requests.iter().find(|asked| asked.ask.key() == key).is_none_or(Asked::is_done) {
+                    known.drain(..known.len().saturating_sub(1));
+                }
+                if !known.contains(&now) {
                     let reads = match &now {
                         None => "was deleted or had expired.".to_owned(),
                         Some((value, true)) => format!("had a time to live, and read {}", shown(value)),
                         Some((value, false)) => format!("had no time to live, and read {}", shown(value)),
                     };
-                    *stood = now;
+                    *known = vec![now];
                     return Err(format!(
                         "This key has changed meanwhile. Press Set again to write yours. When you pressed, the key {reads}"
                     ));
@@ -165,10 +176,10 @@ impl Draft {
                     return Err(words);
                 }
                 if is_multi_value {
-                    *stood = Some((value_from(&format!("[{}]", value.0)), false));
+                    known.push(Some((value_from(&format!("[{}]", value.0)), false)));
                     return Ok(Command::Put { key, value });
                 }
-                *stood = Some((value.clone(), expires));
+                known.push(Some((value.clone(), expires)));
                 Ok(Command::Set { key, value })
             }
             Verb::Insert if content.trim().is_empty() => Err("Type what to put into the set.".to_owned()),
@@ -181,7 +192,7 @@ impl Draft {
     }
 }
 
-fn standing(entry: &EntryView) -> (Json, bool) {
+fn reading(entry: &EntryView) -> Reading {
     (entry.value.clone(), entry.expires_us.is_some())
 }
 
@@ -274,7 +285,7 @@ pub(super) fn write_form(
                 <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ words }</p>
             } else {
                 <p class="field-hint" id="live-write-help">
-                    { draft.misfit(&view).or_else(|| draft.slip(&view)).unwrap_or_else(|| help(&draft, can_write, is_multi_value)) }
+                    { draft.misfit(&view).or_else(|| draft.slip(&view)).unwrap_or_else(|| help(&draft, can_write, &view)) }
                     { (has_lines && can_write).then_some(" Enter begins a new line; with Ctrl it sends.") }
                     if may_expire {
                         { " " }<button type="button" class="link-button" data-testid="live-expire"
@@ -283,13 +294,16 @@ pub(super) fn write_form(
                 </p>
             }
             <ul class="fates" data-testid="live-fates">
-                { for fates.filter(|(at, asked)| (*at == 0 && Some(asked.id) != outdated) || matches!(asked.fate, Fate::Pending | Fate::Unknown)).map(|(_, asked)| fate(asked)) }
+                { for fates.filter(|(at, asked)| (*at == 0 && Some(asked.id) != outdated) || matches!(asked.fate, Fate::Pending | Fate::Unknown)).map(|(_, asked)| fate(asked, &view)) }
             </ul>
         </form>
     }
 }
 
-fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
+fn help(draft: &Draft, can_write: bool, view: &View) -> String {
+    if view.is_read_only {
+        return "This page was opened with the role read, so it cannot write.".to_owned();
+    }
     if !can_write {
         return "Nothing can be written while there is no connection.".to_owned();
     }
@@ -306,7 +320,9 @@ fn help(draft: &Draft, can_write: bool, is_multi_value: bool) -> String {
             "A value is a text or JSON: 12 and true are JSON, \"12\" is a text.".to_owned()
         }
         Verb::Set if draft.content.is_empty() => "Will be set to an empty text.".to_owned(),
-        Verb::Set if is_multi_value => format!("Will be set to {what}, in place of all values shown."),
+        Verb::Set if draft.is_multi_value(view) => {
+            format!("Will be set to {what}, in place of all values shown.")
+        }
         Verb::Set => format!("Will be set to {what}. The later write wins."),
         Verb::Insert if is_blank => "Type what to put into the set.".to_owned(),
         Verb::Insert => format!("Will be put in as {what}, once."),
@@ -339,7 +355,7 @@ fn isolated(value: &Json) -> Html {
     html! { <bdi dir={direction(value)}>{ in_order(value, &shown(value)) }</bdi> }
 }
 
-fn fate(asked: &Asked) -> Html {
+fn fate(asked: &Asked, view: &View) -> Html {
     // Each keeps its own direction of writing.
     let of = |what: &Json, link: &str, key: &str| html! { <>{ isolated(what) }{ link }{ in_parts(&shown_key(key)) }</> };
     let is = |key: &str, value: &Json, more: &str| {
@@ -371,10 +387,15 @@ fn fate(asked: &Asked) -> Html {
             ("done", format!("done in {took_ms} ms: there was nothing to change"))
         }
         Fate::Refused(reason) => ("refused", format!("refused: {reason}")),
-        Fate::Unknown => (
-            "unknown",
-            "connection lost before the answer: it may or may not be written, now or later".to_owned(),
-        ),
+        Fate::Unknown => {
+            let words = match &asked.ask {
+                Command::Set { key, value } if view.register(key).is_some_and(|now| now.value == *value) => {
+                    "the key reads so now"
+                }
+                _ => "it may or may not be written, now or later",
+            };
+            ("unknown", format!("connection lost before the answer: {words}"))
+        }
     };
     receipt("live-fate", what, state, words.into())
 }
@@ -393,11 +414,17 @@ pub(super) fn receipt(testid: &'static str, what: Html, state: &'static str, wor
 mod tests {
     use super::*;
     use crate::live::fixtures::{entry, status};
-    use rumormill_api::exact::ServerMessage;
+    use rumormill_api::exact::{Reply, ServerMessage};
     use serde_json::json;
 
     fn draft(verb: Verb, key: &str, content: &str) -> Draft {
-        Draft { verb, key: key.to_owned(), content: content.to_owned(), ..Draft::default() }
+        Draft {
+            verb,
+            key: key.to_owned(),
+            content: content.to_owned(),
+            known: vec![None],
+            ..Draft::default()
+        }
     }
 
     fn holding(entry: EntryView) -> View {
@@ -462,7 +489,7 @@ mod tests {
 
     #[test]
     fn what_will_be_written_is_said_once_something_is_typed() {
-        let set = |key: &str, value: &str| help(&draft(Verb::Set, key, value), true, false);
+        let set = |key: &str, value: &str| help(&draft(Verb::Set, key, value), true, &View::default());
         assert!(set("", " ").starts_with("A value is a text or JSON"));
         assert_eq!(set("k", ""), "Will be set to an empty text.");
         assert!(set("k", "1.10").starts_with("Will be set to the number 1.1 "));
@@ -472,7 +499,8 @@ mod tests {
             [true, false]
         );
         assert!(set("", "7").starts_with("Will be set to a JSON number."));
-        let insert = |key: &str, element: &str| help(&draft(Verb::Insert, key, element), true, false);
+        let insert =
+            |key: &str, element: &str| help(&draft(Verb::Insert, key, element), true, &View::default());
         assert!(insert("", "").starts_with("A value is a text or JSON"));
         assert_eq!(insert("k", ""), "Type what to put into the set.");
         assert_eq!(insert("k", "x"), "Will be put in as a text, once.");
@@ -489,6 +517,24 @@ mod tests {
         assert!(add("c", "1.5").is_err());
         assert!(add("c", "").is_err());
         assert!(add("", "1").is_err());
+    }
+
+    #[test]
+    fn after_a_write_that_was_not_done_a_change_is_still_told() {
+        let mine = Draft { content: "2".to_owned(), ..Draft::editing(&entry("k", 1), 0) };
+        for reply in [None, Some(Reply::Refused("too large".to_owned())), Some(Reply::Done(entry("k", 2)))] {
+            let is_told = |now| {
+                let (mut draft, mut view) = (mine.clone(), holding(entry("k", now)));
+                let id = view.requests.ask(draft.ask(&holding(entry("k", 1))).expect("as it was"), 0).id;
+                reply.iter().for_each(|reply| view.requests.answer(id, reply.clone(), 0));
+                draft.ask(&view).is_err()
+            };
+            assert_eq!(
+                [1, 2, 3].map(is_told),
+                [matches!(reply, Some(Reply::Done(_))), false, true],
+                "{reply:?}"
+            );
+        }
     }
 
     #[test]

@@ -1,0 +1,218 @@
+use crate::live::fixtures::id;
+use crate::live::model::incidents::GONE;
+use crate::live::model::remembered::{Remembered, Source};
+use rumormill_api::IncidentView;
+use rumormill_core::Generation;
+
+/// A member is in a state from one second to another, and then in the next. No next one: it lasts.
+fn member(node: &str, state: &str, (since_s, until_s): (u64, u64), then: &str) -> IncidentView {
+    IncidentView {
+        node: id(node),
+        generation: Generation(1),
+        service: None,
+        state: state.into(),
+        reason: String::new(),
+        since_us: since_s * 1_000_000,
+        began_earlier: false,
+        until_us: (!then.is_empty()).then_some(until_s * 1_000_000),
+        then: (!then.is_empty()).then(|| then.into()),
+    }
+}
+
+fn down(node: &str, span: (u64, u64), then: &str) -> IncidentView {
+    member(node, "down", span, then)
+}
+
+/// The service `db` on `c` is down.
+fn db(span: (u64, u64), then: &str) -> IncidentView {
+    IncidentView { service: Some("db".into()), ..down("c", span, then) }
+}
+
+fn late(incident: IncidentView) -> IncidentView {
+    IncidentView { began_earlier: true, ..incident }
+}
+
+/// What `a`, which is observed, and `b` and `w` remember.
+fn told_by(testimonies: &[&[IncidentView]]) -> Remembered {
+    let mut remembered = Remembered::default();
+    let sources = [(Source::Observed, "a"), (Source::Oldest, "b"), (Source::SecondOldest, "w")];
+    for ((source, witness), incidents) in sources.into_iter().zip(testimonies) {
+        remembered.note_incidents(source, id(witness), incidents.to_vec());
+    }
+    remembered
+}
+
+/// The lines after one minute.
+#[track_caller]
+fn check(testimonies: &[&[IncidentView]], expected: &[&str]) {
+    let said: Vec<_> = told_by(testimonies).troubles.iter().map(|it| it.sentence(60_000_000)).collect();
+    assert_eq!(said, expected);
+}
+
+/// Records of `c` or of its service, of two runs, with every kind of begin and end.
+fn records() -> Vec<IncidentView> {
+    let mut records = Vec::new();
+    for span in [(0, 8), (2, 30), (20, 29), (29, 31), (40, 40), (45, 58)] {
+        records.extend(["", "up", "restarted", GONE].map(|then| db(span, then)));
+        for state in ["suspect", "down", "left"] {
+            records.extend(["", "alive", "restarted"].map(|then| member("c", state, span, then)));
+        }
+    }
+    let next_run = |it: &IncidentView| IncidentView { generation: Generation(2), ..it.clone() };
+    let others = records.iter().flat_map(|it| [late(it.clone()), next_run(it)]);
+    let is_start = |it: &IncidentView| it.service.is_some() && it.until_us == Some(it.since_us);
+    others.chain(records.clone()).filter(|it| !is_start(it)).collect()
+}
+
+#[test]
+fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
+    let records = records();
+    for pair @ [ours, theirs] in records.iter().flat_map(|a| records.iter().map(move |b| [a, b])) {
+        let remembered = told_by(&pair.map(std::slice::from_ref));
+        let shown: Vec<&IncidentView> = remembered.troubles.iter().flat_map(|it| &it.incidents).collect();
+        for trouble in remembered.troubles.iter() {
+            assert_eq!(trouble.first(), pair[usize::from(trouble.witness == id("b"))], "{pair:?}");
+        }
+        let lasting: Vec<_> = shown.iter().filter(|it| it.then.is_none()).map(|it| &it.state).collect();
+        assert_eq!(lasting, Vec::from_iter(ours.then.is_none().then_some(&ours.state)), "{pair:?}");
+        let is_same_run = (ours.generation, &ours.service) == (theirs.generation, &theirs.service);
+        let is_one_end = pair.iter().all(|it| it.then.as_deref() == Some("restarted"))
+            && (ours.state == "left") == (theirs.state == "left");
+        let is_before = |a: &IncidentView, b: &IncidentView| {
+            a.until_us.is_some_and(|until_us| until_us + 5_000_000 < b.since_us)
+        };
+        if ours == theirs || (is_same_run && is_one_end) {
+            assert_eq!(shown.len(), 1, "told twice: {pair:?}");
+        } else if theirs.then.is_some()
+            && (!is_same_run || is_before(ours, theirs) || is_before(theirs, ours))
+        {
+            assert_eq!(shown.len(), 2, "lost: {pair:?}");
+        }
+    }
+}
+
+#[test]
+fn after_a_cut_each_side_says_whom_it_could_not_reach() {
+    let [a, b] = ["a", "b"].map(|node| [down(node, (10, 30), "alive")]);
+    check(
+        &[&b, &a, &b],
+        &[
+            "b could not reach a for 20 s: a cut or a freeze",
+            "a could not reach b for 20 s: a cut or a freeze",
+        ],
+    );
+}
+
+#[test]
+fn what_began_and_ended_together_is_one_trouble() {
+    let service = |name: &str, node| IncidentView {
+        service: Some(name.into()),
+        reason: "since 2030-01-01T00:00:10Z: full".into(),
+        ..down(node, (50, 0), "")
+    };
+    let members = [("c", (10, 30)), ("b", (12, 30)), ("d", (11, 50))];
+    let mut told = members.map(|(node, span)| down(node, span, "restarted")).to_vec();
+    told.extend([service("web", "f"), service("web", "e"), service("db", "e")]);
+    let expected = [
+        "db and web on e have been down for 10 s (full)",
+        "web on f has been down for 10 s (full)",
+        "a could not reach d for 39 s, then it had restarted",
+        "a could not reach b and c for 18 s to 20 s, then they had restarted",
+    ];
+    check(&[&told], &expected);
+    assert_eq!(told_by(&[&told]).troubles[3].first().since_us, 10_000_000);
+}
+
+#[test]
+fn who_saw_all_of_an_incident_tells_it() {
+    let c = |span| [down("c", span, "alive")];
+    let cut = |witness, s| format!("{witness} could not reach c for {s} s: a cut or a freeze");
+    check(&[&c((35, 36)), &c((10, 36))], &[&cut("b", 26)]);
+    check(&[&c((12, 36)), &c((10, 36))], &[&cut("a", 24)]);
+    check(&[&c((29, 60)), &c((10, 30))], &[&cut("a", 31), &cut("b", 20)]);
+    check(&[&[member("c", "suspect", (12, 14), "alive")], &c((10, 36))], &[&cut("b", 26)]);
+}
+
+#[test]
+fn a_service_is_up_again_when_the_first_hears_of_it() {
+    check(&[&[db((10, 27), "up")], &[db((10, 13), "up")]], &["b saw db on c down for 3.0 s, then up"]);
+}
+
+#[test]
+fn what_one_node_tells_apart_stays_apart() {
+    let twice = [db((10, 11), "up"), db((12, 14), "up")];
+    let expected = ["a saw db on c down for 2.0 s, then up", "a saw db on c down for 1.0 s, then up"];
+    check(&[&twice, &twice], &expected);
+    let mut remembered = told_by(&[&twice]);
+    remembered.note_incidents(Source::Oldest, id("a"), twice.to_vec());
+    assert_eq!(remembered.troubles.len(), 2, "it was a witness before it was observed");
+}
+
+#[test]
+fn a_goodbye_is_no_part_of_the_suspicion_before_it() {
+    let left = |since_s| member("c", "left", (since_s, 0), "");
+    check(
+        &[&[member("c", "suspect", (10, 40), "left"), late(left(40))], &[left(30)]],
+        &["c left 30 s ago", "a suspected c for 30 s, then it had left or been given up"],
+    );
+}
+
+#[test]
+fn an_outage_of_a_service_is_one_line_however_often_a_witness_lost_sight_of_it() {
+    let own = [db((10, 20), GONE), late(db((30, 40), GONE)), late(db((50, 0), ""))];
+    check(&[&own, &[db((10, 0), "")]], &["db on c has been down for 50 s"]);
+}
+
+#[test]
+fn an_outage_before_a_restart_does_not_take_the_place_of_the_one_after_it() {
+    let after = IncidentView { generation: Generation(2), ..late(db((30, 54), "up")) };
+    check(
+        &[&[after], &[db((26, 31), "restarted")]],
+        &[
+            "a saw db on c down for at least 24 s, then up",
+            "b saw db on c down for 5.0 s, until c had restarted",
+        ],
+    );
+}
+
+#[test]
+fn a_restart_is_one_line_also_if_one_witness_never_missed_the_member() {
+    let missed = [member("e", "suspect", (36, 37), "restarted")];
+    for heard_s in [38, 59] {
+        let heard = [down("e", (heard_s, heard_s), "restarted")];
+        check(&[&missed, &heard], &["a suspected e for 1.0 s, then it had restarted"]);
+        check(&[&heard, &missed], &["b suspected e for 1.0 s, then it had restarted"]);
+    }
+}
+
+#[test]
+fn of_a_service_behind_a_cut_only_the_last_word_is_known() {
+    check(&[&[db((10, 46), GONE)]], &["db on c: down when a lost touch with c"]);
+    check(
+        &[&[down("c", (9, 0), ""), db((10, 0), "")]],
+        &["db on c: down when c was last heard", "c is down, missed by a for 51 s"],
+    );
+}
+
+#[test]
+fn the_oldest_members_tell_what_was_before_the_observed_one_started() {
+    let own = [late(down("c", (40, 0), "")), down("d", (45, 55), "restarted")];
+    let d = "a could not reach d for 10 s, then it had restarted";
+    check(&[&own], &["c is down, missed by a for at least 20 s", d]);
+    let oldest = [
+        down("c", (5, 0), ""),
+        down("a", (25, 40), "restarted"),
+        down("d", (46, 0), ""),
+        down("e", (50, 0), ""),
+    ];
+    let next = [down("b", (10, 20), "restarted"), down("a", (26, 40), "restarted")];
+    let expected = [
+        "c is down, missed by b for 55 s",
+        d,
+        "b could not reach a for 15 s, then it had restarted",
+        "w could not reach b for 10 s, then it had restarted",
+    ];
+    check(&[&own, &oldest, &next], &expected);
+    let remembered = told_by(&[&own, &oldest]);
+    assert_eq!(remembered.of_member(&id("c")), Some((&oldest[0], &id("b"))));
+}
