@@ -288,8 +288,10 @@ async fn a_write_that_ended_with_its_node_is_said_to_be_lost() {
     kill(&cluster, 0).await;
     drop(frozen);
     connect_to(&browser, &address(&cluster, 1)).await;
-    let warning = "n2 lacks writes that n1 made. n1 last showed yes under “only-here”.";
-    browser.text("[data-testid=live-at-risk]", |text| text.contains(warning)).await;
+    let around_its_time = ["n2 lacks writes that n1 made. At ", " n1 showed yes under “only-here”."];
+    browser
+        .text("[data-testid=live-at-risk]", |text| around_its_time.iter().all(|it| text.contains(it)))
+        .await;
     assert_eq!(cluster.get(1, "keys/only-here").await, None);
     with_axe(&browser).await;
     check(&browser, "live-at-risk").await;

@@ -351,11 +351,7 @@ fn selection(view: &View) -> String {
             let latest = match (view.spread.since_us, detail.learned) {
                 (None, _) => "",
                 (Some(_), Some(_)) => ", has the write",
-                (Some(_), None)
-                    if view.is_untold(detail.node) || (view.replay.is_some() && detail.inside.is_none()) =>
-                {
-                    ""
-                }
+                (Some(_), None) if view.is_untold(detail.node) || detail.inside.is_none() => "",
                 (Some(_), None) => ", lacks the write",
             };
             let state = state_word(detail.state).to_ascii_lowercase();

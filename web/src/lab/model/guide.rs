@@ -1,9 +1,10 @@
 //! The line that leads through the first preset: what is to be seen now, and what to try next. It follows what was done last,
-//! so it stays true whatever the user does. Pure.
+//! and ends when the user brings about a fault that it does not lead through. Pure.
 
 use crate::format::hops;
 use crate::lab::model::presets;
 use crate::lab::model::state::View;
+use crate::lab::wire::operation::is_fault;
 use crate::lab::wire::protocol::Operation;
 use rumormill_core::Strategy;
 
@@ -13,6 +14,10 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
         return None;
     }
     let done: Vec<&Operation> = view.done().collect();
+    let is_led = |it: &&Operation| !is_fault(it) || matches!(it, Operation::Crash(_) | Operation::Cut(_));
+    if !done.iter().all(is_led) {
+        return None;
+    }
     let has_crashed = done.iter().any(|operation| matches!(operation, Operation::Crash(_)));
     let was_cut = done.iter().any(|operation| matches!(operation, Operation::Cut(_)));
     let (spread, is_complete) = (&view.spread, view.spread.complete_us.is_some());
@@ -42,9 +47,9 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
         Operation::Crash(node) => {
             format!("{} is down. Now write something new: the others still get it.", view.called(*node))
         }
-        Operation::Cut(_) => "Nothing passes between the two sides. Now write something new.".to_owned(),
-        Operation::Heal if spread.converged => "The two sides are one cluster again.".to_owned(),
-        Operation::Heal => "The two sides compare what they know.".to_owned(),
+        Operation::Cut(_) => "Nothing passes the cut. Now write something new.".to_owned(),
+        Operation::Heal if spread.converged => "The sides are one cluster again.".to_owned(),
+        Operation::Heal => "The sides compare what they know.".to_owned(),
         _ => return None,
     })
 }

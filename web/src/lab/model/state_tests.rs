@@ -132,7 +132,11 @@ fn each_step_leads_to_the_next() {
         said(Some(Trial::Write), 11_000_000),
         "Only the writer’s side can hear of it. Now heal the network."
     );
-    assert_eq!(said(Some(Trial::Heal), 20_000_000), "The two sides are one cluster again.");
+    assert_eq!(said(Some(Trial::Heal), 20_000_000), "The sides are one cluster again.");
+    pair.act(Action::Do(Operation::Pause(7)));
+    pair.act(Action::Try(Trial::Crash));
+    pair.play_to(21_000_000);
+    assert_eq!(guide(&pair.view), None, "it does not know what a pause does to the others");
 }
 
 #[test]

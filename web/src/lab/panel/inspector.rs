@@ -103,7 +103,7 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
         <div class="knowledge">
             <p class="field-hint" data-testid="node-news">{ news(detail, view) }</p>
             if let Some(why) = &detail.why {
-                <p class="why" data-testid="why"><b>{ "Why not yet? " }</b>{ &why.because }</p>
+                <p class="why" data-testid="why"><b>{ if detail.state.is_up() { "Why not yet? " } else { "Why not? " } }</b>{ &why.because }</p>
                 <p class="why" data-testid="why-next"><b>{ "What brings it: " }</b>{ &why.next }</p>
             }
             if !detail.path.is_empty() {
@@ -168,7 +168,7 @@ fn news(detail: &Detail, view: &View) -> String {
             format!("Learned the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
         }
         (None, Some(_)) if detail.inside.is_some() => "Does not have the write yet.".to_owned(),
-        (None, Some(_)) => "While it does not run, it counts as lacking the write.".to_owned(),
+        (None, Some(_)) => "Only nodes that run count among those that have the write.".to_owned(),
         (_, None) => format!("{}.", no_write(recorded)),
     }
 }

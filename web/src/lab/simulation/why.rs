@@ -222,10 +222,12 @@ impl<'a> Case<'a> {
             }
             Reason::Down if self.is_cut_off(node) => {
                 return format!(
-                    "Restart {name} and heal the network: everyone who has it is behind the cut."
+                    "Restart {name} and heal the network: everyone who runs and has it is behind the cut."
                 );
             }
-            Reason::Down => return format!("Restart {name}: it asks the others when it joins again."),
+            Reason::Down => {
+                return format!("Restart {name}: it asks the others for what it does not find on its disk.");
+            }
             Reason::Paused => return format!("Resume {name}: what waits is handled then."),
             Reason::UnderWay => {
                 let left = self.under_way(node).map_or(0, |flight| flight.arrives_at.since(now).as_micros());

@@ -1,7 +1,7 @@
 //! Writes that a node has confirmed and that may have ended with it. Each run of a node numbers its writes, and every node
 //! knows up to which number it has them. So the page notes how far the observed node has come, and asks the next one. Pure.
 
-use crate::format::listed;
+use crate::format::{listed, when};
 use crate::live::model::state::{Entries, View};
 use crate::live::model::values::shown;
 use rumormill_core::ordered::Map;
@@ -31,7 +31,8 @@ struct Writes {
     lacked_ms: Option<u64>,
     /// Has it lacked them for long enough?
     is_overdue: bool,
-    /// What read otherwise when they were first overdue. What others change later has nothing to do with them.
+    /// What read otherwise when they were first overdue. What others change later has nothing to do with them, and what was
+    /// written again stays settled, whatever becomes of that write.
     changed: Option<Vec<(String, Kind)>>,
 }
 
@@ -71,7 +72,10 @@ impl AtRisk {
         for writes in self.runs.values_mut() {
             writes.is_overdue =
                 writes.lacked_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) >= PATIENCE_MS);
-            if writes.is_overdue && writes.changed.is_none() {
+            if let Some(mut changed) = writes.changed.take() {
+                changed.retain(|at| !writes.is_replaced(at, entries));
+                writes.changed = Some(changed);
+            } else if writes.is_overdue {
                 let before = &writes.last.0;
                 let all = before.keys().chain(entries.keys().filter(|at| !before.contains_key(at)));
                 writes.changed = Some(all.filter(|at| writes.has_changed(at, entries)).cloned().collect());
@@ -96,17 +100,16 @@ impl AtRisk {
             if is_running || keys.is_empty() {
                 return None;
             }
-            let words = if member.is_some_and(|member| member.generation > *generation) {
-                format!(
-                    "{own} lacks writes from before the restart of {node}. {node} last showed {keys}. Unless another member has them, \
-                     they are lost."
-                )
-            } else {
-                format!(
-                    "{own} lacks writes that {node} made. {node} last showed {keys}. Unless another member has them, they only come back if \
-                     {node} does, with its data."
-                )
+            let (writes_of, fate) = match member.is_some_and(|member| member.generation > *generation) {
+                true => (format!("from before the restart of {node}"), "are lost".to_owned()),
+                false => {
+                    (format!("that {node} made"), format!("only come back if {node} does, with its data"))
+                }
             };
+            let time = when(writes.last.1, view.told_at().0);
+            let words = format!(
+                "{own} lacks writes {writes_of}. At {time} {node} showed {keys}. Unless another member has them, they {fate}."
+            );
             Some((run.clone(), words))
         };
         self.runs.iter().filter(|(_, writes)| writes.is_overdue).filter_map(warning).collect()
@@ -114,12 +117,17 @@ impl AtRisk {
 }
 
 impl Writes {
-    /// Does an entry read otherwise than it last did at the run? A register that was written since does not count.
-    fn has_changed(&self, at: &(String, Kind), now: &Entries) -> bool {
+    /// Has a register been written since the run last read it?
+    fn is_replaced(&self, at: &(String, Kind), now: &Entries) -> bool {
         let (before, at_us) = &self.last;
-        let (before, now) = (before.get(at).map(|it| &it.view), now.get(at).map(|it| &it.view));
-        let is_newer = now.is_some_and(|now| now.stamp_us > before.map_or(Some(*at_us), |it| it.stamp_us));
-        !is_newer && before.map(|it| &it.version) != now.map(|it| &it.version)
+        now.get(at)
+            .is_some_and(|now| now.view.stamp_us > before.get(at).map_or(Some(*at_us), |it| it.view.stamp_us))
+    }
+
+    /// Does an entry read otherwise than it last did at the run, and not by a later write?
+    fn has_changed(&self, at: &(String, Kind), now: &Entries) -> bool {
+        let [before, after] = [&*self.last.0, now].map(|entries| entries.get(at).map(|it| &it.view.version));
+        before != after && !self.is_replaced(at, now)
     }
 
     /// What the run last read under those of these keys that still read otherwise.
@@ -197,7 +205,7 @@ mod tests {
         let said = warnings(view, 1, 4_000).concat();
         assert!(
             said.starts_with(
-                "b lacks writes that a made. a last showed 0 under “color” and nothing under “deleted”."
+                "b lacks writes that a made. At 00:00:00 a showed 0 under “color” and nothing under “deleted”."
             ),
             "{said}"
         );
@@ -242,6 +250,21 @@ mod tests {
         let changed = writes.changed.as_ref().expect("it is overdue");
         assert!(writes.last_shown(changed, &entries(&[])).ends_with("more that differs"));
         assert_eq!(writes.last_shown(changed, &entries(&["b", "c", "d", "e"])), "0 under “lost”");
+    }
+
+    #[test]
+    fn a_key_that_was_written_again_stays_settled_when_that_write_is_lost_too() {
+        let view = &mut written();
+        go_on_through(view, "b", Status::Down, 1_000);
+        warnings(view, 1, 1_000);
+        assert!(warnings(view, 1, 4_000).concat().contains("color"));
+        let a = MemberView { generation: Generation(7), ..member("a", Status::Down) };
+        view.apply(holding(status("b", 1), a, [("old", 1), ("color", 30), ("deleted", 2)]), 5_000);
+        warnings(view, 1, 7_000);
+        go_on_through(view, "c", Status::Down, 8_000);
+        warnings(view, 1, 10_000);
+        let said = warnings(view, 1, 13_000).concat();
+        assert!(said.contains("deleted") && !said.contains("color"), "{said}");
     }
 
     #[test]

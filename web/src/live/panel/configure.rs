@@ -137,7 +137,7 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
                     oninput={on.reform(Msg::Log)} />
             }
             <Check label={scope} id="live-config-everywhere" checked={now.everywhere} onchange={on.reform(Msg::Everywhere)} />
-            <p class="muted">{ "It holds until the node is started again: its configuration file is not changed." }</p>
+            <p class="muted">{ "It holds until the node is started again or gets SIGHUP: its configuration file is not changed." }</p>
             if let Some(words) = &*error {
                 <p class="field-error" role="alert" data-testid="live-config-error">{ words }</p>
             }
@@ -155,7 +155,7 @@ fn fate(member: &NodeId, outcome: Option<&Result<(), String>>) -> Html {
     let (state, words) = match outcome {
         None => ("pending", "asked, no answer yet".to_owned()),
         Some(Ok(())) => ("done", "changed".to_owned()),
-        Some(Err(why)) => ("refused", format!("refused: {why}")),
+        Some(Err(why)) => ("refused", format!("not confirmed: {why}")),
     };
     receipt("live-config-fate", member.as_str().into(), state, words.into())
 }
