@@ -96,7 +96,7 @@ impl Live {
     fn own_tab(&self, ctx: &Context<Self>, view: &View) -> Html {
         let link = ctx.link();
         let row = MemberRow {
-            can_join: view.is_current() && !view.is_read_only,
+            can_join: view.is_current(),
             node_store: view.status.as_ref().map(|status| status.store.hash.clone()),
             writes_as_tab: self.writes_as_tab,
             on_join: link.callback(|()| Msg::Join),
@@ -119,7 +119,9 @@ impl Live {
                 { way(marked("Services", around.services_not_up(), "not up"), "live-open-services", beside(Beside::Services)) }
                 { way("How it spread", "live-open-spread", beside(Beside::Spread)) }
                 { way("Traffic", "live-open-traffic", beside(Beside::Traffic)) }
-                { way(if self.writes_as_tab { "You write as this tab" } else { "Join from here" }, "live-open-tab", beside(Beside::Tab)) }
+                if !view.is_read_only {
+                    { way(if self.writes_as_tab { "You write as this tab" } else { "Join from here" }, "live-open-tab", beside(Beside::Tab)) }
+                }
                 { way("Try it in the Lab", "live-what-if", link.callback(|_: MouseEvent| Msg::WhatIf)) }
                 if view.is_current() {
                     { way("Configure", "live-configure-open", link.callback(|_: MouseEvent| Msg::Configure(true))) }

@@ -136,7 +136,7 @@ fn opened(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
          again and copy all of it. What was here is still here.",
     )?;
     recipe.setup.scenario().map_err(|errors| {
-        let errors: Vec<String> = errors.into_values().collect();
+        let errors: Vec<String> = errors.values().cloned().collect();
         format!("Its setup cannot run: {} What was here is still here.", errors.join(" "))
     })?;
     let mut lost = Vec::new();

@@ -34,6 +34,15 @@ async fn a_link_opens_the_dashboard_of_a_cluster_with_a_key_once() {
     see_through(&browser, "n3").await;
     is_seen_by(&browser, "n3").await;
 
+    // So does a second tab, which has nothing stored.
+    let (first, address) = (browser.client().window().await, browser.client().current_url().await);
+    let second = browser.client().new_window(true).await.expect("a tab opens").handle;
+    browser.client().switch_to_window(second).await.expect("it is there");
+    browser.open(address.expect("the page has an address").as_str()).await;
+    is_seen_by(&browser, "n3").await;
+    browser.client().close_window().await.expect("it closes");
+    browser.client().switch_to_window(first.expect("it has a window")).await.expect("it is still there");
+
     // Whoever finds the link later is told what to do.
     let late = Browser::start().await;
     late.open(&link).await;

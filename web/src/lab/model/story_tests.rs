@@ -37,7 +37,7 @@ fn what_the_story_says_happens_in_its_run() {
     assert!(go(pair, Move::Next).contains("9 nodes are still waiting"));
     pair.act(Action::Select(Some(25)));
     let why = pair.view.detail.as_ref().and_then(|detail| detail.why.clone()).expect("it lacks the write");
-    assert_eq!(why.because, "n20, which sends to n25, lacks it too: n20 is not running.");
+    assert_eq!(why.because, "n20, which sends to n25, is not running.");
     go(pair, Move::Next);
     assert_eq!(pair.view.parents().expect("the way is shown")[21..30], [Some(0); 9]);
     for _ in 0..3 {

@@ -195,6 +195,10 @@ impl<'a> Case<'a> {
                 Reason::Upstream => {
                     (Reason::Upstream, format!("It is to come by {parent}, and further up {because}"))
                 }
+                // It may have had it.
+                Reason::Down => {
+                    (Reason::Upstream, format!("{parent}, which sends to {name}, is not running."))
+                }
                 _ => (Reason::Upstream, format!("{parent}, which sends to {name}, lacks it too: {because}")),
             };
         }

@@ -3,6 +3,7 @@
 
 use crate::format::group;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INTERVAL_MAX, INTERVAL_MIN};
+use rumormill_core::ordered::Map;
 use rumormill_core::{Duration, LimiterConfig, Mode, NodeId, Strategy, Tuning};
 use rumormill_sim::{Latency, Network, Scenario};
 use serde::{Deserialize, Serialize};
@@ -130,7 +131,7 @@ impl Default for Setup {
 }
 
 /// What is wrong, field by field.
-pub type Errors = BTreeMap<Field, String>;
+pub type Errors = Map<Field, String>;
 
 impl Setup {
     pub fn text(&self, field: Field) -> &str {

@@ -44,12 +44,15 @@ fn own() -> Option<String> {
     PASS.with_borrow(Clone::clone).or_else(|| page::in_tab(KEY))
 }
 
-/// Tabs of one page let each other in: one without a pass asks, and each that has one answers. `given` is called when one came.
+/// Tabs of one page let each other in: one without a pass asks, and each that has one answers, with those for other members
+/// in the lines below it. `given` is called when one came.
 pub(in crate::live) fn share(given: impl Fn() + 'static) -> Option<Tabs> {
     Tabs::new("rumormill.pass", own().is_none().then_some(""), move |said| match own() {
-        Some(pass) if said.is_empty() => Some(pass),
-        None if !said.is_empty() => {
-            keep(said);
+        Some(pass) if said.is_empty() => Some([pass, others()].join("\n")),
+        None => {
+            let (pass, others) = said.split_once('\n')?;
+            keep(pass.to_owned());
+            keep_others(others.to_owned());
             given();
             None
         }
@@ -62,11 +65,15 @@ pub(in crate::live) fn keep_for(url: &str, pass: &str) {
     if let Some(place) = place(url) {
         let others = others();
         let others = others.lines().filter(|line| line.split_once(' ').is_some_and(|(at, _)| at != place));
-        let others: String =
-            others.chain([format!("{place} {pass}").as_str()]).flat_map(|line| [line, "\n"]).collect();
-        page::store_in_tab(OTHERS_KEY, &others);
-        OTHERS.set(Some(others));
+        keep_others(
+            others.chain([format!("{place} {pass}").as_str()]).flat_map(|line| [line, "\n"]).collect(),
+        );
     }
+}
+
+fn keep_others(lines: String) {
+    page::store_in_tab(OTHERS_KEY, &lines);
+    OTHERS.set(Some(lines));
 }
 
 fn others() -> String {

@@ -25,13 +25,16 @@ pub struct Testimony {
 pub type Witnessed<'a> = (&'a IncidentView, &'a NodeId);
 
 /// The incidents that no other one covers. Of two that cover each other the observed node's stays.
-pub fn distinct<'a>(observed: &'a Testimony, others: [Option<&'a Testimony>; 2]) -> Vec<Witnessed<'a>> {
+pub fn distinct<'a>(
+    observed: &'a Testimony,
+    others: impl Iterator<Item = &'a Testimony>,
+) -> Vec<Witnessed<'a>> {
     // How things stand now is the observed node's to say.
     let is_held = |it: &IncidentView| {
         observed.incidents.iter().any(|own| lasts(own) && is_same_run(own, it) && own.state == it.state)
     };
     let mut kept: Vec<Witnessed<'a>> = Vec::new();
-    for Testimony { witness, incidents } in [Some(observed)].into_iter().chain(others).flatten() {
+    for Testimony { witness, incidents } in [observed].into_iter().chain(others) {
         for new in incidents.iter().filter(|it| !is_start(it) && (!lasts(it) || is_held(it))) {
             // What one node tells apart is apart. But the same node may have been asked twice.
             let is_rival = |(it, by): &Witnessed<'_>| *by != witness || it.since_us == new.since_us;
@@ -55,7 +58,7 @@ fn covers(a: &IncidentView, b: &IncidentView) -> bool {
     let lasts_as_long = a_until_us.saturating_add(APART_US) >= b_until_us;
     match a.service {
         // A run ends once, however late somebody hears of it.
-        None if both_end("restarted") && (a.state == "left") == (b.state == "left") => true,
+        None if both_end("restarted") => is_instant(b) || (a.state == "left") == (b.state == "left"),
         None => lasts_as_long && (a.state == b.state || (a.state == "down" && b.state == "suspect")),
         Some(_) if a.state != b.state => false,
         Some(_) if both_end("restarted") => true,

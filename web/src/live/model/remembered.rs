@@ -6,8 +6,11 @@ use crate::live::model::feed::Line;
 use crate::live::model::incidents::{self, APART_US, Testimony};
 use crate::live::model::troubles::{self, Trouble};
 use rumormill_api::{IncidentView, MinuteView};
-use rumormill_core::NodeId;
+use rumormill_core::{NodeId, sort::sort};
 use std::rc::Rc;
+
+/// Of how many witnesses the page keeps what they tell no longer. A guess.
+const FORMER_MAX: usize = 8;
 
 /// Who is asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +28,8 @@ pub enum Source {
 pub struct Remembered {
     /// None from a node that has not told, or is too old to.
     testimonies: [Option<Rc<Testimony>>; 3],
+    /// What was over and is told no longer, because its witness has restarted or is asked no more; the latest first.
+    former: Vec<Rc<Testimony>>,
     /// What they come to: the troubles that last, then the others, the newest first.
     pub troubles: Rc<Vec<Trouble>>,
     /// Minutes, oldest first, and whose they are.
@@ -36,18 +41,37 @@ pub struct Remembered {
 impl Remembered {
     /// Takes in the incidents that a node remembers.
     pub fn note_incidents(&mut self, source: Source, witness: NodeId, incidents: Vec<IncidentView>) {
-        let testimony = Some(Rc::new(Testimony { witness, incidents }));
-        if self.testimonies[source as usize] != testimony {
-            self.testimonies[source as usize] = testimony;
-            let [observed, oldest, next] = self.testimonies.each_ref().map(Option::as_deref);
-            let distinct = observed.map(|observed| incidents::distinct(observed, [oldest, next]));
-            self.troubles = Rc::new(troubles::grouped(distinct.unwrap_or_default()));
+        let testimony = Rc::new(Testimony { witness, incidents });
+        match self.testimonies[source as usize].replace(Rc::clone(&testimony)) {
+            Some(before) if before == testimony => return,
+            Some(before) => {
+                let is_told = |it| before.witness == testimony.witness && testimony.incidents.contains(it);
+                let lost = before.incidents.iter().filter(|it| !incidents::lasts(it) && !is_told(*it));
+                let lost = Testimony { witness: before.witness.clone(), incidents: lost.cloned().collect() };
+                if !lost.incidents.is_empty() {
+                    self.former.insert(0, Rc::new(lost));
+                    self.former.truncate(FORMER_MAX);
+                }
+            }
+            None => {}
         }
+        let mut all = self.all();
+        let distinct = all.next().map(|observed| incidents::distinct(observed, all));
+        self.troubles = Rc::new(troubles::grouped(distinct.unwrap_or_default()));
     }
 
-    /// Who told of incidents, the observed node first; nobody before that one has.
-    pub fn witnesses(&self) -> impl Iterator<Item = &NodeId> {
-        self.testimonies.iter().flatten().map(|it| &it.witness).filter(|_| self.testimonies[0].is_some())
+    /// The observed node's first; none before that one has told.
+    fn all(&self) -> impl Iterator<Item = &Testimony> {
+        let all = self.testimonies.iter().flatten().chain(&self.former);
+        all.map(Rc::as_ref).filter(|_| self.testimonies[0].is_some())
+    }
+
+    /// Who told of incidents, by name.
+    pub fn witnesses(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = self.all().map(|it| it.witness.as_str()).collect();
+        sort(&mut names);
+        names.dedup();
+        names
     }
 
     /// The incident of a member that has not ended, and who saw it.

@@ -114,7 +114,9 @@ impl Trouble {
             ("down", Some("alive")) => format!("{saw}: a cut or a freeze"),
             (_, Some("alive")) => saw,
             (_, Some("restarted")) if service.is_some() => format!("{saw}, until {node} had restarted"),
-            (_, Some("restarted")) if is_instant(self.first()) => format!("{who} restarted"),
+            (_, Some("restarted")) if is_instant(self.first()) => {
+                format!("{witness} noticed that {who} had restarted")
+            }
             (_, Some("restarted")) => format!("{saw}, then {it} had restarted"),
             (_, Some(GONE)) => format!("{who}: {state}{why} when {witness} lost touch with {node}"),
             (_, Some("left")) => format!("{saw}, then {it} had left or been given up"),

@@ -1,5 +1,5 @@
 use crate::live::fixtures::id;
-use crate::live::model::incidents::GONE;
+use crate::live::model::incidents::{GONE, is_instant};
 use crate::live::model::remembered::{Remembered, Source};
 use rumormill_api::IncidentView;
 use rumormill_core::Generation;
@@ -51,8 +51,8 @@ fn check(testimonies: &[&[IncidentView]], expected: &[&str]) {
 
 /// Records of `c` or of its service, of two runs, with every kind of begin and end.
 fn records() -> Vec<IncidentView> {
-    let mut records = Vec::new();
-    for span in [(0, 8), (2, 30), (20, 29), (29, 31), (40, 40), (45, 58)] {
+    let mut records = vec![down("c", (50, 50), "restarted")];
+    for span in [(0, 8), (2, 30), (20, 29), (29, 31), (45, 58)] {
         records.extend(["", "up", "restarted", GONE].map(|then| db(span, then)));
         for state in ["suspect", "down", "left"] {
             records.extend(["", "alive", "restarted"].map(|then| member("c", state, span, then)));
@@ -60,8 +60,7 @@ fn records() -> Vec<IncidentView> {
     }
     let next_run = |it: &IncidentView| IncidentView { generation: Generation(2), ..it.clone() };
     let others = records.iter().flat_map(|it| [late(it.clone()), next_run(it)]);
-    let is_start = |it: &IncidentView| it.service.is_some() && it.until_us == Some(it.since_us);
-    others.chain(records.clone()).filter(|it| !is_start(it)).collect()
+    others.chain(records.clone()).collect()
 }
 
 #[test]
@@ -77,7 +76,7 @@ fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
         assert_eq!(lasting, Vec::from_iter(ours.then.is_none().then_some(&ours.state)), "{pair:?}");
         let is_same_run = (ours.generation, &ours.service) == (theirs.generation, &theirs.service);
         let is_one_end = pair.iter().all(|it| it.then.as_deref() == Some("restarted"))
-            && (ours.state == "left") == (theirs.state == "left");
+            && ((ours.state == "left") == (theirs.state == "left") || pair.into_iter().any(is_instant));
         let is_before = |a: &IncidentView, b: &IncidentView| {
             a.until_us.is_some_and(|until_us| until_us + 5_000_000 < b.since_us)
         };
@@ -183,6 +182,31 @@ fn a_restart_is_one_line_also_if_one_witness_never_missed_the_member() {
         check(&[&missed, &heard], &["a suspected e for 1.0 s, then it had restarted"]);
         check(&[&heard, &missed], &["b suspected e for 1.0 s, then it had restarted"]);
     }
+}
+
+#[test]
+fn who_slept_through_a_goodbye_tells_no_second_restart() {
+    let heard = [down("e", (40, 40), "restarted")];
+    check(&[&heard], &["a noticed that e had restarted"]);
+    check(
+        &[&heard, &[member("e", "left", (25, 28), "restarted")]],
+        &["e left, and b saw it back after 3.0 s"],
+    );
+}
+
+#[test]
+fn what_was_over_stays_when_its_witness_is_gone_and_what_lasted_does_not() {
+    let own = [down("c", (50, 0), "")];
+    let mut remembered = told_by(&[&own, &[down("c", (5, 0), ""), down("d", (10, 20), "alive")]]);
+    for witness in ["b", "w"] {
+        remembered.note_incidents(Source::Oldest, id(witness), Vec::new());
+        let said: Vec<_> = remembered.troubles.iter().map(|it| it.sentence(60_000_000)).collect();
+        assert_eq!(
+            said,
+            ["c is down, missed by a for 10 s", "b could not reach d for 10 s: a cut or a freeze"]
+        );
+    }
+    assert_eq!(remembered.witnesses(), ["a", "b", "w"]);
 }
 
 #[test]

@@ -38,7 +38,7 @@ pub fn line(line: &Line) -> String {
         What::Untold(member) => {
             format!("more happened at {member} than it tells at once: the newest events follow")
         }
-        What::Gap => "connection lost: what happened from here on is not known".to_owned(),
+        What::Gap => "connection lost: what happened meanwhile is not known".to_owned(),
         What::Closed => "connection closed at your request".to_owned(),
         What::Through(node) => format!("from here on as seen by {node}"),
     }

@@ -13,7 +13,7 @@ use crate::live::place::Live;
 use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
 use crate::ui::sentences::{self, Filter, FilterEdit, Topic};
 use crate::ui::{Button, ButtonKind, IconName};
-use rumormill_core::{Event, NodeId, TraceEvent};
+use rumormill_core::{Event, TraceEvent};
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -101,8 +101,7 @@ fn warnings(view: &View, behind: Option<u64>) -> Html {
 /// What went wrong, a line each, as far back as nodes remember.
 fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     let remembered = &view.around.remembered;
-    let mut witnesses: Vec<&str> = remembered.witnesses().map(NodeId::as_str).collect();
-    witnesses.dedup();
+    let witnesses = remembered.witnesses();
     let (Some(status), false) = (&view.status, witnesses.is_empty()) else { return Html::default() };
     // What a node said that is silent does not go on by itself.
     let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };

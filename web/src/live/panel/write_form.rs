@@ -52,8 +52,9 @@ pub(in crate::live) struct Draft {
     verb: Verb,
     key: String,
     content: String,
-    /// What stood there when somebody began to edit it, and then what was sent from here. Anything else is somebody else's.
-    known: Vec<Option<Reading>>,
+    /// What stood under each key when it was first named since the last write, and then what was sent from here. Anything
+    /// else is somebody else's.
+    known: Vec<(String, Option<Reading>)>,
     /// How long the value had left when its editing began.
     first_left_ms: Option<u64>,
     /// Empty for a value that stays; none for one that expires when the present one does.
@@ -71,7 +72,8 @@ impl Draft {
         }
         let values = if entry.kind == Kind::MultiValue { parts(&entry.value) } else { Vec::new() };
         let value = values.first().unwrap_or(&entry.value);
-        let (content, known) = (indented(value).unwrap_or_else(|| typed(value)), vec![Some(reading(entry))]);
+        let (content, known) =
+            (indented(value).unwrap_or_else(|| typed(value)), vec![(key.clone(), Some(reading(entry)))]);
         Self {
             verb: Verb::Set,
             key,
@@ -82,10 +84,18 @@ impl Draft {
         }
     }
 
-    /// Another key is typed: its editing begins now.
-    fn name(&mut self, key: String, view: &View) {
-        (self.key, self.first_left_ms, self.ttl_s) = (key, None, None);
-        self.known = vec![view.register(&self.meant_key(view)).map(reading)];
+    /// A key is typed: its editing begins now, unless it has begun.
+    fn name(&mut self, typed: String, view: &View) {
+        let before = self.meant_key(view);
+        self.key = typed;
+        let key = self.meant_key(view);
+        if key != before {
+            (self.first_left_ms, self.ttl_s) = (None, None);
+        }
+        if self.known.iter().all(|(known, _)| *known != key) {
+            let now = view.register(&key).map(reading);
+            self.known.push((key, now));
+        }
     }
 
     fn has_lines(&self) -> bool {
@@ -155,16 +165,21 @@ impl Draft {
         let Self { verb, content, known, .. } = self;
         match verb {
             Verb::Set => {
-                let now = view.register(&key).map(reading);
+                let now = (key.clone(), view.register(&key).map(reading));
+                known.retain(|(known, _)| *known == key);
                 // Until the node has done the last write, an earlier value may still stand there.
                 if view.requests.iter().find(|asked| asked.ask.key() == key).is_none_or(Asked::is_done) {
                     known.drain(..known.len().saturating_sub(1));
                 }
                 if !known.contains(&now) {
-                    let reads = match &now {
+                    let expired = known.iter().any(|(_, known)| matches!(known, Some((_, true))));
+                    let reads = match &now.1 {
                         None => "was deleted or had expired.".to_owned(),
-                        Some((value, true)) => format!("had a time to live, and read {}", shown(value)),
-                        Some((value, false)) => format!("had no time to live, and read {}", shown(value)),
+                        Some((value, true)) => format!("had a time to live, and read:\n{}", shown(value)),
+                        Some((value, _)) if expired => {
+                            format!("had no time to live, and read:\n{}", shown(value))
+                        }
+                        Some((value, _)) => format!("read:\n{}", shown(value)),
                     };
                     *known = vec![now];
                     return Err(format!(
@@ -176,10 +191,10 @@ impl Draft {
                     return Err(words);
                 }
                 if is_multi_value {
-                    known.push(Some((value_from(&format!("[{}]", value.0)), false)));
+                    known.push((now.0, Some((value_from(&format!("[{}]", value.0)), false))));
                     return Ok(Command::Put { key, value });
                 }
-                known.push(Some((value.clone(), expires)));
+                known.push((now.0, Some((value.clone(), expires))));
                 Ok(Command::Set { key, value })
             }
             Verb::Insert if content.trim().is_empty() => Err("Type what to put into the set.".to_owned()),
@@ -230,7 +245,7 @@ pub(super) fn write_form(
             "insert" => (Verb::Insert, ""),
             _ => (Verb::Set, ""),
         };
-        (draft.verb, draft.content) = (verb, content.to_owned());
+        (draft.verb, draft.content, draft.ttl_s) = (verb, content.to_owned(), None);
         draft.name(draft.key.clone(), view);
     })
     .reform(|word: AttrValue| word.to_string());
@@ -255,7 +270,19 @@ pub(super) fn write_form(
     let (ttl_s, is_multi_value) = (draft.ttl_s.clone().or(left_s), draft.is_multi_value(&view));
     let may_expire = ttl_s.is_none() && draft.verb == Verb::Set && !draft.key.is_empty() && !is_multi_value;
     let on_ttl = edited(|draft, text, _| draft.ttl_s = Some(text));
-    let onkeydown = Callback::from(move |event: KeyboardEvent| element::submit_by_enter(&event, has_lines));
+    // Neither a double click nor a key that is held answers a warning.
+    let is_warned = error.is_some();
+    let onkeydown = Callback::from(move |event: KeyboardEvent| {
+        match is_warned && event.repeat() && event.key() == "Enter" {
+            true => event.prevent_default(),
+            false => element::submit_by_enter(&event, has_lines),
+        }
+    });
+    let onclick = Callback::from(move |event: MouseEvent| {
+        if is_warned && event.detail() > 1 {
+            event.prevent_default();
+        }
+    });
     let (kind, content_label, placeholder, verb) = match draft.verb {
         Verb::Set => ("set", "Value", "value", "Set"),
         Verb::Add => ("add", "By", "1", "Add"),
@@ -266,12 +293,12 @@ pub(super) fn write_form(
             <Segmented label="What to write" name="live-write" value={kind} wide=true onchange={on_kind}
                 choices={vec![Choice::new("set", "Set a key"), Choice::new("add", "Count"),
                     Choice::new("insert", "Put into a set")]} />
-            <div class={classes!("write-fields", is_long.then_some("is-long"))}>
+            <div class={classes!("write-fields", is_long.then_some("is-long"))} {onkeydown} {onclick}>
                 <input class="input mono" type="text" id={WRITE_ID} aria-label="Key" placeholder="key" value={draft.key.clone()}
                     oninput={on_key} autocomplete="off" autocapitalize="off" spellcheck="false"
                     data-testid="live-key" aria-describedby="live-write-help" />
                 <textarea class="input mono" id={CONTENT_ID} rows="1" dir={if is_like_json(&draft.content) { "ltr" } else { "auto" }} aria-label={content_label} {placeholder} value={draft.content.clone()}
-                    oninput={typed(|draft, text, _| draft.content = text)} {onkeydown} autocomplete="off" autocapitalize="off" spellcheck="false"
+                    oninput={typed(|draft, text, _| draft.content = text)} autocomplete="off" autocapitalize="off" spellcheck="false"
                     inputmode={if kind == "add" { "numeric" } else { "text" }}
                     data-testid="live-content" aria-describedby="live-write-help" />
                 <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!can_write}
@@ -392,7 +419,7 @@ fn fate(asked: &Asked, view: &View) -> Html {
                 Command::Set { key, value } if view.register(key).is_some_and(|now| now.value == *value) => {
                     "the key reads so now"
                 }
-                _ => "it may or may not be written, now or later",
+                _ => "it may or may not be written, now or later, also over a newer value",
             };
             ("unknown", format!("connection lost before the answer: {words}"))
         }
@@ -418,13 +445,9 @@ mod tests {
     use serde_json::json;
 
     fn draft(verb: Verb, key: &str, content: &str) -> Draft {
-        Draft {
-            verb,
-            key: key.to_owned(),
-            content: content.to_owned(),
-            known: vec![None],
-            ..Draft::default()
-        }
+        let mut draft = Draft { verb, content: content.to_owned(), ..Draft::default() };
+        draft.name(key.to_owned(), &View::default());
+        draft
     }
 
     fn holding(entry: EntryView) -> View {
@@ -538,17 +561,27 @@ mod tests {
     }
 
     #[test]
+    fn typing_in_the_key_field_forgets_no_change() {
+        let view = holding(entry("k", 2));
+        for typed in [&["k"][..], &["k "], &["kx", "k"], &["", "k"]] {
+            let mut draft = Draft::editing(&entry("k", 1), 0);
+            typed.iter().for_each(|key| draft.name((*key).to_owned(), &view));
+            assert!(draft.ask(&view).is_err(), "{typed:?}");
+        }
+    }
+
+    #[test]
     fn what_somebody_else_has_written_meanwhile_is_told_before_it_is_replaced() {
         let reads = |text: &str| holding(EntryView { value: json!(text).into(), ..entry("color ", 0) });
         let view = reads("green");
         let mut draft = draft(Verb::Set, "", "red");
         draft.name("color ".to_owned(), &reads("blue"));
         let told = draft.ask(&view).expect_err("it reads green now");
-        assert!(told.contains("read green"), "{told}");
+        assert!(told.contains("read:\ngreen"), "{told}");
         let sent = Command::Set { key: "color ".to_owned(), value: json!("red").into() };
         assert_eq!(draft.ask(&view), Ok(sent.clone()), "now that is known");
         assert_eq!(draft.ask(&reads("red")), Ok(sent), "the change was its own");
         assert!(draft.ask(&View::default()).expect_err("it is deleted").contains("was deleted"));
-        assert!(draft.ask(&view).expect_err("it is made anew").contains("read green"));
+        assert!(draft.ask(&view).expect_err("it is made anew").contains("read:\ngreen"));
     }
 }
