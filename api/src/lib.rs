@@ -23,7 +23,7 @@ pub use http::{
 pub use incidents::{IncidentList, IncidentView};
 pub use observe::{
     ArrivalView, Command, Gone, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
-    RequestWithTtl, ServerMessage,
+    ServerMessage, TimedRequest,
 };
 pub use role::{Role, UnknownRole};
 pub use text::{NoText, decode_text, read_text};

@@ -111,11 +111,11 @@ macro_rules! messages {
             pub command: Command,
         }
 
-        /// A [`Request`] that may give what it sets a time to live. Without one both are the same JSON; with one, nodes of version
-        /// 0.1.0 refuse it.
+        /// A [`Request`] that may have a deadline, and give what it sets a time to live. Without them both are the same JSON;
+        /// with either, nodes of version 0.1.0 refuse it.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[serde(deny_unknown_fields)]
-        pub struct RequestWithTtl {
+        pub struct TimedRequest {
             /// As [`Request::id`].
             pub id: u64,
             /// What is asked.
@@ -123,6 +123,10 @@ macro_rules! messages {
             /// How long the value of a [`Command::Set`] is to be read. Any other command is refused with it.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub ttl_ms: Option<u64>,
+            /// After this moment on the node's clock it is refused. A write that waited at a frozen node, or behind a cut,
+            /// would otherwise replace what was written meanwhile.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub deadline_us: Option<u64>,
         }
 
         /// See [`Request`].

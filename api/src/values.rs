@@ -142,7 +142,7 @@ bodies!(Value);
 
 /// The same bodies, and the messages of `/observe`, for whoever hands values on, or shows them to people.
 pub mod exact {
-    pub use crate::observe::exact::{Command, Reply, Request, RequestWithTtl, ServerMessage};
+    pub use crate::observe::exact::{Command, Reply, Request, ServerMessage, TimedRequest};
     use serde_json::value::{RawValue, to_raw_value};
 
     /// Any JSON, as text.

@@ -22,6 +22,9 @@ pub(crate) struct Incidents {
     runs: BTreeMap<NodeId, Generation>,
     /// The services whose health is known. Of any other, trouble may have begun before this node heard of it.
     services: BTreeSet<(NodeId, String)>,
+    /// The member of the last event about one, if that said it is gone. The events about its services follow at once, while
+    /// the member list may have it back already.
+    just_gone: Option<NodeId>,
     /// The links that failed last, oldest first.
     failed: VecDeque<(NodeId, Instant, String)>,
 }
@@ -31,6 +34,7 @@ impl Incidents {
     pub(crate) fn on_event(&mut self, event: &Event, members: &Members, now: Instant) {
         match event {
             Event::Member { id, status, was, .. } => {
+                self.just_gone = (!status.is_active()).then(|| id.clone());
                 let status = if *status == Status::Leaving { Status::Left } else { *status };
                 let is_trouble = !matches!(status, Status::Alive | Status::Joining);
                 let run = members.member(id).map(|member| member.generation).unwrap_or_default();
@@ -59,7 +63,7 @@ impl Incidents {
                 let is_trouble = health.is_some_and(|health| health != Health::Up);
                 let service = (node.clone(), name.to_string());
                 let was_known = self.services.remove(&service);
-                if members.is_active(node) {
+                if members.is_active(node) && self.just_gone.as_ref() != Some(node) {
                     self.note((node, Some(name)), state, is_trouble, members, now);
                     if !was_known {
                         self.note_began_earlier((node, Some(name)));
@@ -274,6 +278,20 @@ mod tests {
         }
         let ends: Vec<_> = incidents.list().incidents.into_iter().filter_map(|it| it.then).collect();
         assert_eq!(ends, ["restarted", WITHDRAWN]);
+    }
+
+    #[test]
+    fn the_services_of_a_member_that_is_back_at_once_have_no_incident_of_their_own() {
+        let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let back = Member::new(id.clone(), Generation(2), Status::Alive, None);
+        let (incarnation, members) = (back.incarnation, [back].into_iter().collect());
+        for event in [
+            Event::Member { id: id.clone(), incarnation, status: Status::Down, was: Some(Status::Suspect) },
+            Event::Service { node: id, name: "web".into(), health: Some(Health::Down), reason: "".into() },
+        ] {
+            incidents.on_event(&event, &members, Instant::from_micros(2));
+        }
+        assert!(incidents.list().incidents.iter().all(|it| it.service.is_none()));
     }
 
     #[test]

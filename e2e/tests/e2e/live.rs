@@ -294,6 +294,22 @@ async fn the_observed_node_goes_away_and_the_page_goes_on_through_another() {
 }
 
 #[tokio::test]
+async fn a_write_that_waited_at_a_frozen_node_replaces_no_newer_one() {
+    let (cluster, browser) = cluster_and_page(2).await;
+    set_in_page(&browser, "k", "old").await;
+    all_answer(&cluster, "keys/k", "value", json!("old")).await;
+    let frozen = Stopped::new(&pid(&cluster, 0).await);
+    browser.script(TYPE_AND_SEND, vec![json!("k"), json!("late")]).await;
+    is_seen_by(&browser, "n2").await;
+    there_is(&browser, "[data-testid=live-fate][data-fate=unknown]").await;
+    cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "newer" })).await;
+    // Its deadline passes.
+    sleep(Duration::from_secs(5)).await;
+    drop(frozen);
+    all_answer(&cluster, "keys/k", "value", json!("newer")).await;
+}
+
+#[tokio::test]
 async fn a_write_that_ended_with_its_node_is_said_to_be_lost() {
     let (cluster, browser) = cluster_and_page(2).await;
     show_table(&browser).await;

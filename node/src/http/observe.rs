@@ -22,7 +22,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
-use rumormill_api::exact::{Command, EntryView, Reply, RequestWithTtl, ServerMessage};
+use rumormill_api::exact::{Command, EntryView, Reply, ServerMessage, TimedRequest};
 use rumormill_api::{Gone, MemberView, OBSERVE_SUBPROTOCOL, Role, StatusView};
 use rumormill_core::store::{Key, VALUE_BYTES_MAX};
 use rumormill_core::{Address, CloseCode, Kind, NodeId, TraceRecord};
@@ -362,11 +362,14 @@ impl Observer {
         message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
     ) -> Result<(), End> {
         match message {
-            Some(Ok(Message::Text(text))) => match serde_json::from_str::<RequestWithTtl>(&text) {
-                Ok(RequestWithTtl { id, command, ttl_ms }) => {
+            Some(Ok(Message::Text(text))) => match serde_json::from_str::<TimedRequest>(&text) {
+                Ok(TimedRequest { id, command, ttl_ms, deadline_us }) => {
                     let (role, needed) = (self.grant.role.unwrap_or(Role::Metrics), needed_by(&command));
                     let reply = match command {
                         _ if role < needed => Reply::Refused(too_little(role, needed)),
+                        _ if is_late(&self.node, deadline_us).await => {
+                            Reply::Refused("it reached the node after its deadline".to_owned())
+                        }
                         _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
                             Reply::Refused("only `set` takes `ttl_ms`".to_owned())
                         }
@@ -429,6 +432,13 @@ impl Observer {
 }
 
 /// Does what an observer asks.
+/// Is a deadline over, by the clock that observers are told?
+async fn is_late(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
+    let Some(deadline_us) = deadline_us else { return false };
+    let now = node.call(|driver| driver.engine.state().unix(driver.now())).await;
+    now.is_ok_and(|now| now.as_micros() > deadline_us)
+}
+
 async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply {
     let (key, kind) = (ask.key(), ask.kind());
     let written = async { node.change_checked(key, checked(&ask, ttl)?, Condition::Always).await };

@@ -211,6 +211,21 @@ async fn an_observer_sets_a_value_that_expires() {
 }
 
 #[tokio::test]
+async fn a_write_that_comes_after_its_deadline_is_not_made() {
+    let nodes = cluster(1, |builder| builder).await;
+    let mut observer = Observer::of(&nodes[0]).await;
+    let set = |id: u64, deadline_us: u64| {
+        json!({ "id": id, "command": { "set": { "key": "k", "value": id } }, "deadline_us": deadline_us })
+            .to_string()
+    };
+    observer.0.text(&set(1, u64::MAX)).await;
+    assert!(matches!(observer.answer(1).await, Reply::Done(_)));
+    observer.0.text(&set(2, 1)).await;
+    assert!(matches!(observer.answer(2).await, Reply::Refused(why) if why.contains("deadline")));
+    all_read(&nodes, "k", &json!(1)).await;
+}
+
+#[tokio::test]
 async fn an_observer_writes_and_is_told_what_came_of_it() {
     let nodes = cluster(2, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;

@@ -15,11 +15,15 @@ use crate::browser::{
     time::{date_ms, now_ms, random_u32},
 };
 use rumormill_api::OBSERVE_SUBPROTOCOL;
-use rumormill_api::exact::{Command, Reply, Request, RequestWithTtl, ServerMessage};
+use rumormill_api::exact::{Command, Reply, Request, ServerMessage, TimedRequest};
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
 use yew::{Callback, platform::spawn_local};
+
+/// A write that reaches its node later is refused, in microseconds. By then the page has gone on through another member, and
+/// the user may have written something else.
+const WRITE_WITHIN_US: u64 = 5_000_000;
 
 /// The page sees so much of the time between two ticks at most, in milliseconds; what is beyond it missed. A tab in the
 /// background has a tick a second, or one a minute after some time.
@@ -170,11 +174,12 @@ impl Session {
         if let Some(own) = view.node().cloned() {
             view.around.prepare(&request, &own, clock_us, now_ms);
         }
-        if !send(socket, request, ttl_ms) {
+        let takes_deadline = view.status.as_ref().is_some_and(|status| status.version != "0.1.0");
+        if !send(socket, request, ttl_ms, takes_deadline.then_some(clock_us + WRITE_WITHIN_US)) {
             view.requests.interrupt();
         } else if let Some(status) = view.status.clone() {
             // The node may end right after it has confirmed the write.
-            send(socket, view.around.ask_made(&status, now_ms), None);
+            send(socket, view.around.ask_made(&status, now_ms), None, None);
         }
         true
     }
@@ -252,7 +257,7 @@ impl Session {
         for request in questions(&mut view, clock_ms()) {
             view.revisions.around += u64::from(matches!(request.command, Command::Configure { .. }));
             // If it is not sent, the connection is lost, and that is told by itself.
-            send(socket, request, None);
+            send(socket, request, None, None);
         }
     }
 
@@ -378,8 +383,13 @@ impl Session {
     }
 }
 
-fn send(socket: &Socket, Request { id, command }: Request, ttl_ms: Option<u64>) -> bool {
-    let request = RequestWithTtl { id, command, ttl_ms };
+fn send(
+    socket: &Socket,
+    Request { id, command }: Request,
+    ttl_ms: Option<u64>,
+    deadline_us: Option<u64>,
+) -> bool {
+    let request = TimedRequest { id, command, ttl_ms, deadline_us };
     socket.send(&serde_json::to_string(&request).expect("a request is plain data"))
 }
 

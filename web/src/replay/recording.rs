@@ -139,10 +139,13 @@ impl Recording {
             gaps: gaps(&read, &records, &cast, &ways, in_order, too_late),
         };
         let cluster = Cluster::new(&cast);
+        let mut operations: Vec<_> = records.iter().filter_map(|record| operation(record, &cast)).collect();
+        operations
+            .dedup_by(|a, b| a.0 == b.0 && matches!((&a.1, &b.1), (Operation::Cut(_), Operation::Cut(_))));
         let mut recording = Self {
             number,
             facts,
-            operations: records.iter().filter_map(|record| operation(record, &cast)).collect(),
+            operations,
             cast,
             records,
             ways,
@@ -487,7 +490,8 @@ fn operation(record: &TraceRecord, cast: &Cast) -> Option<(u64, Operation)> {
             Operation::Write { node, key: key.as_str().to_owned(), value: what.clone() }
         }
         (TraceEvent::CutOneWay(to), Some(from)) => Operation::CutOneWay { from, to: cast.index(to)? },
-        (TraceEvent::Cut(part), _) => Operation::Cut(part.iter().filter_map(|id| cast.index(id)).collect()),
+        // Each part has a record, and none says which part is new.
+        (TraceEvent::Cut(_), _) => Operation::Cut(Vec::new()),
         (TraceEvent::Node(Event::Stopped), Some(node)) => Operation::Leave(node),
         (TraceEvent::Healed, _) => Operation::Heal,
         _ => return None,

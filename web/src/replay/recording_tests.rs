@@ -45,6 +45,35 @@ fn look(view: Asked) -> Look {
 }
 
 #[test]
+fn the_way_of_a_write_stops_at_a_node_that_has_lost_it_and_learned_it_again() {
+    let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
+    let write = at(500, Act::Set { node: 0, key: "color".into(), value: "red".into() });
+    let mut scenario = Scenario { nodes: 30, acts: vec![write], ..eventful() };
+    let way_to = |scenario: &Scenario, node| {
+        let mut recording = opened(&traced(scenario).0);
+        recording.seek(11_000_000);
+        let text = recording.frame(&Look { node: Some(node), ..look(Asked::Nothing) }).text;
+        text.and_then(|text| text.node).expect("it is there").path
+    };
+    let far = traced(&scenario)
+        .1
+        .latest()
+        .and_then(|watch| watch.iter().position(|it| it.is_some_and(|it| it.hops == 2)));
+    let far = far.expect("not all have it from the writer") as u32;
+    let last = way_to(&scenario, far).pop().expect("it came on some way");
+    let restart = Act::Restart { node: last.from, data: false, moved: false };
+    scenario.acts.extend([at(2_000, Act::Crash { node: last.from }), at(3_000, restart)]);
+    assert_eq!(way_to(&scenario, far), [last]);
+}
+
+#[test]
+fn each_act_is_one_mark() {
+    let scenario = eventful();
+    let marks: Vec<u64> = opened(&traced(&scenario).0).operations.iter().map(|(at_us, _)| *at_us).collect();
+    assert_eq!(marks, scenario.acts.iter().map(|act| act.at_us.as_micros()).collect::<Vec<_>>());
+}
+
+#[test]
 fn why_a_node_lacks_a_write_is_said_from_the_records() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);

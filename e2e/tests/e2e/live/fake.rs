@@ -50,6 +50,8 @@ pub(super) struct Manner {
     pub(super) step_us: u64,
     /// What it answers to every write.
     pub(super) refuses: Option<&'static str>,
+    /// Does it withhold the badge, as a node does from the role `read`?
+    pub(super) is_read_only: bool,
     /// A frame that it sends after the snapshot, whatever that is; then it says no more.
     pub(super) frame: Option<Message>,
 }
@@ -63,6 +65,7 @@ impl Default for Manner {
             dropped: 0,
             step_us: 500_000,
             refuses: None,
+            is_read_only: false,
             frame: None,
         }
     }
@@ -135,7 +138,7 @@ async fn speak(
     let mut at_us = FIRST_SECOND * 1_000_000;
     let (status, members) =
         (Box::new(figures(&manner, 0)), vec![member("fake", true), member("other", false)]);
-    let badge = Some("tab.proof".to_owned());
+    let badge = (!manner.is_read_only).then(|| "tab.proof".to_owned());
     let snapshot = ServerMessage::Snapshot { at_us, status, members, entries: vec![entry(0)], badge };
     socket.send(text(&snapshot)).await?;
     if let Some(frame) = manner.frame {
@@ -152,7 +155,8 @@ async fn speak(
                 count += 1;
                 at_us += manner.step_us;
                 let status = Box::new(figures(&manner, count));
-                let entries = if count % 5 == 0 { vec![entry(count)] } else { Vec::new() };
+                // A change between the two clicks of a delete would keep the page from asking.
+                let entries = if count % 5 == 0 && manner.refuses.is_none() { vec![entry(count)] } else { Vec::new() };
                 let update = ServerMessage::Update { at_us, status, members: Vec::new(), entries, gone: Vec::new() };
                 socket.feed(text(&update)).await?;
                 if manner.records > 0 {

@@ -1,7 +1,7 @@
 //! The dashboard of a cluster that has a key: a link opens it once, and the tab goes on from there.
 
 use super::member::join;
-use super::page::{LIMIT, is_in_state, is_seen_by, see_through, set_in_page};
+use super::page::{LIMIT, is_in_state, is_seen_by, open_again, see_through, set_in_page};
 use rumormill_e2e::{Browser, Cluster, until};
 
 #[tokio::test]
@@ -35,13 +35,11 @@ async fn a_link_opens_the_dashboard_of_a_cluster_with_a_key_once() {
     is_seen_by(&browser, "n3").await;
 
     // So does a second tab, which has nothing stored.
-    let (first, address) = (browser.client().window().await, browser.client().current_url().await);
-    let second = browser.client().new_window(true).await.expect("a tab opens").handle;
-    browser.client().switch_to_window(second).await.expect("it is there");
-    browser.open(address.expect("the page has an address").as_str()).await;
+    open_again(&browser).await;
     is_seen_by(&browser, "n3").await;
-    browser.client().close_window().await.expect("it closes");
-    browser.client().switch_to_window(first.expect("it has a window")).await.expect("it is still there");
+    browser.script("sessionStorage.clear()", vec![]).await;
+    browser.reload().await;
+    is_seen_by(&browser, "n3").await;
 
     // Whoever finds the link later is told what to do.
     let late = Browser::start().await;

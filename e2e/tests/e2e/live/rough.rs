@@ -146,6 +146,19 @@ async fn a_node_of_another_cluster_at_the_same_address_is_told() {
 }
 
 #[tokio::test]
+async fn a_page_that_may_only_read_offers_no_write() {
+    let fake = Fake::start(Manner { is_read_only: true, ..Manner::default() }).await;
+    let (_server, browser) = page_of(&fake).await;
+    browser.text("#live-write-help", |text| text.contains("role read")).await;
+    assert_eq!(
+        count(&browser, "[data-testid=live-delete-kept]:disabled, [data-testid=live-write-send]:disabled")
+            .await,
+        2
+    );
+    assert_eq!(count(&browser, "[data-testid=live-open-tab]").await, 0);
+}
+
+#[tokio::test]
 async fn a_denied_write_says_why_and_keeps_what_was_typed() {
     let why = "403: this token may read, not write";
     let fake = Fake::start(Manner { refuses: Some(why), ..Manner::default() }).await;

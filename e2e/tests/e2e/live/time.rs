@@ -40,7 +40,7 @@ async fn the_page_pauses_goes_back_and_follows_again() {
     // Nothing on a paused page shows that the change has come; it has, one sign of life later.
     tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     click(&browser, "live-write-send").await;
-    browser.text("[data-testid=live-write-error]", |text| text.contains("read theirs")).await;
+    browser.text("[data-testid=live-write-error]", |text| text.ends_with("read:\ntheirs")).await;
     click(&browser, "live-play").await;
 
     // As far back as the page knows nobody had written.

@@ -250,7 +250,7 @@ fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> Html {
     let (tone, word) = match member.status {
         Status::Alive => (Tone::Good, "alive"),
         Status::Joining => (Tone::Busy, "joining"),
-        Status::Suspect => (Tone::Bad, "suspect"),
+        Status::Suspect => (Tone::Warn, "suspect"),
         Status::Down => (Tone::Bad, "down"),
         Status::Leaving => (Tone::Still, "leaving"),
         Status::Left => (Tone::Still, "left"),

@@ -141,7 +141,12 @@ impl Around {
 
     /// What of it holds through another node of the same cluster.
     pub fn handed_over(self) -> Self {
-        Self { measured: self.measured, at_risk: self.at_risk, ..Self::default() }
+        Self {
+            measured: self.measured,
+            at_risk: self.at_risk,
+            remembered: self.remembered.handed_over(),
+            ..Self::default()
+        }
     }
 
     /// Asks how many writes the observed run has made.

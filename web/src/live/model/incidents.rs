@@ -14,34 +14,25 @@ const FIRST_CHECK_US: u64 = 1_000_000;
 /// How a service's incident ends for a node that has lost the service's node.
 pub const GONE: &str = "gone with its node";
 
-/// The incidents that one node remembers.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Testimony {
-    pub witness: NodeId,
-    pub incidents: Vec<IncidentView>,
-}
-
 /// An incident, and who saw it.
 pub type Witnessed<'a> = (&'a IncidentView, &'a NodeId);
 
-/// The incidents that no other one covers. Of two that cover each other the observed node's stays.
+/// The incidents that no other one covers. Of two that cover each other the first stays.
 pub fn distinct<'a>(
-    observed: &'a Testimony,
-    others: impl Iterator<Item = &'a Testimony>,
+    all: impl Iterator<Item = Witnessed<'a>>,
+    observed: &[IncidentView],
 ) -> Vec<Witnessed<'a>> {
     // How things stand now is the observed node's to say.
     let is_held = |it: &IncidentView| {
-        observed.incidents.iter().any(|own| lasts(own) && is_same_run(own, it) && own.state == it.state)
+        observed.iter().any(|own| lasts(own) && is_same_run(own, it) && own.state == it.state)
     };
     let mut kept: Vec<Witnessed<'a>> = Vec::new();
-    for Testimony { witness, incidents } in [observed].into_iter().chain(others) {
-        for new in incidents.iter().filter(|it| !is_start(it) && (!lasts(it) || is_held(it))) {
-            // What one node tells apart is apart. But the same node may have been asked twice.
-            let is_rival = |(it, by): &Witnessed<'_>| *by != witness || it.since_us == new.since_us;
-            if !kept.iter().any(|it| is_rival(it) && covers(it.0, new)) {
-                kept.retain(|it| !(is_rival(it) && covers(new, it.0)));
-                kept.push((new, witness));
-            }
+    for (new, witness) in all.filter(|(it, _)| !is_start(it) && (!lasts(it) || is_held(it))) {
+        // What one node tells apart is apart. But it may have told the same twice.
+        let is_rival = |(it, by): &Witnessed<'_>| *by != witness || it.since_us == new.since_us;
+        if !kept.iter().any(|it| is_rival(it) && covers(it.0, new)) {
+            kept.retain(|it| !(is_rival(it) && covers(new, it.0)));
+            kept.push((new, witness));
         }
     }
     kept

@@ -18,11 +18,6 @@ pub struct Link {
 }
 
 impl Link {
-    /// A node, looked at as at first.
-    pub fn to(node: &str) -> Self {
-        Self { node: Some(node.to_owned()), ..Self::default() }
-    }
-
     /// Reads it; what makes no sense is as if it were not there.
     pub fn parse(query: &str) -> Self {
         let value = |name| value(query, name).filter(|value| !value.is_empty()).map(decode);
@@ -84,11 +79,11 @@ mod tests {
                 shown: ViewKind::Matrix,
                 key: Some("a/b c&d".to_owned()),
                 selected: NodeId::new("n-3").ok(),
-                ..Link::to(node)
+                node: Some(node.to_owned()),
             };
             assert_eq!(Link::parse(&link.to_string()), link);
         }
-        assert_eq!(Link::to("ws://h:1").to_string(), "node=ws://h:1");
+        assert_eq!(Link::parse("node=ws://h:1").to_string(), "node=ws://h:1");
         assert_eq!(Link::parse("").to_string(), "");
     }
 }

@@ -3,14 +3,14 @@
 //! Pure.
 
 use crate::live::model::feed::Line;
-use crate::live::model::incidents::{self, APART_US, Testimony};
+use crate::live::model::incidents::{self, APART_US};
 use crate::live::model::troubles::{self, Trouble};
 use rumormill_api::{IncidentView, MinuteView};
 use rumormill_core::{NodeId, sort::sort};
 use std::rc::Rc;
 
-/// Of how many witnesses the page keeps what they tell no longer. A guess.
-const FORMER_MAX: usize = 8;
+/// How many troubles are kept that nobody tells any longer. A guess: more than anybody reads.
+const KEPT_MAX: usize = 512;
 
 /// Who is asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,14 +23,20 @@ pub enum Source {
     SecondOldest,
 }
 
+/// The incidents that one node remembers.
+#[derive(Debug, PartialEq, Eq)]
+struct Testimony {
+    witness: NodeId,
+    incidents: Vec<IncidentView>,
+}
+
 /// The answers, by [`Source`].
 #[derive(Debug, Clone, Default)]
 pub struct Remembered {
     /// None from a node that has not told, or is too old to.
     testimonies: [Option<Rc<Testimony>>; 3],
-    /// What was over and is told no longer, because its witness has restarted or is asked no more; the latest first.
-    former: Vec<Rc<Testimony>>,
-    /// What they come to: the troubles that last, then the others, the newest first.
+    /// What they come to: the troubles that last, then the others, the newest first. What was over stays, also when
+    /// its witness restarts or is asked no more.
     pub troubles: Rc<Vec<Trouble>>,
     /// Minutes, oldest first, and whose they are.
     pub minutes: [Option<(NodeId, Rc<Vec<MinuteView>>)>; 2],
@@ -41,37 +47,34 @@ pub struct Remembered {
 impl Remembered {
     /// Takes in the incidents that a node remembers.
     pub fn note_incidents(&mut self, source: Source, witness: NodeId, incidents: Vec<IncidentView>) {
-        let testimony = Rc::new(Testimony { witness, incidents });
-        match self.testimonies[source as usize].replace(Rc::clone(&testimony)) {
-            Some(before) if before == testimony => return,
-            Some(before) => {
-                let is_told = |it| before.witness == testimony.witness && testimony.incidents.contains(it);
-                let lost = before.incidents.iter().filter(|it| !incidents::lasts(it) && !is_told(*it));
-                let lost = Testimony { witness: before.witness.clone(), incidents: lost.cloned().collect() };
-                if !lost.incidents.is_empty() {
-                    self.former.insert(0, Rc::new(lost));
-                    self.former.truncate(FORMER_MAX);
-                }
-            }
-            None => {}
+        let testimony = Some(Rc::new(Testimony { witness, incidents }));
+        if self.testimonies[source as usize] == testimony {
+            return;
         }
-        let mut all = self.all();
-        let distinct = all.next().map(|observed| incidents::distinct(observed, all));
-        self.troubles = Rc::new(troubles::grouped(distinct.unwrap_or_default()));
+        self.testimonies[source as usize] = testimony;
+        let Some(observed) = &self.testimonies[0] else { return };
+        let told = self.testimonies.iter().flatten().map(|it| (&it.witness, &it.incidents));
+        let over = self.troubles.iter().filter(|it| !incidents::lasts(it.first())).take(KEPT_MAX);
+        let all = told.chain(over.map(|it| (&it.witness, &it.incidents)));
+        let all = all.flat_map(|(witness, incidents)| incidents.iter().map(move |it| (it, witness)));
+        self.troubles = Rc::new(troubles::grouped(incidents::distinct(all, &observed.incidents)));
     }
 
-    /// The observed node's first; none before that one has told.
-    fn all(&self) -> impl Iterator<Item = &Testimony> {
-        let all = self.testimonies.iter().flatten().chain(&self.former);
-        all.map(Rc::as_ref).filter(|_| self.testimonies[0].is_some())
+    /// What of it holds through another node: the troubles that are over.
+    pub fn handed_over(&self) -> Self {
+        let over = self.troubles.iter().filter(|it| !incidents::lasts(it.first()));
+        Self { troubles: Rc::new(over.cloned().collect()), ..Self::default() }
     }
 
-    /// Who told of incidents, by name.
-    pub fn witnesses(&self) -> Vec<&str> {
-        let mut names: Vec<&str> = self.all().map(|it| it.witness.as_str()).collect();
+    /// Who told of incidents, by name; none before the observed node has.
+    pub fn witnesses(&self) -> Option<Vec<&str>> {
+        self.testimonies[0].as_ref()?;
+        let asked = self.testimonies.iter().flatten().map(|it| &it.witness);
+        let mut names: Vec<&str> =
+            asked.chain(self.troubles.iter().map(|it| &it.witness)).map(NodeId::as_str).collect();
         sort(&mut names);
         names.dedup();
-        names
+        Some(names)
     }
 
     /// The incident of a member that has not ended, and who saw it.

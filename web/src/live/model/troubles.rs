@@ -32,7 +32,7 @@ fn is_open(incident: &IncidentView) -> bool {
 }
 
 /// What happened to some members, or to some services of one member, at about the same time.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Trouble {
     pub witness: NodeId,
     /// Is its node absent at present?
@@ -95,7 +95,8 @@ impl Trouble {
         // A check begins its reason with the time, which the line has already.
         let untimed =
             reason.strip_prefix("since ").and_then(|rest| rest.split_once("Z: ")).map(|(_, rest)| rest);
-        let why = if is_shared { format!(" ({})", untimed.unwrap_or(reason)) } else { String::new() };
+        let why =
+            if is_shared { format!(" (last reason: {})", untimed.unwrap_or(reason)) } else { String::new() };
         let state = if state == "suspect" { "suspected" } else { state };
         // Others may have seen it sooner, or not at all.
         let saw = match (service, state) {

@@ -1,6 +1,7 @@
-use crate::live::fixtures::id;
+use crate::live::fixtures::{id, snapshot, status};
 use crate::live::model::incidents::{GONE, is_instant};
 use crate::live::model::remembered::{Remembered, Source};
+use crate::live::model::state::View;
 use rumormill_api::IncidentView;
 use rumormill_core::Generation;
 
@@ -113,8 +114,8 @@ fn what_began_and_ended_together_is_one_trouble() {
     let mut told = members.map(|(node, span)| down(node, span, "restarted")).to_vec();
     told.extend([service("web", "f"), service("web", "e"), service("db", "e")]);
     let expected = [
-        "db and web on e have been down for 10 s (full)",
-        "web on f has been down for 10 s (full)",
+        "db and web on e have been down for 10 s (last reason: full)",
+        "web on f has been down for 10 s (last reason: full)",
         "a could not reach d for 39 s, then it had restarted",
         "a could not reach b and c for 18 s to 20 s, then they had restarted",
     ];
@@ -206,7 +207,14 @@ fn what_was_over_stays_when_its_witness_is_gone_and_what_lasted_does_not() {
             ["c is down, missed by a for 10 s", "b could not reach d for 10 s: a cut or a freeze"]
         );
     }
-    assert_eq!(remembered.witnesses(), ["a", "b", "w"]);
+    assert_eq!(remembered.witnesses(), Some(vec!["a", "b", "w"]));
+    let mut view = View::default();
+    view.apply(snapshot(0, status("a", 1), vec![]), 0);
+    view.around.remembered = remembered;
+    view.apply(snapshot(0, status("w", 1), vec![]), 0);
+    view.around.remembered.note_incidents(Source::Observed, id("w"), Vec::new());
+    let said: Vec<_> = view.around.remembered.troubles.iter().map(|it| it.sentence(60_000_000)).collect();
+    assert_eq!(said, ["b could not reach d for 10 s: a cut or a freeze"], "through another node");
 }
 
 #[test]

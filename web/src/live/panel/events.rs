@@ -101,8 +101,9 @@ fn warnings(view: &View, behind: Option<u64>) -> Html {
 /// What went wrong, a line each, as far back as nodes remember.
 fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     let remembered = &view.around.remembered;
-    let witnesses = remembered.witnesses();
-    let (Some(status), false) = (&view.status, witnesses.is_empty()) else { return Html::default() };
+    let (Some(status), Some(witnesses)) = (&view.status, remembered.witnesses()) else {
+        return Html::default();
+    };
     // What a node said that is silent does not go on by itself.
     let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };
     let all = &remembered.troubles;

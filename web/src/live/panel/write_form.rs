@@ -419,7 +419,7 @@ fn fate(asked: &Asked, view: &View) -> Html {
                 Command::Set { key, value } if view.register(key).is_some_and(|now| now.value == *value) => {
                     "the key reads so now"
                 }
-                _ => "it may or may not be written, now or later, also over a newer value",
+                _ => "it may or may not be written",
             };
             ("unknown", format!("connection lost before the answer: {words}"))
         }
