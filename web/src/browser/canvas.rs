@@ -4,6 +4,7 @@ use super::{
     listener::Listener,
     page::{self, window},
 };
+use crate::browser::math::{cos, sin};
 use js_sys::Array;
 use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};
@@ -69,7 +70,7 @@ impl Canvas {
 
     /// Adds an arc to the path, clockwise.
     pub fn arc(&self, x: f32, y: f32, radius: f32, start: f32, end: f32) {
-        self.move_to(x + radius * start.cos(), y + radius * start.sin());
+        self.move_to(x + radius * cos(start.into()) as f32, y + radius * sin(start.into()) as f32);
         let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), start.into(), end.into());
     }
 

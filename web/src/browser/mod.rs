@@ -10,6 +10,7 @@ pub mod canvas;
 pub mod device;
 pub mod hook;
 pub mod files;
+pub mod math;
 pub mod socket;
 
 pub use background::{Background, Job, SpawnError};

@@ -1,6 +1,7 @@
 //! Where nodes stand: a ring, by their index alone, so that nothing moves when something happens. A large cluster's
 //! ring has several rows, staggered so that neighbours stay neighbours. Pure geometry, in CSS pixels.
 
+use crate::browser::math::{cos, sin};
 use std::f32::consts::{PI, TAU};
 
 /// Up to so many nodes in a crowded tree, those that have room are named: the upper ones.
@@ -27,7 +28,7 @@ impl Point {
     /// The point so far from here in a direction: radians, clockwise from the right.
     #[must_use]
     pub fn beside(self, angle: f32, far: f32) -> Self {
-        Self::new(self.x + far * angle.cos(), self.y + far * angle.sin())
+        Self::new(self.x + far * cos(angle.into()) as f32, self.y + far * sin(angle.into()) as f32)
     }
 
     pub fn distance(self, other: Self) -> f32 {

@@ -7,6 +7,7 @@ use super::picture::stage::Light;
 use super::picture::theory_line;
 use super::place::Lab;
 use super::wire::protocol::{self, Command, Frame, Report};
+use crate::browser::math::pow;
 use crate::browser::time::now_ms;
 use std::rc::Rc;
 use yew::prelude::*;
@@ -41,7 +42,7 @@ impl Lab {
 
     fn next_command(&mut self, at_ms: f64) -> Option<Command> {
         let view = Rc::clone(&self.view);
-        let speed = view.borrow().playing.then(|| 10f64.powf(view.borrow().speed));
+        let speed = view.borrow().playing.then(|| pow(10.0, view.borrow().speed));
         let speed =
             speed.map(|speed| if view.borrow().legible { legible(speed, &self.frame) } else { speed });
         self.pace.frame(at_ms, speed);

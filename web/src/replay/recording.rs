@@ -10,7 +10,7 @@ use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Instant, NodeId, TraceRecord};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// Records between two copies of the cluster: a jump folds at most so many, unless the copies are too heavy.
@@ -314,7 +314,7 @@ impl Recording {
 fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
     // Each node with the time at which it is first named.
     let mut named = BTreeMap::new();
-    let mut newcomers = BTreeSet::new();
+    let mut newcomers = Vec::new();
     let mut tells_writes = false;
     for record in records {
         let at_us = record.at.as_micros();
@@ -338,7 +338,7 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
                     let first_us = name(&Some(id.clone()));
                     // New to one that has been there for a while, and nobody named it before.
                     if was.is_none() && teller_us + NEW_US < at_us && first_us + NEW_US > at_us {
-                        newcomers.insert(id.clone());
+                        newcomers.push(id);
                     }
                 }
                 _ => {}
@@ -359,8 +359,12 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
     }
     // What a node serves has no header.
     let tells_lives = header.is_some_and(|header| !header.live);
+    let mut joins_later = vec![false; names.len()];
+    for node in newcomers.into_iter().filter_map(|id| names.binary_search(id).ok()) {
+        joins_later[node] = !tells_lives;
+    }
     Cast {
-        joins_later: names.iter().map(|id| !tells_lives && newcomers.contains(id)).collect(),
+        joins_later,
         names,
         runs_us,
         known: header.is_some_and(|header| header.known),

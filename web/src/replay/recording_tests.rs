@@ -5,6 +5,7 @@ use crate::lab::wire::protocol::{Asked, Known, Look, NodeState, Shown};
 use crate::replay::matching::Way;
 use rumormill_core::{Duration, MessageKind, Status};
 use rumormill_sim::{Act, Latency, Scenario, Sim, Start, Timed};
+use std::collections::BTreeSet;
 
 #[path = "inference_tests.rs"]
 mod inference;

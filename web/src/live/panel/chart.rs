@@ -1,5 +1,6 @@
 //! A traffic chart as shapes. A second that nobody watched breaks the lines and is shown as a gap. Pure.
 
+use crate::browser::math::pow;
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use crate::draw::{chart::Plot, layout::Point};
 
@@ -60,7 +61,7 @@ fn scale(largest: f64) -> (f64, f64) {
         return (1.0, 1.0);
     }
     let rough = largest / 3.0;
-    let power = 10f64.powf(rough.log10().floor());
+    let power = pow(10.0, rough.log10().floor());
     let step = [1.0, 2.0, 5.0, 10.0]
         .into_iter()
         .map(|by| by * power)
