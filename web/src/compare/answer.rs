@@ -100,11 +100,13 @@ pub fn answer(cells: &Cells) -> Option<String> {
         }
     }
     if let Some((_, row)) = rows().find(|(strategy, row)| *strategy == Strategy::Tree && is_sure(row)) {
-        let longest_us = row.iter().filter_map(|cell| Some(cell.band.took_us?[2])).max().unwrap_or_default();
-        said += &format!(
-            " The tree alone reached all as well, in a bad run after {}: it repairs only by chance.",
-            span(longest_us)
-        );
+        let lossy = row.iter().zip(Case::ALL).find(|(_, case)| *case == Case::Loss);
+        if let Some([.., longest_us]) = lossy.and_then(|(cell, _)| cell.band.took_us) {
+            said += &format!(
+                " The bare tree reached all too, but repairs only by chance: with lost messages a bad run took {}.",
+                span(longest_us)
+            );
+        }
     }
     Some(said)
 }

@@ -94,7 +94,7 @@ pub fn explained(strategy: Strategy) -> &'static str {
             "News goes at once to one's children in the tree. Its rounds compare no states, so what is lost may come late, or never."
         }
         Strategy::Hybrid => {
-            "The writer tells a few nodes, and each of them tells its share of the rest. Random comparisons repair what was lost."
+            "The writer tells a few nodes, and they share out the rest. Random comparisons repair what was lost."
         }
         Strategy::Plumtree => {
             "News floods the first time; links that bring it twice fall silent, until only a tree is left."

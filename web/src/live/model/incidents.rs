@@ -38,28 +38,35 @@ pub fn distinct<'a>(
     kept
 }
 
-/// Does `a` tell all that `b` tells?
+/// Does `a` tell all that `b` tells? Nobody hears of an end before it has come, so who hears of it much later was frozen or cut
+/// off, and never takes the place of who heard of it in time.
 fn covers(a: &IncidentView, b: &IncidentView) -> bool {
-    let leeway_us = if a.began_earlier || is_instant(a) { 0 } else { APART_US };
-    if !is_same_run(a, b) || a.since_us > b.since_us + leeway_us {
+    if !is_same_run(a, b) {
         return false;
     }
-    let both_end = |then| ends(a, then) && ends(b, then);
+    let leeway_us = if a.began_earlier || is_instant(a) { 0 } else { APART_US };
+    let begins_in_time = a.since_us <= b.since_us + leeway_us;
     let (a_until_us, b_until_us) = (a.until_us.unwrap_or(u64::MAX), b.until_us.unwrap_or(u64::MAX));
     let lasts_as_long = a_until_us.saturating_add(APART_US) >= b_until_us;
-    match a.service {
-        // A run ends once, however late somebody hears of it.
-        None if both_end("restarted") => is_instant(b) || (a.state == "left") == (b.state == "left"),
-        None => lasts_as_long && (a.state == b.state || (a.state == "down" && b.state == "suspect")),
-        Some(_) if a.state != b.state => false,
-        Some(_) if both_end("restarted") => true,
-        Some(_) if ends(b, GONE) || lasts(b) => lasts_as_long,
-        // Nobody hears that a service has changed before it has: who hears it much later was frozen or cut off.
-        Some(_) => {
-            let overlaps = lasts_as_long || a_until_us > b.since_us;
-            a.then == b.then && overlaps && a_until_us <= b_until_us + APART_US
-        }
+    let ends_in_time = a_until_us <= b_until_us.saturating_add(APART_US);
+    let is_alike = a.state == b.state;
+    if ends(a, "restarted") && ends(b, "restarted") {
+        // A run ends once.
+        let is_same_end = match a.service {
+            None => is_instant(b) || (a.state == "left") == (b.state == "left"),
+            Some(_) => is_alike,
+        };
+        return is_same_end && ends_in_time && (begins_in_time || !lasts_as_long);
     }
+    begins_in_time
+        && match a.service {
+            None if is_alike => lasts_as_long && ends_in_time,
+            None => lasts_as_long && a.state == "down" && b.state == "suspect" && !ends(b, "restarted"),
+            Some(_) if ends(b, GONE) || lasts(b) => is_alike && lasts_as_long,
+            Some(_) => {
+                is_alike && a.then == b.then && ends_in_time && (lasts_as_long || a_until_us > b.since_us)
+            }
+        }
 }
 
 fn is_same_run(a: &IncidentView, b: &IncidentView) -> bool {

@@ -78,11 +78,19 @@ fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
         let is_same_run = (ours.generation, &ours.service) == (theirs.generation, &theirs.service);
         let is_one_end = pair.iter().all(|it| it.then.as_deref() == Some("restarted"))
             && ((ours.state == "left") == (theirs.state == "left") || pair.into_iter().any(is_instant));
+        for over in pair.into_iter().filter(|it| it.service.is_none() && it.state != "suspect") {
+            let latest_us = over.until_us.map_or(u64::MAX, |until_us| until_us + 5_000_000);
+            let tells_its_end =
+                |it: &&IncidentView| it.until_us.is_some_and(|until_us| until_us <= latest_us);
+            assert!(over.then.is_none() || shown.iter().any(tells_its_end), "it ended sooner: {pair:?}");
+        }
         let is_before = |a: &IncidentView, b: &IncidentView| {
             a.until_us.is_some_and(|until_us| until_us + 5_000_000 < b.since_us)
         };
         if ours == theirs || (is_same_run && is_one_end) {
-            assert_eq!(shown.len(), 1, "told twice: {pair:?}");
+            // A goodbye that was heard late says more than that there was a restart.
+            let is_late_goodbye = |it: &&IncidentView| it.state == "left" && it.until_us > Some(55_000_000);
+            assert!(shown.len() == 1 || shown.iter().any(is_late_goodbye), "told twice: {pair:?}");
         } else if theirs.then.is_some()
             && (!is_same_run || is_before(ours, theirs) || is_before(theirs, ours))
         {
@@ -131,6 +139,13 @@ fn who_saw_all_of_an_incident_tells_it() {
     check(&[&c((12, 36)), &c((10, 36))], &[&cut("a", 24)]);
     check(&[&c((29, 60)), &c((10, 30))], &[&cut("a", 31), &cut("b", 20)]);
     check(&[&[member("c", "suspect", (12, 14), "alive")], &c((10, 36))], &[&cut("b", 26)]);
+}
+
+#[test]
+fn who_was_frozen_meanwhile_does_not_make_an_outage_longer() {
+    let [frozen, awake] = [37, 17].map(|until_s| [down("c", (10, until_s), "restarted")]);
+    check(&[&frozen, &awake], &["b could not reach c for 7.0 s, then it had restarted"]);
+    check(&[&awake, &frozen], &["a could not reach c for 7.0 s, then it had restarted"]);
 }
 
 #[test]

@@ -199,7 +199,7 @@ fn entry_row(
             if is_open || is_conflict(seen) || is_overtaken {
                 <tr class="entry-whole" data-testid="live-entry-whole"><td colspan="5">
                     if is_overtaken {
-                        <p class="field-error" role="alert">{ "It has changed meanwhile. To delete it all the same, go back and begin again." }</p>
+                        <p class="field-error" role="alert">{ "It has changed meanwhile. To delete it all the same, press the arrow and begin again." }</p>
                     }
                     if is_open {
                         <p class="mono"><b>{ in_parts(&shown_key(&seen.key)) }</b></p>
