@@ -203,6 +203,7 @@ fn source(view: &View, on: &Callback<Action>) -> Html {
             <Select testid="preset" id="preset" value={view.preset} options={own.into_iter().chain(presets).collect::<Vec<_>>()}
                 onchange={on.reform(Action::Preset)} />
             <Button label="Start over" icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet} testid="start-over"
+                title="Start over without what you did. The acts of the preset, link or story play again"
                 onclick={on.reform(|()| Action::StartOver)} />
         </div>
     }

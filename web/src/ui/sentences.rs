@@ -313,7 +313,7 @@ fn member(who: &str, id: &NodeId, status: Status, was: Option<Status>) -> String
     }
     match (status, was) {
         (Status::Alive, Some(Status::Down)) => format!("{who} believes that {id} is back"),
-        (Status::Alive, Some(Status::Suspect)) => format!("{who} heard that {id} denies the suspicion"),
+        (Status::Alive, Some(Status::Suspect)) => format!("{who} suspects {id} no longer"),
         (Status::Suspect, _) => format!("{who} suspects {id}"),
         (Status::Alive, Some(_)) => format!("{who} believes that {id} is alive"),
         (Status::Alive | Status::Joining, None) => format!("{who} learned of {id}"),

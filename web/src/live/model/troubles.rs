@@ -106,6 +106,9 @@ impl Trouble {
         };
         match (state, then.as_deref()) {
             ("left", None) => format!("{who} left {lasted} ago"),
+            ("left", Some(_)) if *began_earlier => {
+                format!("{who} had left earlier, and {witness} saw {them} back after {lasted}")
+            }
             ("left", Some(_)) => format!("{who} left, and {witness} saw {them} back after {lasted}"),
             (_, None) if service.is_none() => {
                 format!("{who} {is} {state}, missed by {witness} for {lasted}{why}")

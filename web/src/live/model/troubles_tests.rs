@@ -170,6 +170,10 @@ fn a_goodbye_is_no_part_of_the_suspicion_before_it() {
         &[&[member("c", "suspect", (10, 40), "left"), late(left(40))], &[left(30)]],
         &["c left 30 s ago", "a suspected c for 30 s, then it had left or been given up"],
     );
+    check(
+        &[&[late(member("c", "left", (40, 50), "restarted"))]],
+        &["c had left earlier, and a saw it back after at least 10 s"],
+    );
 }
 
 #[test]
