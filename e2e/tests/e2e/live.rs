@@ -59,14 +59,8 @@ async fn the_page_changes_no_digit_and_deletes_nothing_that_it_has_not_shown() {
     browser.text("[data-testid=live-entry-whole]", |text| text.starts_with("It has changed meanwhile")).await;
 
     // The form still holds the value from before. Its warning outlasts a change of its kind, and a double click.
-    for kind in ["add", "set"] {
-        browser
-            .script(
-                "document.querySelector(`[name=live-write][value=${arguments[0]}]`).click()",
-                vec![json!(kind)],
-            )
-            .await;
-    }
+    choose(&browser, "[data-testid=live-write-add]").await;
+    choose(&browser, "[data-testid=live-write-set]").await;
     browser.click("[data-testid=live-write-send]").await;
     browser.text("[data-testid=live-write-error]", |text| text.ends_with("theirs")).await;
     let second_click = "return document.querySelector('[data-testid=live-write-send]')

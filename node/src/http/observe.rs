@@ -431,7 +431,6 @@ impl Observer {
     }
 }
 
-/// Does what an observer asks.
 /// Is a deadline over, by the clock that observers are told?
 async fn is_late(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
     let Some(deadline_us) = deadline_us else { return false };
@@ -439,6 +438,7 @@ async fn is_late(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
     now.is_ok_and(|now| now.as_micros() > deadline_us)
 }
 
+/// Does what an observer asks.
 async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply {
     let (key, kind) = (ask.key(), ask.kind());
     let written = async { node.change_checked(key, checked(&ask, ttl)?, Condition::Always).await };
