@@ -1,4 +1,5 @@
-//! Lists the page's files: those of `dist/` if that is asked for (feature `dist`) and there, else the copy in `files/`.
+//! Generates the list of embedded dashboard files. Uses `dist/` if the `dist` feature is enabled and that
+//! directory contains a build, and the prebuilt copy in `files/` otherwise.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ fn add(folder: &Path, within: &str, list: &mut String) -> io::Result<()> {
             add(path, &format!("{within}{name}/"), list)?;
             continue;
         }
-        // One way to send a file is enough: whoever takes no brotli gets it unpacked.
+        // Embed one encoding per file. The node decompresses it for clients that do not accept Brotli.
         let packed = folder.join(format!("{name}.br"));
         if path.extension() != Some("gz".as_ref()) && !packed.is_file() {
             writeln!(list, "    (\"{within}{name}\", include_bytes!({path:?})),")

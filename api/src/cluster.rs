@@ -1,34 +1,36 @@
-//! The bodies of the HTTP API that tell where to send work: members with their services, the owners of a key, and names.
+//! HTTP API bodies for service discovery: members with their services, key owners, and DNS status.
 
 use crate::http::{MemberView, ServiceView};
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// One event of `GET watch/cluster`: all members and services at one moment.
+/// An event of `GET watch/cluster`: a snapshot of all members and services.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ClusterView {
-    /// The members, by name.
+    /// All known members, sorted by name.
     pub members: Vec<MemberView>,
-    /// The services, by node and name.
+    /// All known services, sorted by node and service name.
     pub services: Vec<ServiceView>,
 }
 
-/// `GET owners/{key}`, and one event of `GET watch/owners/{key}`.
+/// Response to `GET owners/{key}`, and an event of `GET watch/owners/{key}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct OwnerList {
-    /// The nodes, first choice first. Fewer than were asked for if there are no more.
+    /// Nodes that own the key, in order of preference. The list is shorter than requested if there are not
+    /// enough eligible nodes.
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub owners: Vec<NodeId>,
 }
 
-/// `GET dns`: the asked node's name server.
+/// Response to `GET dns`: the status of the node's DNS server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DnsView {
-    /// Its address and port.
+    /// Address and port on which the DNS server listens.
     pub listen: String,
-    /// Nodes, services and addresses that make no valid name, in words.
+    /// Descriptions of the nodes, services and addresses that are omitted because they do not form a valid
+    /// DNS name.
     pub left_out: Vec<String>,
 }

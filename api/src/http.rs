@@ -1,5 +1,9 @@
-//! Bodies of the HTTP API, but for those that hold [values](crate::values). Times are microseconds since the Unix epoch
-//! (`_us`) or milliseconds (`_ms`); hashes are 16 hexadecimal digits.
+//! Request and response bodies of the HTTP API. Bodies that contain stored values are defined in
+//! [`values`](crate::values).
+//!
+//! Fields that end in `_us` are timestamps in microseconds since the Unix epoch, and fields that end in `_ms`
+//! are durations in milliseconds. Hashes are 16 hexadecimal digits. "This node" is the node that handles the
+//! request.
 
 use crate::role::Role;
 use rumormill_core::{Generation, Health, Incarnation, NodeId, Status, Tags, Tuning};
@@ -8,60 +12,63 @@ use std::collections::BTreeMap;
 
 pub use crate::values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent};
 
-/// `GET status`: one node, as it sees itself.
+/// Response to `GET status`: the state of this node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StatusView {
-    /// The node's name.
+    /// Name of the node.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
-    /// Its cluster.
+    /// Name of the cluster.
     pub cluster: String,
-    /// When the node was started, in milliseconds since 1970: which run of it this is.
+    /// Start time of the node, in milliseconds since the Unix epoch. It distinguishes restarts of the same
+    /// node.
     #[cfg_attr(feature = "openapi", schema(value_type = u64))]
     pub generation: Generation,
-    /// Rises each time that it denies to be down.
+    /// SWIM incarnation number. It increases each time the node refutes a report that it is suspect or down.
     #[cfg_attr(feature = "openapi", schema(value_type = u64))]
     pub incarnation: Incarnation,
-    /// What the node holds itself to be.
+    /// Membership status of the node in its own member list.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub status: Status,
-    /// Where other nodes dial it.
+    /// Address that the node advertises to its peers.
     pub address: Option<String>,
-    /// Version of the program.
+    /// Rumormill version of the node.
     pub version: String,
-    /// Operating-system process.
+    /// Operating system process ID.
     pub pid: u32,
-    /// What keeps strangers out.
+    /// How the node is protected from unauthorised access.
     pub protection: Protection,
-    /// The public names of the keys that are in force at it, oldest first. They give nothing away.
+    /// Public identifiers of the node's active cluster keys, oldest first. They do not reveal the keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<String>,
-    /// When its certificate ends, in microseconds since 1970; none if it made that for itself, or speaks no TLS.
+    /// Expiry time of the TLS certificate, in microseconds since the Unix epoch. Absent if the node generated
+    /// its own certificate or does not use TLS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_expires_us: Option<u64>,
-    /// How long it has run.
+    /// Time since the node started, in milliseconds.
     pub uptime_ms: u64,
-    /// Its clock as it said this; 0 from a node that is too old to say so.
+    /// Time of this response on the node's clock, in microseconds since the Unix epoch. 0 if the node's
+    /// version does not report it.
     #[serde(default)]
     pub at_us: u64,
-    /// Members by status.
+    /// Number of members in each status.
     #[cfg_attr(feature = "openapi", schema(value_type = BTreeMap<String, u32>))]
     pub members: BTreeMap<Status, u32>,
-    /// What may change at run time.
+    /// Settings that can be changed at run time.
     #[cfg_attr(feature = "openapi", schema(value_type = Object))]
     #[serde(deserialize_with = "known_fields")]
     pub tuning: Tuning,
-    /// Its state.
+    /// Store statistics.
     pub store: StoreView,
-    /// Its disk; none if it keeps nothing there.
+    /// Disk status. Null if the node does not persist its data.
     #[serde(default)]
     pub disk: Option<DiskView>,
-    /// What it has done.
+    /// Traffic and activity statistics.
     pub totals: Totals,
 }
 
-/// A tuning as a later version may tell of it: whoever reads an answer passes over what he does not know.
+/// Deserializes a `Tuning` and ignores unknown fields, which a newer node may send.
 fn known_fields<'de, D: Deserializer<'de>>(tuning: D) -> Result<Tuning, D::Error> {
     let mut fields = serde_json::Map::deserialize(tuning)?;
     let known = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
@@ -69,331 +76,338 @@ fn known_fields<'de, D: Deserializer<'de>>(tuning: D) -> Result<Tuning, D::Error
     serde_json::from_value(fields.into()).map_err(serde::de::Error::custom)
 }
 
-/// The body of `POST codes`.
+/// Request body of `POST codes`, which creates a one-time login code for the dashboard.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct CodeBody {
-    /// What the page may do that shows the code.
+    /// Role granted to the dashboard that presents the code.
     pub role: Role,
-    /// For how long the code is good, in milliseconds: an hour at most, a minute if left out.
+    /// Validity period of the code, in milliseconds. The default is one minute and the maximum is one hour.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
 }
 
-/// The body of `POST revocations`, and its answer.
+/// Request and response body of `POST revocations`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RevokeBody {
-    /// The token, or its id alone, which the answer has.
+    /// The access token to revoke, or its ID. The response contains the ID.
     pub token: String,
 }
 
-/// What opens the dashboard once.
+/// Response to `POST codes`: a one-time login code for the dashboard.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct CodeView {
-    /// The code, which the page exchanges for a token; none from a node without a key, which needs none.
+    /// The code, which the dashboard exchanges for an access token. Null if the node has no cluster key and
+    /// therefore requires no login.
     pub code: Option<String>,
 }
 
-/// How a node's disk does.
+/// Status of a node's persistent storage.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DiskView {
-    /// How often the node has written what had changed.
+    /// Number of times the node has committed changes to disk.
     pub commits: u64,
-    /// Why the disk does not take what changes now; none if it does.
+    /// The current write error. Null if writes succeed.
     pub refused: Option<String>,
 }
 
-/// What keeps strangers out of a node.
+/// How a node is protected from unauthorised access.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Protection {
-    /// Only whoever has the cluster's key gets in.
+    /// Access requires the cluster key or a token signed with it.
     Key,
-    /// It has no key, and only its own machine reaches it.
+    /// The node has no cluster key and is reachable only from its own machine.
     Loopback,
-    /// Nothing does: whoever reaches it can read and write.
+    /// The node is unprotected: any client that can reach it can read and write.
     None,
 }
 
-/// A node's state in figures.
+/// Statistics of a node's store.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StoreView {
-    /// Entries of all kinds.
+    /// Number of entries of all kinds.
     pub keys: u32,
-    /// The size of all keys and values.
+    /// Total size of all keys and values, in bytes.
     pub bytes: u64,
-    /// Writes that it has seen.
+    /// Number of writes that the node has seen.
     pub version: u64,
-    /// Hash of what it has seen: equal on nodes that have seen the same.
+    /// Hash of the writes that the node has seen. Nodes that have seen the same writes have the same hash.
     pub hash: String,
-    /// How far its repair has come, while that takes several messages.
+    /// Progress of anti-entropy repair. Present only during a repair that takes several messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<RepairView>,
 }
 
-/// A node that was away, or is new, gets what it missed from another one.
+/// Progress of an anti-entropy repair, in which a new or returning node fetches missing writes from a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RepairView {
-    /// From which.
+    /// The peer that sends the missing writes.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub from: NodeId,
-    /// How many entries it has.
+    /// Number of entries on this node.
     pub keys: u64,
-    /// How many the other one has.
+    /// Number of entries on the peer.
     pub of: u64,
 }
 
-/// Counts since a node's start.
+/// Activity counters since the node started, and the current state of its connections.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Totals {
-    /// Rounds begun.
+    /// Number of gossip rounds started.
     pub rounds: u64,
-    /// Messages sent, of all kinds.
+    /// Number of messages sent.
     pub sent_messages: u64,
-    /// Their bytes, without the transport's own.
+    /// Bytes sent, excluding transport overhead.
     pub sent_bytes: u64,
-    /// Messages received, of all kinds.
+    /// Number of messages received.
     pub received_messages: u64,
-    /// Their bytes, without the transport's own.
+    /// Bytes received, excluding transport overhead.
     pub received_bytes: u64,
-    /// Sends that the limiter put off.
+    /// Number of sends that the rate limiter deferred.
     pub throttled: u64,
-    /// Limiter tokens left; none if there is no limit.
+    /// Remaining rate-limiter tokens. Null if rate limiting is disabled.
     pub tokens: Option<u32>,
-    /// Links, being dialled or established.
+    /// Number of peer connections, including those that are being established.
     pub links: u32,
-    /// Members to whom something is owed.
+    /// Number of members with pending outgoing messages.
     pub pending: u32,
 }
 
-/// `GET minutes`: the last day, oldest first.
+/// Response to `GET minutes`: per-minute statistics for the last 24 hours.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MinuteList {
-    /// The minutes.
+    /// One record per minute, oldest first.
     pub minutes: Vec<MinuteView>,
 }
 
-/// What a node did in one minute, and how it stood at its end.
+/// A node's activity during one minute, and its state at the end of that minute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MinuteView {
-    /// When it ended, in microseconds since 1970.
+    /// End of the minute, in microseconds since the Unix epoch.
     pub until_us: u64,
-    /// Writes that the node saw, its own included.
+    /// Number of writes that the node saw, including its own.
     pub writes: u64,
-    /// Bytes of messages sent.
+    /// Bytes sent.
     pub sent_bytes: u64,
-    /// Bytes of messages received.
+    /// Bytes received.
     pub received_bytes: u64,
-    /// Sends that the limiter put off.
+    /// Number of sends that the rate limiter deferred.
     pub throttled: u64,
-    /// Probes that nobody answered in time.
+    /// Number of probes that timed out.
     pub probes_failed: u64,
-    /// Links that broke, or could not be made.
+    /// Number of connections that were lost or could not be established.
     pub links_broken: u64,
-    /// Members that were up, suspects included.
+    /// Number of active members, including suspects.
     pub members_active: u32,
-    /// Entries in the store.
+    /// Number of entries in the store.
     pub keys: u64,
-    /// Size of all keys and values.
+    /// Total size of all keys and values, in bytes.
     pub store_bytes: u64,
 }
 
-/// `GET members`.
+/// Response to `GET members`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MemberList {
-    /// All members that the node knows, by name.
+    /// All known members, sorted by name.
     pub members: Vec<MemberView>,
 }
 
-/// A member, as the asked node sees it.
+/// A cluster member as seen by this node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MemberView {
-    /// Its name.
+    /// Name of the member.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: NodeId,
-    /// What it is held to be.
+    /// Membership status of the member.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub status: Status,
-    /// When it was started, in milliseconds since 1970: which run of it this is.
+    /// Start time of the member, in milliseconds since the Unix epoch. It distinguishes restarts of the same
+    /// member.
     #[cfg_attr(feature = "openapi", schema(value_type = u64))]
     pub generation: Generation,
-    /// Rises each time that it denies to be down.
+    /// SWIM incarnation number. It increases each time the member refutes a report that it is suspect or
+    /// down.
     #[cfg_attr(feature = "openapi", schema(value_type = u64))]
     pub incarnation: Incarnation,
-    /// Its labels.
+    /// Tags of the member.
     pub tags: Tags,
-    /// Where it can be dialled.
+    /// Address that the member advertises to its peers.
     pub address: Option<String>,
-    /// Is it the asked node itself?
+    /// Whether the member is this node.
     pub is_self: bool,
-    /// Is there a link to it now?
+    /// Whether this node is currently connected to the member.
     pub linked: bool,
-    /// For how long it has owed an answer; none if it owes none.
+    /// How long this node has been waiting for a response from the member, in milliseconds. Null if no
+    /// response is outstanding.
     pub unanswered_ms: Option<u64>,
-    /// What it last said of itself; none if it was not asked. Nodes ask each
-    /// other while somebody observes.
+    /// Latest status report of the member. Null if none was requested: nodes request reports only while an
+    /// observer is connected.
     pub report: Option<ReportView>,
 }
 
-/// What a member said of itself.
+/// Status that a member reported about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ReportView {
-    /// When the asked node heard it.
+    /// Time at which this node received the report, in microseconds since the Unix epoch.
     pub at_us: u64,
-    /// Writes that it had seen.
+    /// Number of writes that the member had seen.
     pub version: u64,
-    /// Hash of what it had seen.
+    /// Hash of the writes that the member had seen.
     pub store: String,
-    /// Had it seen exactly what the asked node has seen now?
+    /// Whether the reported hash equals the current hash of this node.
     pub in_sync: bool,
-    /// Members that it held active, itself included.
+    /// Number of active members in the member's list, including itself.
     pub active: u32,
-    /// Members that it knew.
+    /// Number of members in the member's list, in any status.
     pub known: u32,
-    /// Messages that it had sent.
+    /// Number of messages that the member had sent.
     pub sent_messages: u64,
-    /// Bytes that it had sent.
+    /// Bytes that the member had sent.
     pub sent_bytes: u64,
-    /// Sends that its limiter had put off.
+    /// Number of sends that the member's rate limiter had deferred.
     pub throttled: u64,
-    /// Its tokens left; none if it has no limit.
+    /// Remaining rate-limiter tokens of the member. Null if its rate limiting is disabled.
     pub tokens: Option<u32>,
 }
 
-/// The kinds of value that a `PUT` writes.
+/// The kind of entry that `PUT keys/{key}` writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum SetKind {
-    /// Of concurrent writes the latest is read.
+    /// A last-writer-wins register: of concurrent writes, the one with the latest timestamp is read.
     #[default]
     Register,
-    /// Concurrent writes are all read, until a later write replaces them.
+    /// A multi-value register: all concurrent writes are read until a later write replaces them.
     MultiValue,
-    /// Several values of a multi-value register, as if they were concurrent: the
-    /// elements of the list that is given. For restoring a conflict.
+    /// Writes each element of the given list to a multi-value register as a concurrent value. Used to restore
+    /// a conflict.
     Conflict,
 }
 
-/// The answer to `GET seen/{node}/{generation}`.
+/// Response to `GET seen/{node}/{generation}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SeenView {
-    /// The asked node has all writes of that run of the node, up to this one.
+    /// Sequence number up to which this node has seen every write of the given node and generation.
     pub writes: u32,
 }
 
-/// The answer to `DELETE keys/{key}`.
+/// Response to `DELETE keys/{key}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeleteView {
-    /// The key.
+    /// The key from the request.
     pub key: String,
-    /// Was there anything to delete?
+    /// Whether an entry existed and was deleted.
     pub deleted: bool,
 }
 
-/// One service of one member, as the asked node sees it.
+/// A service of a member as seen by this node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ServiceView {
-    /// Whose.
+    /// The member that publishes the service.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
-    /// What it is called.
+    /// Name of the service.
     pub name: String,
-    /// `up`, `degraded` or `down`: as its node says, and down if the node is.
+    /// `up`, `degraded` or `down`, as published by the member. A service is also `down` if its member is
+    /// down.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub health: Health,
-    /// Why; empty if nothing was said.
+    /// Explanation of the health status. Empty if none was given.
     pub reason: String,
-    /// The host where it can be reached: its own, or that of its node. None if the node has none.
+    /// Host of the service, which defaults to the host of its member. Null if neither has an address.
     pub address: Option<String>,
-    /// The port there; none if it has none.
+    /// Port of the service. Null if none was given.
     pub port: Option<u16>,
-    /// Its labels.
+    /// Tags of the service.
     pub tags: Tags,
-    /// For how long its health holds, unless it is published again; none for ever.
+    /// Time for which the health status stays valid unless it is published again, in milliseconds. Null if it
+    /// does not expire.
     pub ttl_ms: Option<u64>,
 }
 
-/// `GET services`: all services of all members, by node and name.
+/// Response to `GET services`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ServiceList {
-    /// The services.
+    /// The services of all members, sorted by node and service name.
     pub services: Vec<ServiceView>,
 }
 
-/// Body of `POST services`: a service of the asked node, and how it does.
+/// Request body of `POST services`, which publishes a service of this node or updates its health.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ServiceBody {
-    /// What it is called: 1 to 64 letters, digits, `-`, `_`, `.` and `/`.
+    /// Name of the service: 1 to 64 letters, digits, `-`, `_`, `.` or `/`.
     pub name: String,
-    /// `up` (if left out), `degraded` or `down`.
+    /// `up` (the default), `degraded` or `down`.
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub health: Health,
-    /// Why: 256 bytes at most.
+    /// Explanation of the health status, at most 256 bytes.
     #[serde(default)]
     pub reason: String,
-    /// The host where it can be reached, if not that of the node.
+    /// Host of the service. Defaults to the host of the node.
     #[serde(default)]
     pub address: Option<String>,
-    /// The port there.
+    /// Port of the service.
     #[serde(default)]
     pub port: Option<u16>,
-    /// Labels, like `{"version": "2"}`.
+    /// Tags of the service, for example `{"version": "2"}`.
     #[serde(default)]
     pub tags: Tags,
-    /// For how long this holds, at most 30 days: after it the service is down, unless it is published again.
+    /// TTL of the health status in milliseconds, at most 30 days. The service is marked as down unless it is
+    /// published again within this time.
     #[serde(default)]
     pub ttl_ms: Option<u64>,
 }
 
-/// The answer to `POST sets/{name}`.
+/// Response to `POST sets/{name}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SetChanged {
-    /// The set's key.
+    /// Key of the set.
     pub name: String,
-    /// Is the set different now? Not if the element was there already, or was
-    /// not there to remove.
+    /// Whether the set changed. False if an added element was already present or a removed element was
+    /// absent.
     pub changed: bool,
 }
 
-/// `GET counters/{name}` and the answer to an increment.
+/// Response to `GET counters/{name}` and `POST counters/{name}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct CounterView {
-    /// The counter's key.
+    /// Key of the counter.
     pub name: String,
-    /// Its sum, as the asked node sees it.
+    /// Value of the counter on this node.
     pub value: i64,
 }
 
-/// Body of `POST counters/{name}`.
+/// Request body of `POST counters/{name}`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CounterBody {
-    /// How much to add; negative subtracts. Default 1.
+    /// Amount to add. A negative amount subtracts. Defaults to 1.
     #[serde(default = "one")]
     pub by: i64,
 }
@@ -402,7 +416,7 @@ fn one() -> i64 {
     1
 }
 
-/// Body of `POST join`.
+/// Request body of `POST join`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -411,50 +425,51 @@ pub struct JoinBody {
     pub url: String,
 }
 
-/// The answer to `POST join`.
+/// Response to `POST join`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct JoiningView {
-    /// Who answered there; none if nobody has yet, and then the node goes on asking.
+    /// The member that responded at the address. Absent if there is no response yet, in which case the node
+    /// keeps retrying.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub found: Option<NodeId>,
 }
 
-/// A member's status changed.
+/// A change in the status of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MemberEvent {
-    /// When this node learned it.
+    /// Time at which this node learned of the change, in microseconds since the Unix epoch.
     pub at_us: u64,
-    /// The member.
+    /// Name of the member.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: NodeId,
-    /// How late its word on itself is.
+    /// SWIM incarnation number of the member.
     #[cfg_attr(feature = "openapi", schema(value_type = u64))]
     pub incarnation: Incarnation,
-    /// What it is held to be now.
+    /// The new status.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub status: Status,
-    /// What it was held to be when this was last told; none if it was not known.
+    /// The previously reported status. Null if the member was unknown.
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub was: Option<Status>,
 }
 
-/// An error, as `application/problem+json` (RFC 9457).
+/// An error response in the `application/problem+json` format (RFC 9457).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Problem {
-    /// The kind of error, as a URI reference.
+    /// URI reference that identifies the problem type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The kind of error in words.
+    /// Short, human-readable summary of the problem type.
     pub title: String,
-    /// The HTTP status.
+    /// HTTP status code.
     pub status: u16,
-    /// What went wrong this time, and what to do about it.
+    /// Explanation of this occurrence of the problem and how to resolve it.
     pub detail: String,
-    /// Where a write depended on what is there: what is there, if anything.
+    /// The current entry, if a conditional write failed and the entry exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current: Option<Box<EntryView>>,
 }

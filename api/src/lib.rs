@@ -1,7 +1,8 @@
-//! What a node and those who look at it say to each other: the JSON bodies of
-//! the HTTP API under `/api/v1`, and the messages on the `/observe` socket.
-//! Both ends use these types, so they cannot disagree. Beside them stands how both read
-//! the texts that people bring (`text`). There is no transport here.
+//! Types shared by a Rumormill node and its clients: the JSON bodies of the HTTP API under `/api/v1`, and the
+//! messages of the `/observe` WebSocket.
+//!
+//! Server and clients use the same definitions, which keeps their formats consistent. The [`text`] module
+//! decodes user-supplied text files for both. This crate contains no transport code.
 
 #![forbid(unsafe_code)]
 

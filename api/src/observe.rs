@@ -1,7 +1,8 @@
-//! The `/observe` socket: a dashboard's view of a cluster through one node.
-//! JSON text frames. The node speaks first ([`ServerMessage::Snapshot`]); the observer
-//! may ask at any time. A slow observer loses trace records, never the newest
-//! state, and is told how many it lost.
+//! The protocol of the `/observe` WebSocket, through which a dashboard observes a cluster from one node.
+//!
+//! Messages are JSON text frames. The node starts by sending a [`ServerMessage::Snapshot`], and the observer
+//! can send requests at any time. If the observer is too slow, the node drops trace records and reports how
+//! many it dropped. The latest state is always delivered.
 
 use crate::http::{EntryView, MemberView, StatusView};
 use rumormill_core::{Generation, Kind, NodeId, TraceRecord};
@@ -9,191 +10,202 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-/// The WebSocket subprotocol of `/observe`. Where a cluster has a key, a page offers a token or a code as a second
-/// one, because browsers let pages send nothing else; the node never chooses that.
+/// The WebSocket subprotocol of `/observe`.
+///
+/// If the cluster has a key, the dashboard offers an access token or a login code as a second subprotocol,
+/// because browsers cannot set other headers on a WebSocket request. The node never selects the second one.
 pub const OBSERVE_SUBPROTOCOL: &str = "rumormill.observe.v1";
 
-/// The messages that hold values. Like the bodies in [`crate::values`] they are made twice, and both are the same JSON.
+/// Defines the messages that contain stored values. Like the bodies in [`crate::values`], they are
+/// instantiated for two value types that have the same JSON representation.
 macro_rules! messages {
     ($value:ident) => {
-        /// What a node tells an observer.
+        /// A message from a node to an observer.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
         pub enum ServerMessage {
-            /// What opens the next sockets. Before everything else where this one was opened with a code; and later for other
-            /// members, to whoever came in by a token.
+            /// An access token for later connections.
+            ///
+            /// This is the first message if the connection was authenticated with a login code. An observer
+            /// that authenticated with a token can later receive tokens for other members.
             Token {
-                /// The token. It is for this page only.
+                /// The access token, intended only for this observer.
                 token: String,
-                /// The only member at which it is good, and not longer than the one by which the page came in.
+                /// The only member that accepts the token. Such a token expires no later than the one that
+                /// the observer presented.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 at: Option<NodeId>,
             },
-            /// Everything, at the start.
+            /// The complete state, sent at the start of the connection.
             Snapshot {
-                /// The node's clock.
+                /// Current time on the node's clock, in microseconds since the Unix epoch.
                 at_us: u64,
-                /// The node.
+                /// Status of the node.
                 status: Box<StatusView>,
-                /// All members.
+                /// All known members.
                 members: Vec<MemberView>,
-                /// All entries.
+                /// All entries of the store.
                 entries: Vec<EntryView>,
-                /// A name for a page that takes part, with the proof that it is its own; none for whoever may not. It is offered
-                /// as a subprotocol of `/gossip`. What stands before the first dot is the name.
+                /// Credential with which the observer can join as a browser client, by offering it as a
+                /// subprotocol of `/gossip`. The part before the first dot is the client's node name. Absent
+                /// if the observer is not allowed to join.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 badge: Option<String>,
             },
-            /// What is different now. At most ten a second, and one a second when
-            /// nothing happens: the observer's proof that it still sees the present.
+            /// The changes since the previous snapshot or update. Sent at most ten times per second, and once
+            /// per second as a heartbeat when nothing changes.
             Update {
-                /// The node's clock.
+                /// Current time on the node's clock, in microseconds since the Unix epoch.
                 at_us: u64,
-                /// The node.
+                /// Status of the node.
                 status: Box<StatusView>,
-                /// Members whose view changed.
+                /// Members that changed.
                 members: Vec<MemberView>,
-                /// Entries that read differently.
+                /// Entries that changed.
                 entries: Vec<EntryView>,
-                /// Entries that are gone: deleted, or their time is over.
+                /// Entries that were deleted or have expired.
                 #[serde(default)]
                 gone: Vec<Gone>,
             },
-            /// What happened, oldest first.
+            /// A batch of trace records.
             Trace {
-                /// The records.
+                /// The records, oldest first. Records of unknown kinds are skipped when deserializing.
                 #[serde(deserialize_with = "understood")]
                 records: Vec<TraceRecord>,
-                /// Records that were dropped before these, because there were too many
-                /// or the observer is slow.
+                /// Number of records dropped before this batch because there were too many or the observer
+                /// was too slow.
                 dropped: u64,
             },
-            /// The answer to a request.
+            /// The response to a request.
             Answer {
-                /// The request's number.
+                /// ID of the request.
                 id: u64,
-                /// What came of it.
+                /// Result of the request.
                 reply: Reply,
             },
-            /// The node stops; nothing follows.
+            /// The node is shutting down. This is the last message.
             Goodbye {
-                /// Who says so.
+                /// Name of the node.
                 node: NodeId,
-                /// Why.
+                /// Reason for the shutdown.
                 reason: String,
             },
         }
 
-        /// What came of a request.
+        /// The result of a request.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
         pub enum Reply {
-            /// The entry as it reads now.
+            /// The write succeeded. Contains the resulting entry.
             Done(EntryView),
-            /// Nothing can be read there now.
+            /// The write succeeded, and the key now has no entry.
             Gone {
-                /// Was there anything to change?
+                /// Whether the write changed anything.
                 changed: bool,
             },
-            /// What was to be shown, as the API shows it.
+            /// The result of a query, in the format of the HTTP API.
             Shown($value),
-            /// Refused, and why; nothing changed.
+            /// The request was rejected and had no effect. Contains the reason.
             Refused(String),
         }
 
-        /// What an observer asks of a node.
+        /// A request from an observer to a node.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[serde(deny_unknown_fields)]
         pub struct Request {
-            /// The observer's own number for it, repeated in the answer.
+            /// ID chosen by the observer and repeated in the response.
             pub id: u64,
-            /// What is asked.
+            /// The command to execute.
             pub command: Command,
         }
 
-        /// A [`Request`] that may have a deadline, and give what it sets a time to live. Without them both are the same JSON;
-        /// with either, nodes of version 0.1.0 refuse it.
+        /// A [`Request`] with an optional TTL and deadline.
+        ///
+        /// Without these fields, both types have the same JSON representation. Nodes of version 0.1.0 reject
+        /// a request that has either field.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[serde(deny_unknown_fields)]
         pub struct TimedRequest {
-            /// As [`Request::id`].
+            /// See [`Request::id`].
             pub id: u64,
-            /// What is asked.
+            /// The command to execute.
             pub command: Command,
-            /// How long the value of a [`Command::Set`] is to be read. Any other command is refused with it.
+            /// TTL of the value written by [`Command::Set`], in milliseconds. Any other command with a TTL is
+            /// rejected.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub ttl_ms: Option<u64>,
-            /// After this moment on the node's clock it is refused. A write that waited at a frozen node, or behind a cut,
-            /// would otherwise replace what was written meanwhile.
+            /// Time on the node's clock after which the request is rejected, in microseconds since the Unix
+            /// epoch. This prevents a write that was delayed by a paused node or a partition from overwriting
+            /// newer writes.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub deadline_us: Option<u64>,
         }
 
-        /// See [`Request`].
+        /// The operation of a [`Request`].
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case", deny_unknown_fields)]
         pub enum Command {
-            /// Set a register.
+            /// Sets a last-writer-wins register.
             Set {
-                /// The key.
+                /// Key of the register.
                 key: String,
                 /// The new value.
                 value: $value,
             },
-            /// Write to a multi-value register, in place of all that the node has seen
-            /// there: so a conflict is resolved.
+            /// Writes to a multi-value register. The write replaces all values that the node has seen, which
+            /// resolves a conflict.
             Put {
-                /// The key.
+                /// Key of the register.
                 key: String,
                 /// The new value.
                 value: $value,
             },
-            /// Add an element to a set.
+            /// Adds an element to a set.
             Add {
-                /// The set's key.
+                /// Key of the set.
                 key: String,
-                /// The element.
+                /// The element to add.
                 element: $value,
             },
-            /// Remove an element from a set, as far as the node has seen it added.
+            /// Removes an element from a set. Additions that the node has not seen yet are unaffected.
             Remove {
-                /// The set's key.
+                /// Key of the set.
                 key: String,
-                /// The element.
+                /// The element to remove.
                 element: $value,
             },
-            /// Delete whatever can be read under a key.
+            /// Deletes the entries of all kinds under a key.
             Delete {
-                /// The key.
+                /// The key to delete.
                 key: String,
             },
-            /// Show what a member sees. The observed node asks it, so that an observer
-            /// needs to reach no other.
+            /// Queries a member. The observed node forwards the query, so the observer needs no other
+            /// connection.
             Query {
-                /// The member; the observed node itself is one.
+                /// The member to query, which may be the observed node.
                 at: NodeId,
-                /// What.
+                /// The data to return.
                 query: PeerQuery,
             },
-            /// Change the configuration of a member, as `PATCH config` does: all that
-            /// is named, or nothing.
+            /// Changes the configuration of a member, like `PATCH config`. Either all changes are applied or
+            /// none.
             Configure {
-                /// The member; the observed node itself is one.
+                /// The member to configure, which may be the observed node.
                 at: NodeId,
-                /// The fields and their new values.
+                /// The settings and their new values.
                 changes: Map<String, Value>,
             },
-            /// Add to a counter.
+            /// Adds to a counter.
             Increment {
-                /// The counter's key.
+                /// Key of the counter.
                 key: String,
-                /// How much; negative subtracts.
+                /// Amount to add. A negative amount subtracts.
                 by: i64,
             },
         }
 
         impl Command {
-            /// The key that it changes; empty where it changes none.
+            /// Returns the key that the command modifies, or an empty string if it modifies none.
             pub fn key(&self) -> &str {
                 match self {
                     Self::Set { key, .. }
@@ -206,7 +218,8 @@ macro_rules! messages {
                 }
             }
 
-            /// The kind of entry that it writes; none where it writes none, and for a delete, which takes any.
+            /// Returns the kind of entry that the command writes. Returns `None` for commands that do not
+            /// write, and for a delete, which applies to all kinds.
             pub fn kind(&self) -> Option<Kind> {
                 match self {
                     Self::Set { .. } => Some(Kind::Register),
@@ -229,120 +242,118 @@ pub(crate) mod exact {
     messages!(Json);
 }
 
-/// Records of which a later version may know more kinds: those that this one knows.
+/// Deserializes trace records and skips unknown kinds, which a newer node may send.
 fn understood<'de, D: Deserializer<'de>>(records: D) -> Result<Vec<TraceRecord>, D::Error> {
     let records = Vec::<Box<RawValue>>::deserialize(records)?;
     Ok(records.iter().filter_map(|record| serde_json::from_str(record.get()).ok()).collect())
 }
 
-/// An entry that is gone.
+/// An entry that was deleted or has expired.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gone {
-    /// Its key.
+    /// Key of the entry.
     pub key: String,
-    /// What kind of entry it was.
+    /// Kind of the entry.
     pub kind: Kind,
 }
 
-/// What a member can be asked to show.
+/// A query that an observer can send to any member.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum PeerQuery {
-    /// Its members, as `GET members` has them.
+    /// Returns the member list, like `GET members`.
     Members,
-    /// All services that it knows, as `GET services` has them.
+    /// Returns all known services, like `GET services`.
     Services,
-    /// What may change while it runs, as `GET config` has it.
+    /// Returns the settings that can be changed at run time, like `GET config`.
     Config,
-    /// What happened at it after this moment on its clock, without messages
-    /// and rounds: the newest [`QUERY_RECORDS_MAX`] trace records.
+    /// Returns the newest [`QUERY_RECORDS_MAX`] trace records after a given time, excluding records of
+    /// messages and rounds.
     Trace {
-        /// The moment.
+        /// Start time on the member's clock, in microseconds since the Unix epoch.
         after_us: u64,
     },
-    /// All that happened at it as far as it remembers, messages and rounds
-    /// included: a [`PastView`].
+    /// Returns a [`PastView`] with all retained trace records, including records of messages and rounds.
     Past,
-    /// What happened at it after this moment on its clock, messages and rounds
-    /// included, on a clock that can be compared: a [`PastView`] without
-    /// members, and with the newest [`QUERY_RECORDS_MAX`] records.
+    /// Returns a [`PastView`] with the member's clock offset and the newest [`QUERY_RECORDS_MAX`] trace
+    /// records after a given time, including records of messages and rounds. Its member list is empty.
     Recent {
-        /// The moment.
+        /// Start time on the member's clock, in microseconds since the Unix epoch.
         after_us: u64,
     },
-    /// What it reads under a key, by kind, as [`EntryView::version`] names it:
-    /// nothing where it reads nothing. Who reads the same has the same. Text
-    /// that is no key is refused.
+    /// Returns the [`EntryView::version`] of each kind of entry under a key, omitting kinds that have no
+    /// entry. Members that read the same value return the same version. An invalid key is rejected.
     Versions {
-        /// The key.
+        /// The key to look up.
         key: String,
     },
-    /// When a key first read differently at it after a moment: an
-    /// [`ArrivalView`].
+    /// Returns an [`ArrivalView`] for the first change of a key after a given time.
     Arrival {
-        /// The key.
+        /// The key to look up.
         key: String,
-        /// The moment, on the asked node's clock.
+        /// Start time on the clock of the node that handles the request, in microseconds since the Unix
+        /// epoch.
         after_us: u64,
     },
-    /// What went wrong, as `GET incidents` has it.
+    /// Returns the recorded incidents, like `GET incidents`.
     Incidents,
-    /// Its last day, as `GET minutes` has it.
+    /// Returns per-minute statistics for the last 24 hours, like `GET minutes`.
     Minutes,
-    /// Its setting `zone_tag`. Only the observed node answers this.
+    /// Returns the `zone_tag` setting. Only the observed node supports this query.
     ZoneTag,
-    /// Up to which write it has all that a run of a node has written, as `GET seen/{node}/{generation}` has it.
+    /// Returns the sequence number up to which the member has seen every write of a writer, like `GET
+    /// seen/{node}/{generation}`.
     Seen {
-        /// The writer.
+        /// Node name of the writer.
         node: NodeId,
-        /// Which run of it.
+        /// Generation of the writer.
         generation: Generation,
     },
 }
 
-/// What a member remembers, and how it stands now: what [`PeerQuery::Past`] shows.
+/// The result of [`PeerQuery::Past`]: a member's retained trace and its current member list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PastView {
-    /// Its members, as `GET members` has them.
+    /// The member list, as returned by `GET members`.
     pub members: Vec<MemberView>,
-    /// The trace records that it keeps, oldest first, as `GET trace` has them.
+    /// The retained trace records, oldest first, as returned by `GET trace`.
     #[serde(deserialize_with = "understood")]
     pub records: Vec<TraceRecord>,
-    /// How far its clock is ahead of the observed node's: negative if it is
-    /// behind. None where the member is too old to tell its time.
+    /// Offset of the member's clock from the observed node's clock, in microseconds. Positive if the member
+    /// is ahead. `None` if the member's version does not report its time.
     pub ahead_us: Option<i64>,
-    /// By how much that may be wrong: half of the shortest time that asking
-    /// both clocks took.
+    /// Maximum error of the offset, in microseconds: half of the shortest round trip that read both clocks.
     pub within_us: u64,
 }
 
 impl PastView {
-    /// A moment of the member's clock on the observed node's, in microseconds. Clocks that are not shown to differ count as
-    /// equal: a correction by the error of the reading would put arrivals before their writes.
+    /// Converts a time on the member's clock to the observed node's clock, in microseconds.
+    ///
+    /// An offset within the measurement error is treated as zero, because applying it could place the arrival
+    /// of a write before the write itself.
     pub fn here_us(&self, at_us: u64) -> u64 {
         let ahead_us = self.ahead_us.filter(|ahead_us| ahead_us.unsigned_abs() > self.within_us);
         at_us.saturating_add_signed(ahead_us.unwrap_or_default().saturating_neg())
     }
 }
 
-/// When a change arrived at a member, and how its clock differs from the
-/// observed node's: what [`PeerQuery::Arrival`] shows.
+/// The result of [`PeerQuery::Arrival`]: the time at which a change reached a member, and that member's clock
+/// offset.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArrivalView {
-    /// When, on the member's clock; none if it did not, as far as its trace
-    /// still tells.
+    /// Arrival time on the member's clock, in microseconds since the Unix epoch. `None` if its retained trace
+    /// contains no such change.
     pub at_us: Option<u64>,
-    /// From whom it came; none for a write of the member itself.
+    /// The peer that sent the change. `None` if the member made the write itself.
     pub from: Option<NodeId>,
-    /// How far the member's clock is ahead of the observed node's: negative
-    /// if it is behind. None where the member is too old to tell its time.
+    /// Offset of the member's clock from the observed node's clock, in microseconds. Positive if the member
+    /// is ahead. `None` if the member's version does not report its time.
     pub ahead_us: Option<i64>,
-    /// By how much that may be wrong: half of the shortest time that asking
-    /// both clocks took.
+    /// Maximum error of the offset, in microseconds: half of the shortest round trip that read both clocks.
     pub within_us: u64,
 }
 
-/// Most records that [`PeerQuery::Trace`] brings.
+/// Maximum number of records returned by [`PeerQuery::Trace`] and [`PeerQuery::Recent`].
 pub const QUERY_RECORDS_MAX: usize = 200;
 
 #[cfg(test)]

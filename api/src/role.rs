@@ -1,29 +1,29 @@
-//! What somebody may do with a node. Who that is, and how it is proved, is the node's business.
+//! Authorisation roles. Authentication is implemented by the node.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// What somebody may do. Each role may do all that the ones before it may.
+/// A level of access to a node. Each role includes the permissions of the roles listed before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Role {
-    /// Read the metrics.
+    /// Can read the metrics.
     Metrics,
-    /// Read everything: keys, members, configuration, trace.
+    /// Can read keys, members, the configuration and the trace.
     Read,
-    /// Write keys, publish services, and take part from a browser's tab.
+    /// Can write keys, publish services and join the cluster as a browser client.
     Write,
-    /// Change the configuration, join and leave, and take rights away from others.
+    /// Can change the configuration, make a node join or leave, and revoke tokens.
     Admin,
 }
 
 impl Role {
-    /// All of them.
+    /// All roles, from least to most privileged.
     pub const ALL: [Self; 4] = [Self::Metrics, Self::Read, Self::Write, Self::Admin];
 
-    /// Its name.
+    /// Returns the name of the role as used in JSON and on the command line.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Metrics => "metrics",
@@ -40,7 +40,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// A word that names no role.
+/// The error returned when parsing an unknown role name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnknownRole(String);
 

@@ -1,17 +1,18 @@
-//! What a page needs to take part in a cluster through a room.
+//! Types for audience mode (`--room`), in which browsers join a cluster as clients.
 
 use rumormill_core::Tuning;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET room/{token}/seat`.
+/// Response to `GET room/{token}/seat`: the parameters that a browser needs to join the cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Seat {
-    /// The cluster's name.
+    /// Name of the cluster.
     pub cluster: String,
-    /// A name for the page, with the proof that it is its own.
+    /// Credential of the browser client: its assigned node name and a proof that it may use that name.
     pub badge: String,
-    /// How the nodes gossip.
+    /// Gossip settings of the cluster.
     pub tuning: Tuning,
-    /// How many nodes there are. Each has the socket `room/{token}/{number}/gossip`, counted from 0.
+    /// Number of nodes. Each accepts WebSocket connections at `room/{token}/{number}/gossip`, numbered from
+    /// 0.
     pub nodes: u32,
 }

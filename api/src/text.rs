@@ -1,12 +1,14 @@
-//! Texts as people save them. Editors, spreadsheets and shells code them in their own ways; whoever reads a file that a person
-//! brings reads it through this.
+//! Decoding of user-supplied text files.
+//!
+//! Editors, spreadsheets and shells save text with different encodings and line endings. All code that reads
+//! such a file should use this module.
 
 use std::fmt;
 
-/// Why bytes are no text.
+/// The error returned when input is neither valid UTF-8 nor valid UTF-16.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NoText {
-    /// In which line the first of them stands.
+    /// Line that contains the first invalid byte, counted from 1.
     pub line: usize,
 }
 
@@ -22,25 +24,26 @@ impl fmt::Display for NoText {
 
 impl std::error::Error for NoText {}
 
-/// The text of a file, whose lines may end in any way: here they end with `\n`.
+/// Decodes a text file like [`decode_text`] and converts CRLF and CR line endings to `\n`.
 ///
 /// # Errors
-/// When it is in a coding that [`decode_text`] does not know.
+/// Returns an error if the input is neither valid UTF-8 nor valid UTF-16.
 pub fn read_text(bytes: &[u8]) -> Result<String, NoText> {
     let text = decode_text(bytes)?;
     Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text })
 }
 
-/// Text in UTF-8 or UTF-16, with or without a mark at its head.
+/// Decodes UTF-8 or UTF-16 text, with or without a byte order mark.
 ///
 /// # Errors
-/// When it is in another coding.
+/// Returns an error if the input is not valid in the detected encoding.
 pub fn decode_text(bytes: &[u8]) -> Result<String, NoText> {
     match bytes {
         [0xEF, 0xBB, 0xBF, rest @ ..] => utf_8(rest),
         [0xFF, 0xFE, rest @ ..] => utf_16(rest, u16::from_le_bytes),
         [0xFE, 0xFF, rest @ ..] => utf_16(rest, u16::from_be_bytes),
-        // Without a mark: whatever people write here begins with a letter that every language has.
+        // Without a byte order mark, assume that the first character is ASCII. Its zero byte then identifies
+        // UTF-16 and the byte order.
         [first, 0, ..] if *first != 0 => utf_16(bytes, u16::from_le_bytes),
         [0, second, ..] if *second != 0 => utf_16(bytes, u16::from_be_bytes),
         _ => utf_8(bytes),

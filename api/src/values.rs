@@ -1,5 +1,7 @@
-//! The bodies of the HTTP API that hold values. They stand here once and are made twice: with values as programs count with
-//! them, and in [`exact`] as text, in which numbers keep every digit.
+//! HTTP API bodies that contain stored values.
+//!
+//! A macro defines each body twice. The types in this module use `serde_json::Value`. Those in [`exact`] keep
+//! values as raw JSON text, so that numbers lose no precision.
 
 use serde_json::Value;
 
@@ -9,84 +11,83 @@ macro_rules! bodies {
         use rumormill_core::{Kind, NodeId};
         use serde::{Deserialize, Deserializer, Serialize};
 
-        /// `GET keys?prefix=&limit=&after=`.
+        /// Response to `GET keys?prefix=&limit=&after=`.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         pub struct KeyList {
-            /// The entries, by key.
+            /// The entries, sorted by key.
             pub keys: Vec<EntryView>,
-            /// Where to go on (`after=`), if there is more than was asked for.
+            /// Cursor to pass as `after` for the next page of results. Absent on the last page.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub next: Option<String>,
         }
 
-        /// An entry of the store. `GET keys/{key}` and the answer to a `PUT`.
+        /// An entry of the store. Response to `GET keys/{key}` and `PUT keys/{key}`.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         pub struct EntryView {
-            /// The key.
+            /// Key of the entry.
             pub key: String,
             /// `register`, `counter`, `multi-value` or `set`.
             #[cfg_attr(feature = "openapi", schema(value_type = String))]
             pub kind: Kind,
-            /// The register's value, the counter's sum, the list of values that a
-            /// multi-value register holds (more than one is a conflict), or the list
-            /// of a set's elements.
+            /// The value of a register or counter, the list of values of a multi-value register (more than
+            /// one indicates a conflict), or the list of elements of a set.
             pub value: $value,
-            /// Who wrote a register.
+            /// The node that wrote the value. Set only for registers.
             #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
             pub author: Option<NodeId>,
-            /// When a register was written, by the hybrid clock.
+            /// Hybrid logical clock timestamp of the write, in microseconds since the Unix epoch. Set only
+            /// for registers.
             pub stamp_us: Option<u64>,
-            /// When the entry will read as nothing, by the asked node's clock; never,
-            /// if none.
+            /// Expiry time on this node's clock, in microseconds since the Unix epoch. Absent if the entry
+            /// does not expire.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub expires_us: Option<u64>,
-            /// Names what was read: 16 hexadecimal digits, equal on all nodes that
-            /// read the same. Also the entry's `ETag`; a write can be made to depend
-            /// on it with `If-Match`.
+            /// Version of the entry as 16 hexadecimal digits, equal on all nodes that read the same value. It
+            /// is also the entry's `ETag`, and can be passed in `If-Match` to make a write conditional.
             #[serde(default)]
             pub version: String,
         }
 
-        /// Body of `PUT keys/{key}`.
+        /// Request body of `PUT keys/{key}`.
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         #[serde(deny_unknown_fields)]
         pub struct SetBody {
-            /// The new value: any JSON of 64 KiB at most.
+            /// The new value: any JSON value of at most 64 KiB.
             pub value: $value,
-            /// For how long it is to be read, in milliseconds, from a millisecond to
-            /// a year; for ever, if none. Only for registers.
+            /// TTL in milliseconds, from one millisecond to one year. Without it the value does not expire.
+            /// Allowed only for registers.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub ttl_ms: Option<u64>,
-            /// What is written. Default `register`.
+            /// Kind of entry to write. Defaults to `register`.
             #[serde(default)]
             pub kind: SetKind,
         }
 
-        /// `GET sets/{name}`.
+        /// Response to `GET sets/{name}`.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         pub struct SetView {
-            /// The set's key.
+            /// Key of the set.
             pub name: String,
-            /// Its elements, each once.
+            /// The distinct elements of the set.
             pub elements: Vec<$value>,
         }
 
-        /// Body of `POST sets/{name}`: one element comes or goes.
+        /// Request body of `POST sets/{name}`, which adds or removes one element.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         #[serde(rename_all = "kebab-case", try_from = "SetChangeFields")]
         pub enum SetChange {
-            /// Add it: any JSON of 64 KiB at most.
+            /// Adds the element: any JSON value of at most 64 KiB.
             Add($value),
-            /// Remove it, as far as the asked node has seen it added.
+            /// Removes the element. Additions that this node has not seen yet are unaffected.
             Remove($value),
         }
 
-        /// A [`SetChange`] as it stands in a body, where there may be too much or too little.
+        /// An unvalidated [`SetChange`], in which both fields or neither may be present.
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
         struct SetChangeFields {
@@ -96,7 +97,7 @@ macro_rules! bodies {
             remove: Option<$value>,
         }
 
-        /// A field that is there, whatever it holds: `null` is an element like any other.
+        /// Deserializes a present field as `Some` even if it is `null`, which is a valid set element.
         fn even_null<'de, D: Deserializer<'de>>(field: D) -> Result<Option<$value>, D::Error> {
             $value::deserialize(field).map(Some)
         }
@@ -113,26 +114,26 @@ macro_rules! bodies {
             }
         }
 
-        /// One event of `GET watch?prefix=`: a key reads differently now. The entry is
-        /// as it stands when the event is sent.
+        /// An event of `GET watch?prefix=`: an entry has changed. The event contains the state of the entry
+        /// at the time of sending.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
         pub struct WatchEvent {
-            /// Where to go on after a broken connection (`Last-Event-ID`). None where
-            /// going on from here would leave something out.
+            /// Position from which to resume after a disconnect, passed as `Last-Event-ID`. Absent if
+            /// resuming from this event would skip changes.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub id: Option<String>,
-            /// When the asked node learned it.
+            /// Time at which this node learned of the change, in microseconds since the Unix epoch.
             pub at_us: u64,
-            /// From which member it came; none for a write of the asked node.
+            /// The peer that sent the change. Null if this node made the write.
             #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
             pub from: Option<NodeId>,
-            /// The key.
+            /// Key of the entry.
             pub key: String,
-            /// What kind of entry it is, or was.
+            /// Kind of the entry, also if it no longer exists.
             #[cfg_attr(feature = "openapi", schema(value_type = String))]
             pub kind: Kind,
-            /// The entry; none if it is gone: deleted, or its time is over.
+            /// The entry. Null if it was deleted or has expired.
             pub entry: Option<EntryView>,
         }
     };
@@ -140,12 +141,13 @@ macro_rules! bodies {
 
 bodies!(Value);
 
-/// The same bodies, and the messages of `/observe`, for whoever hands values on, or shows them to people.
+/// Variants of the HTTP bodies and `/observe` messages that keep values as raw JSON text. Use them to forward
+/// or display values without losing numeric precision.
 pub mod exact {
     pub use crate::observe::exact::{Command, Reply, Request, ServerMessage, TimedRequest};
     use serde_json::value::{RawValue, to_raw_value};
 
-    /// Any JSON, as text.
+    /// Any JSON value, stored as unparsed text.
     #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
     #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(value_type = Object))]
     #[serde(transparent)]

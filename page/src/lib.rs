@@ -1,7 +1,7 @@
-//! The files of Rumormill's dashboard, each as it is sent: packed with brotli where that makes it smaller.
+//! The static files of the Rumormill dashboard, compressed with Brotli where that reduces their size.
 //!
-//! `files/` holds a copy of the built page, so that a program made with nothing but Rust has one. `cargo xtask
-//! renew-page` makes it anew, and notes in `made-from` which state of the sources it was made from.
+//! `files/` contains a prebuilt copy of the dashboard, so that building the binary requires only a Rust
+//! toolchain. `cargo xtask renew-page` rebuilds the copy and records the state of its sources in `made-from`.
 
-/// The files by their names in the page's folder; the name of one that is packed ends with `.br`.
+/// The relative path and contents of each dashboard file. Paths of compressed files end in `.br`.
 pub static FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/files.rs"));
