@@ -1,17 +1,17 @@
-//! The clock of a simulated machine, and what of it a running process sees:
-//! wrong by an offset, at a pace of its own, and never earlier for the process
-//! than before. The only place where simulated time and a node's own meet.
+//! Simulated machine clocks with offset and drift.
+//!
+//! A running process sees a monotonic version of its machine's clock. All conversions between simulated time
+//! and a node's local time happen here.
 
 use rumormill_core::Instant;
 
-/// What a clock that is right shows at the start of a run: some day of 2023,
-/// so that stamps cost on the wire what they cost in life, and a clock can be
-/// far behind.
+/// The reading of an accurate clock at the start of a run, a date in 2023. A realistic value gives timestamps
+/// their real encoded size and leaves room for large negative offsets.
 pub(crate) const START: Instant = Instant::from_micros(1_700_000_000_000_000);
 
 const MILLION: u128 = 1_000_000;
 
-/// A clock between two settings.
+/// A clock that read `showed` at the simulated time `since` and has drifted by `ppm` since then.
 #[derive(Debug, Clone, Copy)]
 struct Pace {
     since: Instant,
@@ -33,7 +33,7 @@ impl Pace {
         Instant::from_micros(self.showed.as_micros() + passed)
     }
 
-    /// When it first shows that, or more.
+    /// Returns the earliest simulated time at which the clock reads at least `shows`.
     fn when(self, shows: Instant) -> Instant {
         let ahead = shows.since(self.showed).as_micros();
         let ahead = match self.ppm {
@@ -44,12 +44,12 @@ impl Pace {
     }
 }
 
-/// A machine's clock. Its arguments and `when` are simulated time.
+/// The clock of a machine. The `at` arguments and the result of `when` are in simulated time.
 #[derive(Debug, Clone)]
 pub(crate) struct Clock {
     machine: Pace,
-    /// As a driver keeps it: from the machine's clock at the start of the
-    /// process on, forward only.
+    /// The clock as a driver maintains it: initialised from the machine's clock when the process starts, and
+    /// never moving backwards.
     process: Pace,
 }
 
@@ -61,23 +61,23 @@ impl Default for Clock {
 }
 
 impl Clock {
-    /// What the process is told.
+    /// Returns the time that the process sees at the simulated time `at`.
     pub(crate) fn now(&self, at: Instant) -> Instant {
         self.process.shows(at)
     }
 
-    /// When the process will be told that, or more.
+    /// Returns the earliest simulated time at which the process sees at least `shows`.
     pub(crate) fn when(&self, shows: Instant) -> Instant {
         self.process.when(shows)
     }
 
-    /// A process starts, and reads the machine's clock.
+    /// Initialises the clock of a new process from the machine's clock.
     pub(crate) fn start(&mut self) {
         self.process = self.machine;
     }
 
-    /// Sets the machine's clock to the true time and so much. The process
-    /// follows forward; set back, it counts on from where it is.
+    /// Sets the machine's clock to the true time plus `ahead_us`. The process follows a forward jump, but
+    /// ignores a backward jump and keeps counting from its current time.
     pub(crate) fn set(&mut self, ahead_us: i64, at: Instant) {
         let right = START.as_micros() + at.as_micros();
         let showed = Instant::from_micros(right.saturating_add_signed(ahead_us));
@@ -87,15 +87,15 @@ impl Clock {
         }
     }
 
-    /// The quartz goes that much too fast from now on.
+    /// Makes the clock run `ppm` parts per million too fast, starting at `at`.
     pub(crate) fn drift(&mut self, ppm: i32, at: Instant) {
         for pace in [&mut self.machine, &mut self.process] {
             *pace = Pace { since: at, showed: pace.shows(at), ppm };
         }
     }
 
-    /// How far the machine's clock is ahead of the true time, in microseconds,
-    /// and how much too fast it goes, in parts per million.
+    /// Returns the offset of the machine's clock from the true time in microseconds, and its drift in parts
+    /// per million.
     pub(crate) fn error(&self, at: Instant) -> (i64, i32) {
         let right = (START.as_micros() + at.as_micros()) as i64;
         (self.machine.shows(at).as_micros() as i64 - right, self.machine.ppm)

@@ -1,81 +1,82 @@
-//! What nodes commit to their disks, in runs in which the power fails. A journal holds what one run
-//! of a node has committed; a [`Storage`] says what a node finds of it when it starts again. Here
-//! it is an honest disk, which has all that was finished. The tests of `rumormill-disk` put the
-//! real storage code on disks that lie in its place.
+//! Simulated persistence for runs with power failures.
+//!
+//! A [`Journal`] records the commits of one generation of a node. A [`Storage`] function determines what the
+//! node recovers from them after a restart. The default, [`honest`], preserves every completed commit. The
+//! tests of `rumormill-disk` replace it with the real storage code running on faulty disks.
 
 use rumormill_core::store::{Limits, Saved};
 use rumormill_core::{Address, Duration, Engine, Instant, Store, Writer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How often a node commits what has changed. Real ones also commit when much waits.
+/// Interval between commits. Real nodes also commit early when many changes are pending.
 const COMMIT_EVERY: Duration = Duration::from_millis(100);
 
-/// How long a commit takes. A guess: a flush of a slow disk.
+/// Duration of a commit, modelled on a flush of a slow disk.
 const COMMIT_TAKES: Duration = Duration::from_millis(20);
 
-/// What a node commits at one time.
+/// The data that a node writes in one commit.
 #[derive(Debug, Clone)]
 pub struct Commit {
-    /// What has changed in its store.
+    /// Changes to the store since the previous commit.
     pub changes: Vec<Saved>,
-    /// Through whom it finds its cluster again.
+    /// Peer addresses through which the node can rejoin its cluster.
     pub contacts: Vec<Address>,
 }
 
-/// What one run of a node has done to its disk.
+/// The disk writes of one generation of a node.
 #[derive(Debug, Clone)]
 pub struct Journal {
-    /// For dice that decide what a disk does.
+    /// Seed for the random decisions of the [`Storage`] function.
     pub seed: u64,
-    /// The disk at the start of the run, as the [`Storage`] left it; empty if it was new.
+    /// Disk contents when the node started, as returned by the [`Storage`] function. Empty for a new disk.
     pub image: Arc<[u8]>,
-    /// What was committed since, in order.
+    /// Commits since the node started, oldest first.
     pub commits: Vec<Arc<Commit>>,
-    /// Did the power fail at the end? Otherwise only the process stopped.
+    /// Whether the node stopped because of a power failure. Otherwise only its process stopped.
     pub power_failed: bool,
-    /// Was the last commit still under way then?
+    /// Whether the last commit was still in progress when the power failed.
     pub is_torn: bool,
-    /// What the node found at the start.
+    /// The store that the node recovered when it started.
     start: Store,
     contacts: Vec<Address>,
-    /// When the last commit began, and when the next one is due.
+    /// Start time of the last commit. `next_at` is the time at which the next one is due.
     committed_at: Instant,
     next_at: Instant,
 }
 
-/// What a node finds on its disk.
+/// The data that a node recovers from its disk.
 #[derive(Debug, Clone)]
 pub struct Found {
-    /// Its store; empty if the disk was new, or damaged.
+    /// The recovered store. Empty if the disk was new or corrupt.
     pub store: Store,
-    /// Whom to ask for the cluster.
+    /// Peer addresses through which the node can rejoin its cluster.
     pub contacts: Vec<Address>,
-    /// The disk as it is now.
+    /// Disk contents after recovery.
     pub image: Arc<[u8]>,
-    /// Was it damaged, and everything lost?
+    /// Whether the disk was corrupt and all data was lost.
     pub is_lost: bool,
 }
 
-/// What is found on the disk of this journal by a node that goes on as this writer. The same journal must always give
-/// the same.
+/// Recovers a node's data from a journal, for a node that continues as the given writer. The function must be
+/// deterministic.
 pub type Storage = fn(&Journal, Writer, Limits) -> Found;
 
-/// An honest disk.
+/// A [`Storage`] function for a reliable disk, which preserves every completed commit.
 pub fn honest(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let contacts = journal.finished().last().map_or(&journal.contacts, |commit| &commit.contacts).clone();
     Found { contacts, ..Found::new(journal.promised(writer, limits)) }
 }
 
 impl Found {
-    /// A store on a disk of which nothing else is known.
+    /// Wraps a store without contacts or a disk image.
     pub(crate) fn new(store: Store) -> Self {
         Self { store, contacts: Vec::new(), image: Arc::default(), is_lost: false }
     }
 }
 
 impl Journal {
-    /// A node starts with what it found.
+    /// Starts the journal of a node that has recovered `found`.
     pub(crate) fn new(seed: u64, found: Found, now: Instant) -> Self {
         let Found { store: start, contacts, image, .. } = found;
         let (power_failed, is_torn) = (false, false);
@@ -92,12 +93,12 @@ impl Journal {
         }
     }
 
-    /// The commits that were finished.
+    /// Returns the completed commits, which excludes a torn last commit.
     pub fn finished(&self) -> &[Arc<Commit>] {
         &self.commits[..self.commits.len() - usize::from(self.is_torn)]
     }
 
-    /// The store with all commits that were finished.
+    /// Returns the store that the disk must preserve: the initial store with all completed commits applied.
     pub(crate) fn promised(&self, writer: Writer, limits: Limits) -> Store {
         let mut start = self.start.clone();
         start.forget_saved();
@@ -112,11 +113,13 @@ impl Journal {
         Store::load(disk, writer, limits).expect("a store reads what it saved")
     }
 
-    /// Something is about to happen to the node: what has changed before was committed, if that was due by now.
+    /// Performs the periodic commit if it is due. Call this before the engine handles an event, so that the
+    /// commit contains only earlier changes.
     pub(crate) fn catch_up(&mut self, engine: &mut Engine<Store>, now: Instant) {
         if now >= self.next_at {
             let changes = engine.save();
-            // New contacts alone wait for the end of the run: to work them out takes a walk through all members.
+            // Computing the contacts scans all members. If only the contacts have changed, they are committed
+            // when the node stops.
             if !changes.is_empty() {
                 self.commits.push(Arc::new(Commit { changes, contacts: engine.contacts() }));
                 self.committed_at = self.next_at;
@@ -125,7 +128,7 @@ impl Journal {
         }
     }
 
-    /// Commits what has changed, in the store or among the contacts.
+    /// Commits if the store or the contacts have changed.
     pub(crate) fn commit(&mut self, engine: &mut Engine<Store>) {
         let (changes, contacts) = (engine.save(), engine.contacts());
         let saved = self.commits.last().map_or(&self.contacts, |commit| &commit.contacts);
@@ -134,7 +137,7 @@ impl Journal {
         }
     }
 
-    /// The power fails.
+    /// Records a power failure, which tears a commit that is still in progress.
     pub(crate) fn fail(&mut self, engine: &mut Engine<Store>, now: Instant) {
         self.catch_up(engine, now);
         self.power_failed = true;

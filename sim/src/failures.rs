@@ -1,11 +1,9 @@
-//! Many nodes fail at once: which part of the others do broadcasts reach right
-//! after, and once the cluster has healed? (The experiment of Leitão, Pereira
-//! and Rodrigues, "HyParView", 2007, §5.3, and "Epidemic Broadcast Trees",
-//! 2007, §4.3.)
+//! The mass failure experiment. It crashes many nodes simultaneously and measures the fraction of survivors
+//! that broadcasts reach, both immediately and after the cluster has recovered. It follows Leitão, Pereira
+//! and Rodrigues, "HyParView", 2007, §5.3, and "Epidemic Broadcast Trees", 2007, §4.3.
 //!
-//! Every broadcast is made at a random node that is up. What it reached is
-//! counted when the next one is made, so what a repair still brings later does
-//! not count. A fanout of 0 switches repair off.
+//! Each broadcast starts at a random running node. Its reach is counted when the next broadcast starts, so
+//! later deliveries by anti-entropy repair are excluded. A fanout of 0 disables repair.
 
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario, ScenarioError};
@@ -15,27 +13,27 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, Strategy, Tuning, hash};
 use serde::{Deserialize, Serialize};
 
-/// What to measure.
+/// Parameters of the mass failure experiment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct FailuresConfig {
-    /// How many nodes. Default 100.
+    /// Number of nodes. Defaults to 100.
     pub nodes: u32,
-    /// How many of them fail, in percent. Default 50.
+    /// Percentage of nodes that crash. Defaults to 50.
     pub failed_percent: u8,
-    /// How they gossip. Default plumtree, the rest as everywhere.
+    /// Gossip settings. Defaults to the Plumtree strategy with otherwise default settings.
     pub tuning: Tuning,
-    /// How long frames travel, and how many are lost. Default 10 ms, none lost.
+    /// Network conditions. Defaults to a latency of 10 ms and no loss.
     pub network: Network,
-    /// How many writes warm up. Default 10.
+    /// Number of unmeasured writes before the failure. Defaults to 10.
     pub warm_up: u32,
-    /// How many writes are measured right after, and again after healing. Default 5.
+    /// Number of writes measured immediately after the failure, and again after recovery. Defaults to 5.
     pub broadcasts: u32,
-    /// From one write to the next, in microseconds. Default 1 s.
+    /// Time between writes, in microseconds. Defaults to 1 s.
     pub gap_us: Duration,
-    /// How long the cluster has to heal, in microseconds. Default 20 s.
+    /// Time allowed for recovery, in microseconds. Defaults to 20 s.
     pub healing_us: Duration,
-    /// What all chance derives from.
+    /// Seed for all random decisions.
     pub seed: u64,
 }
 
@@ -55,28 +53,28 @@ impl Default for FailuresConfig {
     }
 }
 
-/// What was measured: parts of the surviving nodes, 0 to 1.
+/// Results of the mass failure experiment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct FailuresResult {
-    /// How many nodes there were.
+    /// Number of nodes.
     pub nodes: u32,
-    /// How many of them failed.
+    /// Number of nodes that crashed.
     pub failed: u32,
-    /// How they gossiped.
+    /// Dissemination strategy.
     pub strategy: Strategy,
-    /// Members asked each interval; 0 is no repair.
+    /// Number of members contacted per round. 0 disables repair.
     pub fanout: u32,
-    /// The run's seed.
+    /// Seed of the run.
     pub seed: u64,
-    /// What each broadcast right after the failure reached, in order.
+    /// Fraction of survivors (0 to 1) that each broadcast reached immediately after the failure, in order.
     pub right_after: Vec<f64>,
-    /// What each broadcast after healing reached, in order.
+    /// Fraction of survivors (0 to 1) that each broadcast reached after recovery, in order.
     pub healed: Vec<f64>,
-    /// How long the last broadcast took to its last node, in milliseconds.
+    /// Time that the last broadcast took to reach its last node, in milliseconds.
     pub healed_last_ms: f64,
 }
 
-/// Measures one run.
+/// Runs the experiment once. Returns an error if the parameters do not form a valid scenario.
 pub fn run(config: &FailuresConfig) -> Result<FailuresResult, ScenarioError> {
     let mut sim = Sim::new(config.scenario())?;
     sim.keep_trace(0);

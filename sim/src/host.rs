@@ -1,5 +1,5 @@
-//! One simulated machine: its engine while it is up, and what a driver keeps
-//! beside it. Decides nothing; the simulator moves it.
+//! The state of a simulated machine: its engine, if it is running, and the state that a driver keeps for it.
+//! The simulator makes all decisions and updates this state.
 
 use crate::clock::Clock;
 use crate::disk::Journal;
@@ -13,25 +13,25 @@ use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
 use std::sync::Arc;
 
-/// Most requests for a link that wait for a process that does not get round to
-/// them; more are not answered. Linux's default (somaxconn) until 5.4.
+/// Maximum number of connection requests queued for a paused or slow process. Further requests time out. This
+/// was the default of `somaxconn` before Linux 5.4.
 pub(crate) const BACKLOG_MAX: u32 = 128;
 
-/// What waits for a process that is paused or slow.
+/// An item queued for a paused or slow process.
 #[derive(Debug, Clone)]
 pub(crate) enum Waiting {
-    /// A request for a link.
+    /// An incoming connection request.
     Dialed { link: u64 },
-    /// A frame, on the link of that name.
+    /// A received frame, and the engine's ID for its link.
     Frame(Flight, LinkId),
-    /// Anything else that the world did.
+    /// Any other engine input.
     Input(Input),
-    /// An operator's wish.
+    /// A settings change by an operator.
     Tune(Tuning),
 }
 
-/// All machines, in the order of their names. Copies of a simulation share those to which nothing has happened since: a
-/// machine is copied when it is about to change.
+/// All machines, sorted by name. Machines are copy-on-write: clones of a simulation share a machine until one
+/// of them modifies it.
 #[derive(Debug, Clone)]
 pub(crate) struct Hosts(Vec<Arc<Host>>);
 
@@ -48,7 +48,7 @@ impl Hosts {
         self.0.binary_search_by(|host| host.id.cmp(id)).ok().map(|node| node as u32)
     }
 
-    /// The numbers of those that are not shared with a copy.
+    /// Returns the indices of the machines that are not shared with `copy`.
     pub(crate) fn unshared<'a>(&'a self, copy: &'a Self) -> impl Iterator<Item = u32> {
         let pairs = (0..).zip(self.0.iter().zip(&copy.0));
         pairs.filter(|(_, (one, other))| !Arc::ptr_eq(one, other)).map(|(node, _)| node)
@@ -75,12 +75,12 @@ impl IndexMut<u32> for Hosts {
     }
 }
 
-/// What a node leaves when it stops.
+/// The persistent data of a stopped node.
 #[derive(Debug, Clone)]
 pub(crate) enum Disk {
-    /// Its store and its contacts as they were.
+    /// The complete serialized store and the contacts.
     Whole(Vec<u8>, Vec<Address>),
-    /// What it had committed.
+    /// The node's commits, in a run with power failures.
     Journal(Box<Journal>),
 }
 
@@ -88,46 +88,46 @@ pub(crate) enum Disk {
 pub(crate) struct Host {
     pub(crate) id: NodeId,
     pub(crate) address: Address,
-    /// None while the node is not up.
+    /// `None` while the node is not running.
     pub(crate) engine: Option<Engine<Store>>,
-    /// The latest life; each start begins another.
+    /// The latest generation, incremented on every start.
     pub(crate) generation: Generation,
-    /// The network's links by the engine's names, and which end this is.
+    /// Maps the engine's link IDs to the network's link number and the index of this end.
     pub(crate) links: Map<LinkId, (u64, u8)>,
     accepted: u64,
-    /// What the node commits while it is up, in a run in which the power fails.
+    /// The commits of the running node. Used only in runs with power failures.
     pub(crate) journal: Option<Journal>,
-    /// What the node left when it stopped.
+    /// The data that the node left on disk when it stopped.
     pub(crate) disk: Option<Disk>,
-    /// A copy of that, as old as it may be.
+    /// The latest backup of the disk, which may be arbitrarily old.
     pub(crate) backup: Option<Disk>,
-    /// What the disk had promised to keep when the power failed before this run of the node.
+    /// The store that the disk had to preserve, if the previous generation ended in a power failure.
     pub(crate) promised: Option<Store>,
-    /// Whom the node found on its disk to ask for its cluster.
+    /// Peer addresses that the node recovered from its disk.
     pub(crate) contacts: Vec<Address>,
-    /// Is that copy on the disk?
+    /// Whether `disk` was restored from `backup`.
     pub(crate) restored: bool,
-    /// The run that last began without the data of the one before.
+    /// The latest generation that started without the data of its predecessor.
     pub(crate) data_since: Generation,
-    /// How often it came back at another address.
+    /// Number of restarts at a new address.
     pub(crate) moves: u32,
     pub(crate) clock: Clock,
-    /// Is the process stopped?
+    /// Whether the process is paused.
     pub(crate) paused: bool,
-    /// How late it handles what reaches it.
+    /// Processing delay for all inputs.
     pub(crate) delay: Duration,
-    /// What reached it and when it is due, in order.
+    /// Queued inputs with their due times, in arrival order.
     pub(crate) inbox: VecDeque<(Instant, Waiting)>,
-    /// How many of these are requests for a link.
+    /// Number of connection requests in `inbox`.
     pub(crate) backlog: u32,
-    /// Is one of these a timeout?
+    /// Whether `inbox` contains a timeout.
     pub(crate) timed_out: bool,
-    /// The deadline for which an event is under way, in simulated time, and
-    /// which one it is.
+    /// Simulated time of the pending timer event. `timer_generation` distinguishes that event from superseded
+    /// ones.
     pub(crate) timer_at: Option<Instant>,
     pub(crate) timer_generation: u64,
     pub(crate) watchdog: Watchdog,
-    /// How many values nobody else was known to have when the node left last.
+    /// Number of unreplicated values that the node reported when it last left the cluster.
     pub(crate) left_behind: u64,
 }
 
@@ -161,18 +161,18 @@ impl Host {
         }
     }
 
-    /// A name for the next link that this host accepts.
+    /// Allocates an ID for an incoming link.
     pub(crate) fn next_accepted(&mut self) -> LinkId {
         self.accepted += 1;
         LinkId::Accepted(self.accepted)
     }
 
-    /// Does it handle what reaches it at once?
+    /// Returns `true` if inputs are handled immediately instead of being queued.
     pub(crate) fn is_prompt(&self) -> bool {
         self.engine.is_none() || (self.inbox.is_empty() && !self.paused && self.delay.is_zero())
     }
 
-    /// Something waits; when it is due.
+    /// Queues an item and returns its due time, which is never earlier than that of the previous item.
     pub(crate) fn wait(&mut self, waiting: Waiting, now: Instant) -> Instant {
         let last = self.inbox.back().map_or(now, |(due, _)| *due);
         let due = last.max(now + self.delay);
@@ -180,13 +180,13 @@ impl Host {
         due
     }
 
-    /// What is due, if anything is.
+    /// Removes and returns the first queued item if it is due and the process is not paused.
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<Waiting> {
         let due = !self.paused && self.inbox.front().is_some_and(|(due, _)| *due <= now);
         due.then(|| self.inbox.pop_front()).flatten().map(|(_, waiting)| waiting)
     }
 
-    /// What is on the disk of a node that is up.
+    /// Returns a copy of the node's persistent data, or `None` if the node is not running.
     pub(crate) fn copy_disk(&mut self) -> Option<Disk> {
         let engine = self.engine.as_mut()?;
         Some(match &mut self.journal {
@@ -200,14 +200,14 @@ impl Host {
         })
     }
 
-    /// What has changed by now was committed if it was due.
+    /// Performs the periodic commit if it is due.
     pub(crate) fn catch_up(&mut self, now: Instant) {
         if let (Some(journal), Some(engine)) = (&mut self.journal, &mut self.engine) {
             journal.catch_up(engine, now);
         }
     }
 
-    /// The node is not up any more. What links it had, for the network.
+    /// Stops the node and returns its link ends, which the caller must close on the network.
     pub(crate) fn stop(&mut self) -> Vec<(u64, u8)> {
         self.disk = self.copy_disk();
         self.engine = None;

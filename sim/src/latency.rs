@@ -1,57 +1,56 @@
-//! How long a frame travels, as a distribution drawn with whole numbers only,
-//! so that every target draws the same. What a frame is, is not known here.
+//! Latency distributions. Sampling uses only integer arithmetic, so that it gives the same results on every
+//! target.
 
 use rumormill_core::Duration;
 use rumormill_core::rng::Rng;
 use serde::{Deserialize, Serialize};
 
-/// Shortest latency: news never arrives at the moment at which it was sent,
-/// so cause and effect always have different times.
+/// Minimum latency. It is above zero so that an effect always has a later time than its cause.
 pub const LATENCY_MIN: Duration = Duration::from_micros(1);
 
-/// Longest latency that makes sense for a link.
+/// Maximum latency that can be configured.
 pub const LATENCY_MAX: Duration = Duration::from_secs(60);
 
-/// How long frames travel, in microseconds.
+/// A distribution of one-way frame latencies. Durations are serialized in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Latency {
-    /// Always the same.
+    /// A constant latency.
     Fixed(Duration),
-    /// Evenly spread.
+    /// A uniform distribution.
     Uniform {
-        /// The shortest.
+        /// Minimum latency, inclusive.
         min_us: Duration,
-        /// The longest.
+        /// Maximum latency, inclusive.
         max_us: Duration,
     },
-    /// A long tail, as real networks have: half of the frames take less than
-    /// the median, one in a hundred more than `p99_us`, and a few far more.
+    /// A long-tailed distribution that approximates a log-normal one, as observed on real networks. A few
+    /// frames take much longer than `p99_us`.
     LongTail {
-        /// Half of the frames are faster.
+        /// Median latency.
         median_us: Duration,
-        /// One frame in a hundred is slower.
+        /// 99th percentile of the latency.
         p99_us: Duration,
     },
 }
 
 impl Default for Latency {
-    /// 5 to 15 ms: machines in one region. A guess.
+    /// Returns a uniform latency of 5 to 15 ms, which models machines in one region.
     fn default() -> Self {
         Self::Uniform { min_us: Duration::from_millis(5), max_us: Duration::from_millis(15) }
     }
 }
 
-/// Draws are made in this many steps, so the slowest frame is one in as many.
+/// Resolution of the quantile tables. The highest latency has a probability of one in `STEPS`.
 const STEPS: u64 = 100_000;
 
-/// The lower half of a log-normal distribution whose 99th percentile is four
-/// times its median: (draw, value in thousandths of the median).
+/// The lower half of a log-normal distribution whose 99th percentile is four times its median. Each pair is a
+/// quantile out of `STEPS` and the latency in thousandths of the median.
 const BELOW_MEDIAN: [(u64, u64); 6] =
     [(0, 109), (1_000, 250), (5_000, 375), (10_000, 466), (25_000, 669), (50_000, 1_000)];
 
-/// Its upper half: (draw, thousandths of the way from the median to the 99th
-/// percentile).
+/// The upper half of the same distribution. Each pair is a quantile out of `STEPS` and the excess over the
+/// median, in thousandths of the distance from the median to the 99th percentile.
 const ABOVE_MEDIAN: [(u64, u64); 7] = [
     (50_000, 0),
     (75_000, 165),
@@ -63,8 +62,8 @@ const ABOVE_MEDIAN: [(u64, u64); 7] = [
 ];
 
 impl Latency {
-    /// Draws one. The number of draws from `rng` does not depend on the
-    /// outcome, except for the rare rejections of an unbiased draw.
+    /// Samples a latency. The number of values consumed from `rng` does not depend on the result, apart from
+    /// the rare retries of rejection sampling.
     pub fn draw(self, rng: &mut Rng) -> Duration {
         let micros = match self {
             Self::Fixed(span) => span.as_micros(),
@@ -85,7 +84,7 @@ impl Latency {
         Duration::from_micros(micros).max(LATENCY_MIN)
     }
 
-    /// The latency that half of the frames stay below.
+    /// Returns the median latency.
     pub fn median(self) -> Duration {
         match self {
             Self::Fixed(span) => span,
@@ -96,7 +95,8 @@ impl Latency {
         }
     }
 
-    /// What no frame, or hardly any, exceeds.
+    /// Returns an upper bound on the latency. For a long-tailed distribution this is three times the 99th
+    /// percentile.
     pub fn longest(self) -> Duration {
         match self {
             Self::Fixed(span) => span,
@@ -105,7 +105,7 @@ impl Latency {
         }
     }
 
-    /// What is wrong with it, if anything is.
+    /// Returns an error message if the parameters are invalid.
     pub(crate) fn invalid(self) -> Option<&'static str> {
         let (low, high) = match self {
             Self::Fixed(span) => (span, span),
@@ -120,7 +120,7 @@ impl Latency {
     }
 }
 
-/// Interpolates between the points around `draw`.
+/// Interpolates linearly between the two points that surround `draw`.
 fn between(points: &[(u64, u64)], draw: u64) -> u64 {
     let after = points.iter().position(|&(at, _)| at > draw).unwrap_or(points.len() - 1).max(1);
     let ((x0, y0), (x1, y1)) = (points[after - 1], points[after]);

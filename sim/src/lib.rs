@@ -1,6 +1,5 @@
-//! A whole cluster in one thread: real engines on a simulated network, with
-//! faults, and with the same outcome for the same scenario every time and on
-//! every target.
+//! A deterministic, single-threaded cluster simulator. It runs real engines on a simulated network with fault
+//! injection. A scenario produces the same result on every run and every target.
 //!
 //! ```
 //! use rumormill_sim::{Act, Scenario, Sim};
@@ -14,16 +13,17 @@
 //! assert_eq!(sim.informed(), 10);
 //! ```
 //!
-//! A run is a [`Scenario`] plus what the user did in it; [`Sim::recorded`] puts
-//! both into one scenario, which is all that it takes to replay or share it.
+//! A run consists of a [`Scenario`] and the actions that the caller applies to it. [`Sim::recorded`] combines
+//! both into one scenario, which is enough to replay or share the run.
 //!
-//! Reading order: what a run is made of ([`scenario`], [`latency`],
-//! [`scenarios`]), the machine ([`sim`] and its parts), and what is measured
-//! with it ([`theory`], [`spread`], [`steady`], [`failures`], and for the record
-//! [`tables`]).
+//! - [`scenario`], [`latency`] and [`scenarios`] describe the input of a run.
+//! - [`sim`] executes it.
+//! - [`checkers`], [`swarm`] and [`shrink`] check correctness properties on generated scenarios.
+//! - [`theory`], [`spread`], [`steady`] and [`failures`] provide formulas and experiments, from which
+//!   [`tables`] generates the tables of the manual.
 //!
-//! Nothing here reads a clock, starts a thread, iterates a hash map, or lets a
-//! floating-point number or a `usize` decide what happens.
+//! To stay deterministic, this crate never reads a clock, starts a thread or iterates over a hash map. The
+//! course of a run never depends on floating-point arithmetic or on the width of `usize`.
 
 #![forbid(unsafe_code)]
 

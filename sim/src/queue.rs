@@ -1,49 +1,48 @@
-//! What is still to happen, by (time, rank, sequence): a total order, so that
-//! two events at one moment never depend on the heap's mood. What an event
-//! does is not known here.
+//! The event queue. Events are totally ordered by time, rank and insertion sequence, so that simultaneous
+//! events always run in the same order.
 
 use rumormill_core::Instant;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Something that will happen.
+/// A scheduled event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum What {
-    /// A node's deadline, unless a later one took its place.
+    /// A node's deadline passes. Ignored if a newer timer has superseded it.
     Timer { node: u32, generation: u64 },
-    /// The request for a link reaches the other host.
+    /// A connection request reaches the target host.
     Dialed { link: u64 },
-    /// The answer to it is back.
+    /// The acceptance reaches the dialling end.
     Accepted { link: u64 },
-    /// The dialling end learns that there will be no link.
+    /// The dialling end learns that the connection attempt failed.
     Refused { link: u64, timed_out: bool },
-    /// An end learns that the link is no more.
+    /// An end learns that its link is closed or broken.
     Broken { link: u64, end: u8, why: Why },
-    /// A frame arrives, or would have.
+    /// A frame arrives, or would have arrived had it not been lost.
     Frame { flight: u64 },
-    /// A frame that an end of a link sent has been written.
+    /// A frame sent from this end has been written to the network.
     Written { link: u64, end: u8 },
-    /// A slow node handles the next thing that waits for it.
+    /// A slow or resumed node handles the inputs that are due.
     Inbox { node: u32 },
-    /// Something that goes up and down does so.
+    /// A flapping link or a churning node changes state.
     Turn { plan: u32 },
-    /// The scenario's next act.
+    /// An action of the scenario is due.
     Act { index: u32 },
 }
 
-/// Why a link ends, as its end is told.
+/// The reason that is reported to an end when its link terminates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Why {
-    /// The other end closed it.
+    /// The other end closed the link.
     Closed,
     /// The other end's host crashed.
     Reset,
-    /// Frames were lost at a cut.
+    /// Frames were lost on a cut path.
     Cut,
 }
 
-/// Ranks at one moment: acts come after all else, so that an act that a user
-/// does between two steps can be repeated exactly by a scenario.
+/// Actions run after all other events of the same instant. A scenario can therefore reproduce an action that
+/// was applied interactively between two steps.
 const RANK_EVENT: u8 = 0;
 const RANK_ACT: u8 = 1;
 
@@ -70,7 +69,7 @@ impl Queue {
         self.heap.pop().map(|Reverse((at, _, _, what))| (at, what))
     }
 
-    /// When the next event that is not an act happens.
+    /// Returns the time of the next event, or `None` if the queue is empty or the next event is an action.
     pub(crate) fn next_but_acts(&self) -> Option<Instant> {
         let Reverse((at, rank, _, _)) = self.heap.peek()?;
         (*rank == RANK_EVENT).then_some(*at)

@@ -1,17 +1,18 @@
-//! Scenarios with a name: each one kind of trouble. Tests compare their traces
-//! between targets, in the page's worker too. They are code and not files,
-//! because reading files would add 23 KB (compressed) to that worker.
+//! Built-in named scenarios, each of which exercises one kind of fault.
+//!
+//! Tests compare their trace hashes across targets, including the dashboard's Web Worker. The scenarios are
+//! defined in code because a file parser would add 23 KB (compressed) to that worker.
 
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario, Start, Timed};
 use crate::sim::Sim;
 use rumormill_core::{Duration, LimiterConfig, Mode, Strategy, Tuning};
 
-/// Latency that is usually short: that of a good wide-area network, a guess.
+/// A long-tailed latency that models a good wide-area network.
 const LONG_TAIL: Latency =
     Latency::LongTail { median_us: Duration::from_millis(8), p99_us: Duration::from_millis(60) };
 
-/// All named scenarios.
+/// Returns all built-in scenarios.
 pub fn named() -> Vec<Scenario> {
     vec![
         partition_heals(),
@@ -23,13 +24,13 @@ pub fn named() -> Vec<Scenario> {
     ]
 }
 
-/// The scenario of that name, if there is one.
+/// Returns the built-in scenario with the given name, if there is one.
 pub fn find(name: &str) -> Option<Scenario> {
     named().into_iter().find(|scenario| scenario.name == name)
 }
 
-/// Plays the scenario of that name to its end. The hash of its trace, the same
-/// on every target; none if there is no such scenario.
+/// Runs a built-in scenario to its end and returns its trace hash, which is the same on every target. Returns
+/// `None` if no scenario has that name.
 pub fn trace_hash_of(name: &str) -> Option<u64> {
     let mut sim = Sim::new(find(name)?).expect("a test checks every named scenario");
     sim.keep_trace(0);
@@ -37,7 +38,7 @@ pub fn trace_hash_of(name: &str) -> Option<u64> {
     Some(sim.trace_hash())
 }
 
-/// The even nodes are cut off, both sides write, and the cut ends.
+/// The even nodes are partitioned from the odd ones, both sides write, and the partition heals.
 fn partition_heals() -> Scenario {
     let evens = (0..15).map(|half| half * 2).collect();
     scenario("partition-heals", 11, 30, 16_000, Network { latency: LONG_TAIL, ..Network::default() }).with([
@@ -53,7 +54,7 @@ fn partition_heals() -> Scenario {
     ])
 }
 
-/// Three nodes crash, come back without their data, and one leaves.
+/// Three nodes crash and restart without their data. Another node leaves.
 fn crash_and_restart() -> Scenario {
     scenario("crash-and-restart", 12, 20, 20_000, Network::default()).with([
         (1_000, set(2, "color", "red")),
@@ -70,8 +71,7 @@ fn crash_and_restart() -> Scenario {
     ])
 }
 
-/// One message in five is lost while twelve nodes count, and one in twenty in
-/// the end.
+/// Twelve nodes increment a counter under 20% message loss, which later drops to 5%.
 fn twenty_percent_loss() -> Scenario {
     let latency = Latency::Uniform { min_us: Duration::from_millis(5), max_us: Duration::from_millis(40) };
     let network = Network { latency, loss_ppm: 200_000, ..Network::default() };
@@ -87,7 +87,7 @@ fn twenty_percent_loss() -> Scenario {
         .with([(8_000, Act::Network(better))])
 }
 
-/// Forty-nine nodes join through one at once, and write before all is settled.
+/// 49 nodes join through one seed concurrently, and writes start before membership has converged.
 fn join_storm() -> Scenario {
     let network = Network { latency: LONG_TAIL, loss_ppm: 20_000, ..Network::default() };
     Scenario { start: Start::Join, ..scenario("join-storm", 14, 50, 12_000, network) }.with([
@@ -97,7 +97,7 @@ fn join_storm() -> Scenario {
     ])
 }
 
-/// A node near the top of the tree crashes and comes back every three seconds.
+/// A node near the root of the tree crashes and restarts every three seconds.
 fn flapping_node() -> Scenario {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     let life =
@@ -112,7 +112,7 @@ fn flapping_node() -> Scenario {
         .with(life(13_000))
 }
 
-/// Forty writes in four seconds, where each node may send nine messages in two.
+/// 40 writes in four seconds, with each node limited to nine messages per two seconds.
 fn few_tokens() -> Scenario {
     let limiter = LimiterConfig::Window { tokens: 9, period_us: Duration::from_secs(2), reserve: 3 };
     let tuning = Tuning { fanout: 2, limiter, ..Tuning::default() };
@@ -125,19 +125,19 @@ fn few_tokens() -> Scenario {
     let mut scenario = Scenario { tuning, ..scenario("few-tokens", 16, 12, 24_000, Network::default()) }
         .with(writes)
         .with([(12_000, Act::Tune(other))]);
-    // One write is a microsecond before the beat of the others.
+    // One write is a microsecond earlier than the regular interval would place it.
     scenario.acts[31].at_us = Duration::from_micros(4_099_999);
     scenario
 }
 
-/// What all have in common; the time is in milliseconds.
+/// Returns a scenario without actions.
 fn scenario(name: &str, seed: u64, nodes: u32, until_ms: u64, network: Network) -> Scenario {
     let until_us = Duration::from_millis(until_ms);
     Scenario { name: name.to_owned(), seed, nodes, network, until_us, ..Scenario::default() }
 }
 
 impl Scenario {
-    /// With these acts after those that it has; the times are in milliseconds.
+    /// Appends actions, with their times in milliseconds.
     fn with(mut self, acts: impl IntoIterator<Item = (u64, Act)>) -> Self {
         let timed = |(at_ms, act)| Timed { at_us: Duration::from_millis(at_ms), act };
         self.acts.extend(acts.into_iter().map(timed));

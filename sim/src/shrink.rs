@@ -1,33 +1,34 @@
-//! Makes a scenario that fails smaller while it still fails in the same way:
-//! fewer acts, fewer nodes, a plainer network, default settings, a shorter run.
-//! The same scenario always shrinks to the same one.
+//! Minimises a failing scenario.
+//!
+//! The shrinker removes actions and nodes, resets network conditions and settings to their defaults, and
+//! shortens the run, as long as the same property is still violated. Shrinking is deterministic.
 
 use crate::checkers::{Violation, check};
 use crate::scenario::{Act, Network, Scenario, Start};
 use rumormill_core::{Duration, Tuning};
 
-/// Most runs that one shrinking takes unless told otherwise. A guess: enough
-/// to bring a swarm's scenario down to a handful of acts, in seconds.
+/// Default limit on the number of runs per shrink. It is intended to reduce a generated scenario to a few
+/// actions within seconds.
 pub const RUNS_MAX: u32 = 1_000;
 
-/// A smaller scenario that still fails.
+/// The result of shrinking a failing scenario.
 #[derive(Debug, Clone)]
 pub struct Shrunken {
-    /// The smallest that was found.
+    /// The smallest failing scenario that was found.
     pub scenario: Scenario,
-    /// What it violates.
+    /// The violation that this scenario causes.
     pub violation: Violation,
-    /// How many runs it took.
+    /// Number of runs that shrinking took.
     pub runs: u32,
 }
 
-/// Shrinks a scenario that violates a property, by at most so many runs; none
-/// if it does not.
+/// Shrinks a scenario using at most `runs_max` runs. Returns `None` if the scenario is invalid or violates no
+/// property.
 pub fn shrink(scenario: &Scenario, runs_max: u32) -> Option<Shrunken> {
     shrink_with(scenario, runs_max, |scenario| check(scenario).ok()?.violation)
 }
 
-/// As [`shrink`], for whatever is to be found wrong with a scenario.
+/// Like [`shrink`], but uses `find` to detect violations.
 fn shrink_with(
     scenario: &Scenario,
     runs_max: u32,
@@ -58,7 +59,7 @@ struct Shrinker<F> {
 }
 
 impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
-    /// Takes a candidate if it fails in the same way.
+    /// Accepts the candidate and returns `true` if it violates the same property.
     fn try_one(&mut self, candidate: Scenario) -> bool {
         if candidate == self.best || self.runs >= self.runs_max {
             return false;
@@ -72,7 +73,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         true
     }
 
-    /// Nothing after the violation matters.
+    /// Tries to end the scenario at the time of the violation.
     fn end_sooner(&mut self) {
         let until_us = self.violation.at_us;
         let mut candidate = Scenario { until_us, ..self.best.clone() };
@@ -80,7 +81,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         self.try_one(candidate);
     }
 
-    /// Drops acts in ever smaller chunks.
+    /// Tries to remove actions in chunks of decreasing size.
     fn drop_acts(&mut self) {
         let mut chunk = self.best.acts.len().div_ceil(2);
         while chunk > 0 {
@@ -97,8 +98,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         }
     }
 
-    /// Drops the last nodes with all that is done to them, then others by
-    /// letting later ones take their place.
+    /// Tries to remove each node together with its actions, starting with the highest index.
     fn drop_nodes(&mut self) {
         for node in (0..self.best.nodes).rev() {
             if self.best.nodes > 1 {
@@ -160,7 +160,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         }
     }
 
-    /// Moves acts closer together: halves the pause before each.
+    /// Tries to halve each gap of more than 200 ms between actions.
     fn shorten_spans(&mut self) {
         for from in 0..self.best.acts.len() {
             let Some(at) = self.best.acts.get(from).map(|timed| timed.at_us) else { return };
@@ -179,7 +179,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
     }
 }
 
-/// The scenario without a node and all that is done to it; later nodes move up.
+/// Returns the scenario without the node `gone` and its actions. Higher node indices are decremented.
 fn without(scenario: &Scenario, gone: u32) -> Scenario {
     let mut smaller = scenario.clone();
     smaller.nodes -= 1;
@@ -187,7 +187,7 @@ fn without(scenario: &Scenario, gone: u32) -> Scenario {
     smaller
 }
 
-/// Counts later nodes one lower. False if the act is about the one that goes.
+/// Adjusts an action for the removal of the node `gone`. Returns `false` if the action must be removed too.
 fn renumber(act: &mut Act, gone: u32) -> bool {
     if let Act::Partition { groups } = act {
         groups.iter_mut().for_each(|group| group.retain(|node| *node != gone));
@@ -214,7 +214,7 @@ mod tests {
     use crate::checkers::Property;
     use crate::swarm;
 
-    /// Fails if two certain nodes of the first scenario crash, one after a partition.
+    /// Reports a violation if a crash follows a partition in a cluster of at least two nodes.
     fn find(scenario: &Scenario) -> Option<Violation> {
         scenario.check().ok()?;
         let crash = |timed: &&crate::scenario::Timed| matches!(timed.act, Act::Crash { .. });

@@ -1,22 +1,19 @@
-//! The spread experiment: how one change on one node spreads over an otherwise
-//! quiet cluster whose members all know each other. The full protocol runs;
-//! only the moment of the change is chosen.
+//! The spread experiment. It measures how a single write propagates through an otherwise idle cluster whose
+//! members all know each other. The full protocol runs, and the experiment controls only the time of the
+//! write.
 //!
-//! What is measured, and how:
-//! - The cluster first runs until its links are up and its rounds go round.
-//! - `random` runs in synchronous rounds (no jitter, all nodes at once), as the
-//!   theory assumes, and the change is made a microsecond before a round: so
-//!   the first round is round 1. The other strategies run as in real life, and
-//!   the change is made at a random moment.
-//! - Payload messages are those that can carry state: rumors and deltas.
-//! - It is quiet as soon as every node has the change and no payload message
-//!   is under way, owed, or still to come out of an exchange that began before;
-//!   for `tree`, which does not repair, as soon as none is under way or owed.
-//! - Bytes count what the change caused on top of the idle traffic: payload
-//!   messages, the digests that asked for them, and the summaries by which a
-//!   repaired node offers what it got. Frames are counted without the
-//!   transport's own bytes; the rounds' summaries are sent in any case and do
-//!   not count.
+//! Method:
+//! - The cluster first runs until its links are established and gossip rounds have started.
+//! - `random` runs in synchronous rounds without jitter, as the theory assumes. The write happens one
+//!   microsecond before a round, which counts as round 1. The other strategies run as in production, and the
+//!   write happens at a random time.
+//! - Payload messages are the messages that can carry state: rumors and deltas.
+//! - The cluster is quiescent when every node has the write and no payload message is in flight, pending, or
+//!   can still result from an earlier exchange. `tree` has no repair, so it is quiescent as soon as no
+//!   payload message is in flight or pending.
+//! - Byte counts cover the traffic that the write adds to an idle cluster: payload messages, the digests that
+//!   requested them, and the summaries with which a repaired node offers the write to others. They exclude
+//!   transport overhead and the periodic summaries, which are sent in any case.
 
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, PPM, Scenario, ScenarioError};
@@ -26,37 +23,36 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Cause, Duration, Instant, MessageKind, Mode, Strategy, Tuning, hash};
 use serde::{Deserialize, Serialize};
 
-/// After so many intervals without success a run is over. A guess: ten times
-/// what ten thousand nodes need.
+/// Number of gossip intervals after which an incomplete run is aborted. About ten times as many as 10,000
+/// nodes need.
 pub const INTERVALS_MAX: u64 = 300;
 
-/// How many intervals pass before the change where nodes have been moved apart. A guess.
+/// Number of gossip intervals that the cluster gets to adapt to a new topology before the write.
 const APART_INTERVALS: u64 = 30;
 
-/// What to measure.
+/// Parameters of the spread experiment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SpreadConfig {
-    /// How many nodes. Default 100.
+    /// Number of nodes. Defaults to 100.
     pub nodes: u32,
-    /// How news spreads. Default hybrid, as everywhere.
+    /// Dissemination strategy. Defaults to hybrid, like the engine.
     pub strategy: Strategy,
-    /// Who gives in a random exchange. Default push-pull, as everywhere.
+    /// Direction of an exchange with a random peer. Defaults to push-pull, like the engine.
     pub mode: Mode,
-    /// Members asked each interval. Default 1, as everywhere.
+    /// Number of members contacted per round. Defaults to 1, like the engine.
     pub fanout: u32,
-    /// Children per node of the tree. Default 2, as everywhere.
+    /// Number of children per node of the tree. Defaults to 2, like the engine.
     pub arity: u32,
-    /// How many frames are lost, in parts per million. Default none.
+    /// Frame loss rate, in parts per million. Defaults to 0.
     pub loss_ppm: u32,
-    /// How long every frame travels, in microseconds. Default 10 ms: machines
-    /// in one region.
+    /// Constant one-way latency, in microseconds. Defaults to 10 ms, which models machines in one region.
     pub latency_us: Duration,
-    /// Time between rounds, in microseconds. Default 1 s, as everywhere.
+    /// Time between rounds, in microseconds. Defaults to 1 s, like the engine.
     pub interval_us: Duration,
-    /// The first run's seed. Default 1.
+    /// Seed of the first run. Defaults to 1.
     pub seed: u64,
-    /// How many runs, each with the next seed. Default 1.
+    /// Number of runs, which use consecutive seeds. Defaults to 1.
     pub runs: u32,
 }
 
@@ -78,40 +74,41 @@ impl Default for SpreadConfig {
     }
 }
 
-/// What one run measured.
+/// Results of one run of the spread experiment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SpreadResult {
-    /// How many nodes there were.
+    /// Number of nodes.
     pub nodes: u32,
-    /// How the news spread.
+    /// Dissemination strategy.
     pub strategy: Strategy,
-    /// Who gave in a random exchange.
+    /// Direction of an exchange with a random peer.
     pub mode: Mode,
-    /// Members asked each interval.
+    /// Number of members contacted per round.
     pub fanout: u32,
-    /// Children per node of the tree.
+    /// Number of children per node of the tree.
     pub arity: u32,
-    /// The share of frames lost, 0 to 1.
+    /// Frame loss rate, from 0 to 1.
     pub loss: f64,
-    /// This run's seed.
+    /// Seed of the run.
     pub seed: u64,
-    /// How many nodes had the change in the end.
+    /// Number of nodes that had the write at the end of the run.
     pub informed: u32,
-    /// For `random`: the rounds until all had it; none if not all did.
+    /// Number of rounds until all nodes had the write. `None` if some node never received it, or if the
+    /// strategy is not `random`.
     pub rounds: Option<u64>,
-    /// Milliseconds from the change until all had it; none if not all did.
+    /// Milliseconds until all nodes had the write. `None` if some node never received it.
     pub all_informed_ms: Option<f64>,
-    /// Payload messages sent by then.
+    /// Number of payload messages sent until all nodes had the write.
     pub messages_at_all_informed: Option<u64>,
-    /// Payload messages sent until it was quiet, or until the run was over.
+    /// Number of payload messages sent until the cluster was quiescent or the run was aborted.
     pub messages_until_quiet: u64,
-    /// Bytes that the change caused until then.
+    /// Bytes that the write caused during the same period.
     pub bytes_until_quiet: u64,
-    /// The longest way that the change came to any node, in payload messages.
+    /// Maximum number of hops over which the write reached a node.
     pub hops_max: u32,
 }
 
-/// One run per seed, as many as configured, each measured when asked for.
+/// Returns a lazy iterator over the results of `config.runs` runs with consecutive seeds.
 pub fn runs(config: &SpreadConfig) -> impl Iterator<Item = Result<SpreadResult, ScenarioError>> + use<> {
     let config = config.clone();
     (0..config.runs).map(move |turn| {
@@ -120,18 +117,19 @@ pub fn runs(config: &SpreadConfig) -> impl Iterator<Item = Result<SpreadResult, 
     })
 }
 
-/// Measures one run, with the configuration's seed.
+/// Runs the experiment once with the configured seed. Returns an error if the parameters do not form a valid
+/// scenario.
 pub fn run(config: &SpreadConfig) -> Result<SpreadResult, ScenarioError> {
     run_apart(config, &[])
 }
 
-/// The same where the nodes stand apart from the begin, as acts have it: [`Act::Zones`], [`Act::Distances`], or both.
+/// Like [`run`], but first applies the topology in `stand`: [`Act::Zones`], [`Act::Distances`], or both.
 pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, ScenarioError> {
     let mut sim = Sim::new(config.scenario())?;
     for act in stand {
         act.check(config.nodes)?;
         sim.apply(act.clone()).expect("an act about all nodes is always possible");
-        // They get to know their neighbours anew.
+        // Let the nodes adapt to the new topology.
         sim.run_until(sim.now() + config.interval_us * APART_INTERVALS, u32::MAX);
     }
     sim.keep_trace(0);
@@ -148,7 +146,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     let check_every = Duration::from_micros((config.latency_us.as_micros() / 4).max(1));
     let over = changed_at + config.interval_us * INTERVALS_MAX;
     let mut check_at = changed_at;
-    // When all had it, and the payload messages until then.
+    // The time at which all nodes had the write, and the number of payload messages until then.
     let mut all_informed: Option<(Instant, u64)> = None;
     loop {
         if all_informed.is_none() && sim.informed() == config.nodes {
@@ -218,7 +216,7 @@ impl SpreadConfig {
         }
     }
 
-    /// After two rounds and enough time for every link and greeting.
+    /// Returns the delay before the write. It allows at least two rounds, and enough time for all handshakes.
     fn until_change(&self, dice: &mut Rng) -> Duration {
         let interval = self.interval_us.as_micros();
         let settled = (2 * interval).max(20 * self.latency_us.as_micros()).next_multiple_of(interval);
@@ -234,14 +232,15 @@ impl SpreadConfig {
             return false;
         }
         let Some(all_informed) = all_informed else { return self.strategy == Strategy::Tree };
-        // A summary or digest from before speaks of a node that lacked the change.
+        // A summary or digest sent before convergence may describe a node that lacked the write, and can
+        // still trigger a delta.
         !sim.in_flight().any(|frame| {
             matches!(frame.kind, MessageKind::Summary | MessageKind::Digest) && frame.sent_at <= all_informed
         })
     }
 }
 
-/// What has been sent so far that counts.
+/// The traffic so far that counts towards the result.
 #[derive(Debug, Clone, Copy)]
 struct Spent {
     messages: u64,

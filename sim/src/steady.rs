@@ -1,17 +1,14 @@
-//! The steady state: what a broadcast costs, and how far and how long it
-//! travels, once the cluster has run for a while. Writes are made one after
-//! another, at the same node or at random ones; the first ones warm up and are
-//! not measured.
+//! The steady-state experiment. It measures the cost, hop count and latency of broadcasts in a cluster that
+//! has been running for a while. Writes are made sequentially, at one node or at random nodes. The first
+//! writes are a warm-up and are not measured.
 //!
-//! What is measured, and how (Leitão, Pereira and Rodrigues, "Epidemic
-//! Broadcast Trees", 2007, §4.1):
-//! - *Relative message redundancy* is m / (n − 1) − 1, where m counts the
-//!   payload messages (rumors and deltas) sent from a write to the next, and n
-//!   the nodes that it reached: 0 if every node gets it exactly once.
-//! - *Last delivery hop* is the longest way, in payload messages, on which the
-//!   write came to any node.
-//! - Everything else that was sent meanwhile is counted by kind. Repair goes on
-//!   as configured; a fanout of 0 switches it off.
+//! The metrics follow Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees", 2007, §4.1:
+//! - *Relative message redundancy* is m / (n − 1) − 1, where m is the number of payload messages (rumors and
+//!   deltas) sent between a write and the next, and n is the number of nodes that the write reached. It is 0
+//!   if every node receives the write exactly once.
+//! - *Last delivery hop* is the maximum number of hops over which the write reached a node.
+//! - Other messages sent in the same period are counted by kind. Anti-entropy repair runs as configured, and
+//!   a fanout of 0 disables it.
 
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario, ScenarioError};
@@ -21,37 +18,36 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, MessageKind, Strategy, Tuning, hash};
 use serde::{Deserialize, Serialize};
 
-/// Who makes the writes.
+/// Selects the nodes that make the writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Senders {
-    /// One node makes them all.
+    /// A single node makes all writes.
     #[default]
     One,
-    /// Each is made at a random node.
+    /// Each write is made at a random node.
     Random,
 }
 
-/// What to measure.
+/// Parameters of the steady-state experiment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SteadyConfig {
-    /// How many nodes. Default 100.
+    /// Number of nodes. Defaults to 100.
     pub nodes: u32,
-    /// How they gossip. Default plumtree, the rest as everywhere.
+    /// Gossip settings. Defaults to the Plumtree strategy with otherwise default settings.
     pub tuning: Tuning,
-    /// Who writes.
+    /// The nodes that make the writes. Defaults to a single node.
     pub senders: Senders,
-    /// How long frames travel, and how many are lost. Default 10 ms, none lost.
+    /// Network conditions. Defaults to a latency of 10 ms and no loss.
     pub network: Network,
-    /// How many writes warm up. Default 10.
+    /// Number of unmeasured warm-up writes. Defaults to 10.
     pub warm_up: u32,
-    /// How many writes are measured. Default 20.
+    /// Number of measured writes. Defaults to 20.
     pub broadcasts: u32,
-    /// From one write to the next, in microseconds. Default 1 s: each is over
-    /// before the next.
+    /// Time between writes, in microseconds. Defaults to 1 s, so that broadcasts do not overlap.
     pub gap_us: Duration,
-    /// What all chance derives from.
+    /// Seed for all random decisions.
     pub seed: u64,
 }
 
@@ -70,26 +66,27 @@ impl Default for SteadyConfig {
     }
 }
 
-/// What was measured: means over the broadcasts, unless it says otherwise.
+/// Results of the steady-state experiment. Values are means over the measured broadcasts unless stated
+/// otherwise.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SteadyResult {
-    /// How many nodes there were.
+    /// Number of nodes.
     pub nodes: u32,
-    /// How they gossiped.
+    /// Dissemination strategy.
     pub strategy: Strategy,
-    /// Who wrote.
+    /// The nodes that made the writes.
     pub senders: Senders,
-    /// The run's seed.
+    /// Seed of the run.
     pub seed: u64,
-    /// The least part of the nodes that one broadcast reached before the next, 0 to 1.
+    /// Smallest fraction of nodes (0 to 1) that a broadcast reached before the next one started.
     pub reached_min: f64,
     /// Relative message redundancy.
     pub redundancy: f64,
     /// Last delivery hop.
     pub last_hop: f64,
-    /// The longest way of any broadcast to any node, in payload messages.
+    /// Maximum number of hops over all broadcasts.
     pub hops_max: u32,
-    /// Milliseconds until the last node had it.
+    /// Milliseconds until the last node received the write.
     pub last_ms: f64,
     /// Payload messages per broadcast.
     pub payload_messages: f64,
@@ -99,11 +96,11 @@ pub struct SteadyResult {
     pub grafts: f64,
     /// Prunes per broadcast.
     pub prunes: f64,
-    /// Bytes of all of these per broadcast, without the transport's own.
+    /// Bytes of these messages and of digests per broadcast, excluding transport overhead.
     pub bytes: f64,
 }
 
-/// Measures one run.
+/// Runs the experiment once. Returns an error if the parameters do not form a valid scenario.
 pub fn run(config: &SteadyConfig) -> Result<SteadyResult, ScenarioError> {
     let mut sim = Sim::new(config.scenario())?;
     sim.keep_trace(0);
@@ -129,14 +126,14 @@ pub fn run(config: &SteadyConfig) -> Result<SteadyResult, ScenarioError> {
     Ok(config.result(&measured, Spent::of(&sim).since(&before)))
 }
 
-/// Lets every link come up and every node have two rounds.
+/// Runs the simulation until all links are established and every node has had two rounds.
 pub(crate) fn settle(sim: &mut Sim) {
     let Scenario { tuning, network, .. } = sim.scenario();
     let span = (tuning.interval_us * 2).as_micros().max(network.latency.median().as_micros() * 20);
     sim.run_until(sim.now() + Duration::from_micros(span), u32::MAX);
 }
 
-/// Whom a write reached before the next one.
+/// The reach of a write at the time of the next write.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Heard {
     pub(crate) nodes: u32,
@@ -144,7 +141,7 @@ pub(crate) struct Heard {
     pub(crate) hops_max: u32,
 }
 
-/// Makes a write at a node that is up, and lets the gap pass.
+/// Writes at a running node, advances the simulation by `gap`, and returns the reach of the write.
 pub(crate) fn broadcast(sim: &mut Sim, node: u32, gap: Duration) -> Heard {
     let value = sim.now().as_micros().into();
     let write = Act::Set { node, key: "rumor".into(), value };
@@ -192,7 +189,7 @@ impl SteadyConfig {
     }
 }
 
-/// What changes cause, on top of what a quiet cluster sends.
+/// The message kinds that writes add to the traffic of an idle cluster.
 pub(crate) const CAUSED: [MessageKind; 6] = [
     MessageKind::Rumor,
     MessageKind::Delta,
@@ -202,7 +199,7 @@ pub(crate) const CAUSED: [MessageKind; 6] = [
     MessageKind::Prune,
 ];
 
-/// What was sent, by kind.
+/// Traffic counters, indexed by message kind.
 #[derive(Debug, Clone, Copy, Default)]
 struct Spent([Tally; MessageKind::ALL.len()]);
 

@@ -1,29 +1,31 @@
-//! What theory expects of spreading, for display beside what was measured. The
-//! only place with floating-point numbers that mean something; nothing that
-//! runs depends on them.
+//! Theoretical predictions for dissemination, for display next to simulated results. The simulation does not
+//! depend on them, so they can use floating-point arithmetic.
 
 use rumormill_core::Mode;
 use rumormill_core::broadcast::tree::Tree;
 
-/// Rounds until a rumor that every informed node pushes to one random node a
-/// round is everywhere: log2 n + ln n, up to a constant. (Pittel, "On Spreading
-/// a Rumor", SIAM Journal on Applied Mathematics 47, 1987, theorem 1.)
+/// Returns the expected number of rounds until all nodes have a rumor, if each informed node pushes it to one
+/// random node per round.
+///
+/// The result is log2 n + ln n, up to an additive constant (Pittel, "On Spreading a Rumor", SIAM Journal on
+/// Applied Mathematics 47, 1987, theorem 1).
 pub fn push_rounds(nodes: u32) -> f64 {
     let n = f64::from(nodes.max(1));
     n.log2() + n.ln()
 }
 
-/// Rounds until a rumor is everywhere if every node calls one random node a
-/// round and both tell each other: log3 n + ln ln n, up to a constant. (Karp,
-/// Schindelhauer, Shenker, Vöcking, "Randomized Rumor Spreading", FOCS 2000,
-/// §2.)
+/// Returns the expected number of rounds until all nodes have a rumor, if each node makes a push-pull
+/// exchange with one random node per round.
+///
+/// The result is log3 n + ln ln n, up to a constant (Karp, Schindelhauer, Shenker, Vöcking, "Randomized Rumor
+/// Spreading", FOCS 2000, §2).
 pub fn push_pull_rounds(nodes: u32) -> f64 {
     let n = f64::from(nodes.max(1));
     n.ln() / 3f64.ln() + n.ln().max(1.0).ln()
 }
 
-/// Rounds that theory expects of random gossip in a mode, with a fanout of 1
-/// and no loss; none where there is no formula to quote.
+/// Returns the expected number of rounds for random gossip with a fanout of 1 and no loss. Returns `None` for
+/// pull mode, for which no formula is provided.
 pub fn rounds(mode: Mode, nodes: u32) -> Option<f64> {
     match mode {
         Mode::Push => Some(push_rounds(nodes)),
@@ -32,9 +34,11 @@ pub fn rounds(mode: Mode, nodes: u32) -> Option<f64> {
     }
 }
 
-/// Most hops from any node to any other along the k-ary tree with cycles:
-/// ceil(logk n), since the children of k consecutive positions are k times as
-/// many consecutive positions. None for fewer than two children.
+/// Returns the maximum number of hops between two nodes of the k-ary tree with cycles, or `None` if `arity`
+/// is less than 2.
+///
+/// The result is ceil(logk n), because the children of a range of consecutive positions form a range that is
+/// k times as long.
 pub fn tree_hops(nodes: u32, arity: u32) -> Option<u32> {
     if arity < 2 {
         return None;
@@ -48,8 +52,8 @@ pub fn tree_hops(nodes: u32, arity: u32) -> Option<u32> {
     Some(hops)
 }
 
-/// Most messages that forwarding once along the tree with cycles takes: one
-/// for each edge between two different nodes. With arity 2 that is 2n - 2.
+/// Returns the maximum number of messages for one broadcast along the tree with cycles: one per edge between
+/// distinct nodes. For arity 2 this is 2n - 2.
 pub fn tree_messages(nodes: u32, arity: u32) -> u64 {
     let tree = Tree { arity, cycles: true };
     (0..nodes).map(|position| tree.targets(position, nodes).len() as u64).sum()
@@ -69,7 +73,7 @@ mod tests {
         assert_eq!((tree_hops(1, 2), tree_hops(0, 2), tree_hops(9, 1)), (Some(0), Some(0), None));
     }
 
-    /// Walks every tree from every start: the bound holds and is reached.
+    /// Checks the bound by a breadth-first search from every node of every tree.
     #[test]
     fn no_node_of_any_tree_is_further_away_than_the_formula_says() {
         for arity in 2..6 {

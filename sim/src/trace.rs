@@ -1,13 +1,12 @@
-//! The trace of a run: hashed as it comes, and kept in a ring for whoever
-//! wants to look. Two runs are the same exactly if their hashes are.
+//! The trace of a run. Records are hashed incrementally, and the most recent ones are kept in a ring buffer
+//! for inspection. Two runs are considered identical if their hashes are equal.
 
 use rumormill_core::event::{TraceEvent, TraceRecord};
 use rumormill_core::{Instant, NodeId};
 use std::collections::VecDeque;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Most records kept unless the user says otherwise: about a second of a
-/// thousand nodes. A guess.
+/// Default capacity of the ring buffer: about one second of records for 1,000 nodes.
 pub(crate) const KEPT_DEFAULT: u32 = 20_000;
 
 #[derive(Debug, Clone)]
@@ -52,7 +51,7 @@ impl Tracer {
         self.kept.push_back(record);
     }
 
-    /// Each record's bytes are hashed with the hash of all before as the seed.
+    /// Returns the chained hash: each record is hashed with the hash of the preceding records as the seed.
     pub(crate) fn hash(&self) -> u64 {
         self.hash
     }

@@ -1,43 +1,44 @@
-//! Who has a change, since when, from whom, and over how many hops. It watches;
-//! nothing depends on it.
+//! Tracks the propagation of a write: which nodes have it, when and from which peer they received it, and
+//! over how many hops. Tracking does not affect the simulation.
 
 use rumormill_core::id::Writer;
 use rumormill_core::store::Place;
 use rumormill_core::{Cause, Engine, Instant, MessageKind, Store};
 
-/// How a node learned of a change.
+/// Describes how a node received a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Learned {
-    /// When.
+    /// Simulated time of receipt.
     pub at: Instant,
-    /// Over how many messages it came from the node that wrote it: 0 there.
+    /// Number of hops from the writing node, which has 0.
     pub hops: u32,
-    /// From whom: the node itself, if it wrote it.
+    /// Index of the sender, or of the node itself if it made the write.
     pub from: u32,
-    /// In which message, and why that was sent; none where it was written.
+    /// Kind and cause of the message that carried the write. `None` at the writing node.
     pub by: Option<(MessageKind, Cause)>,
 }
 
-/// A change and its spreading.
+/// A write and the record of its propagation.
 #[derive(Debug, Clone)]
 pub struct Watch {
-    /// Counts the writes of a run, from 1.
+    /// Position among the writes of the run, starting at 1.
     pub number: u64,
-    /// The node that wrote it.
+    /// Index of the node that made the write.
     pub node: u32,
-    /// As whom.
+    /// Writer identity of that node at the time of the write.
     pub writer: Writer,
-    /// The writer's sequence number for it.
+    /// Sequence number of the write for that writer.
     pub sequence: u32,
-    /// Where.
+    /// Entry key of the write in the store.
     pub place: Option<Place>,
-    /// The key.
+    /// The key that was written.
     pub key: String,
-    /// When it was written.
+    /// Simulated time of the write.
     pub at: Instant,
-    /// Kept when a node loses its data: what it had sent is still under way.
+    /// The latest receipt per node. It is kept when a node loses its data, because messages from that node
+    /// may still be in flight.
     learned: Vec<Option<Learned>>,
-    /// How nodes had learned of it before they lost their data and learned of it again, oldest first.
+    /// Earlier receipts of nodes that lost their data and received the write again, oldest first.
     earlier: Vec<(u32, Learned)>,
     has: Vec<bool>,
     informed: u32,
@@ -75,14 +76,15 @@ impl Watch {
         }
     }
 
-    /// When and how a node learned of it; none if it does not have it.
+    /// Returns how a node received the write, or `None` if the node does not have it.
     pub fn learned(&self, node: u32) -> Option<Learned> {
         self.has.get(node as usize).filter(|has| **has).and_then(|_| self.learned[node as usize])
     }
 
-    /// The way on which it came to a node, from the node that wrote it on: each
-    /// node with how it learned of it. Empty if the node does not have it; a way
-    /// over a node that has lost its data since tells how it had learned.
+    /// Returns the path of the write from the writing node to `node`, with the receipt at each node.
+    ///
+    /// The path is empty if `node` does not have the write. For an intermediate node that has since lost its
+    /// data, the path contains the original receipt.
     pub fn path(&self, node: u32) -> Vec<(u32, Learned)> {
         let mut path = Vec::new();
         let mut next = self.learned(node).map(|learned| (node, learned));
@@ -97,28 +99,29 @@ impl Watch {
         path
     }
 
-    /// How many nodes that are up have it.
+    /// Returns the number of running nodes that have the write.
     pub fn informed(&self) -> u32 {
         self.informed
     }
 
-    /// The longest way that it came to any node, in messages.
+    /// Returns the maximum number of hops over which the write reached a node.
     pub fn hops_max(&self) -> u32 {
         self.hops_max
     }
 
-    /// When it was learned, node by node, in the order of nodes.
+    /// Returns the result of [`Watch::learned`] for each node, in index order.
     pub fn iter(&self) -> impl Iterator<Item = Option<Learned>> {
         self.learned.iter().zip(&self.has).map(|(learned, has)| learned.filter(|_| *has))
     }
 
-    /// Has a node seen it, by its own word?
+    /// Returns `true` if the engine's store reports that it has seen the write.
     pub fn is_seen(&self, engine: &Engine<Store>) -> bool {
         let place = self.place.as_ref();
         place.is_some_and(|place| engine.state().has_seen(&self.writer, self.sequence, place))
     }
 
-    /// A node took in a message that may have carried the change. True if it has learned of it by that.
+    /// Checks a node after it has handled a payload message. Returns `true` if that message delivered the
+    /// write.
     pub(crate) fn look(
         &mut self,
         node: u32,
@@ -139,7 +142,7 @@ impl Watch {
         true
     }
 
-    /// A node is up again, with the data that it had. It learns nothing by that.
+    /// Checks a node that restarted with its data. If it still has the write, its earlier receipt is kept.
     pub(crate) fn recover(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
         if self.is_seen(engine) {
             self.learned[node as usize].get_or_insert(Learned { at: now, hops: 0, from: node, by: None });
@@ -148,7 +151,7 @@ impl Watch {
         }
     }
 
-    /// A node is not up any more.
+    /// Stops counting a node that is no longer running.
     pub(crate) fn forget(&mut self, node: u32) {
         let had = std::mem::take(&mut self.has[node as usize]);
         self.informed -= u32::from(had);
