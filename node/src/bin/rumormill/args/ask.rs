@@ -1,4 +1,4 @@
-//! Questions to a running node, as data, and which node is asked. How they are asked is not known here.
+//! Argument definitions for the client commands, which send requests to a running node.
 
 use super::key::KeyArgs;
 use crate::words;
@@ -10,75 +10,75 @@ use rumormill_node::builder::DEFAULT_CLUSTER;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-/// A question to a running node.
+/// A command that sends requests to a running node.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Ask {
-    /// Show a node as it sees itself
+    /// Show the status of a node
     Status(Target),
-    /// List the members that a node knows
+    /// List the cluster members known to a node
     Members(Target),
-    /// List keys and counters
+    /// List keys and their values
     Keys {
-        /// Only keys that start with this
+        /// Include only keys with this prefix
         #[arg(default_value = "")]
         prefix: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Show the value of a key
+    /// Print the value of a key
     Get {
-        /// The key
+        /// Key to read
         #[arg(value_parser = key)]
         key: String,
-        /// Print no line end after the value
+        /// Do not print a trailing newline
         #[arg(short = 'n', long)]
         no_newline: bool,
         #[command(flatten)]
         target: Target,
     },
-    /// Set a key; it spreads to every node
+    /// Set a key and replicate it to all nodes
     #[command(
         after_help = "Examples:\n  rumormill set app/mode dark\n  rumormill set app/limits '{\"max\": 5}' --value-json\n  \
                       rumormill set motd - < motd.txt"
     )]
     Set {
-        /// The key
+        /// Key to write
         #[arg(value_parser = key)]
         key: String,
-        /// Its new value: text, unless --value-json is given. `-` reads it from stdin
+        /// New value, stored as a string unless --value-json is given. Use `-` to read it from stdin
         #[arg(allow_hyphen_values = true)]
         value: String,
-        /// The value is JSON
+        /// Parse the value as JSON
         #[arg(long)]
         value_json: bool,
-        /// The key expires after so many milliseconds, unless it is set again
+        /// Expire the key after this many milliseconds, unless it is set again
         #[arg(long, value_name = "MS")]
         ttl_ms: Option<u64>,
         #[command(flatten)]
         target: Target,
     },
-    /// Delete a key. A write that another node makes at the same time survives
+    /// Delete a key. A concurrent write on another node survives the delete
     #[command(after_help = "Examples:\n  rumormill del app/mode")]
     Del {
-        /// The key
+        /// Key to delete
         #[arg(value_parser = key)]
         key: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Add to a counter
+    /// Increment or decrement a counter
     #[command(after_help = "Examples:\n  rumormill incr hits\n  rumormill incr stock -3 --json")]
     Incr {
-        /// The counter
+        /// Key of the counter
         #[arg(value_parser = key)]
         counter: String,
-        /// How much; a negative number subtracts
+        /// Amount to add; a negative number subtracts
         #[arg(default_value_t = 1, value_parser = integer, allow_negative_numbers = true)]
         by: i64,
         #[command(flatten)]
         target: Target,
     },
-    /// Follow changes as they arrive, until stopped; it goes on after the node was started again
+    /// Stream key changes until interrupted, reconnecting if the node restarts
     #[command(
         after_help = "Examples:\n  rumormill watch\n  rumormill watch app/ --json | jq .entry.value\n  \
                       rumormill watch app/ --state app.state --exec systemctl reload app\n\n\
@@ -86,53 +86,53 @@ pub(crate) enum Ask {
                       key. Discard what was printed before."
     )]
     Watch(WatchArgs),
-    /// Write a file from a template of keys, services and members, and again when they change
+    /// Render a template from keys, services and members, and keep the output file up to date
     Render(RenderArgs),
-    /// Publish, withdraw and list services
+    /// Register, remove and list services
     #[command(subcommand)]
     Service(ServiceCommand),
-    /// Name the healthy nodes that a key belongs to: a preference, not a lock
+    /// Show the healthy nodes that own a key. Ownership is advisory and is not a lock
     Owners(OwnersArgs),
-    /// Show which keys are in force at which nodes, to see whether an old one can go
+    /// Show which cluster keys are in use, to check whether an old key can be removed
     Keyring(Target),
-    /// Make a token worth nothing, everywhere and for good
+    /// Permanently revoke a token on all nodes
     Revoke {
-        /// The token, or its id (the second-to-last part, between the dots)
+        /// Token to revoke, or its ID (the second-to-last dot-separated field)
         #[arg(value_name = "TOKEN")]
         revoked: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Print all keys, with their values and times to live, one to a line of JSON
+    /// Export all keys with their values and TTLs as JSON Lines
     #[command(after_help = "Examples:\n  rumormill backup > all.jsonl\n  rumormill backup app/ > app.jsonl")]
     Backup {
-        /// Only keys that start with this
+        /// Include only keys with this prefix
         #[arg(default_value = "")]
         prefix: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Restore missing keys from a backup. Existing keys stay as they are; sets get missing elements
+    /// Restore missing keys and missing set elements from a backup, keeping existing values
     Restore(RestoreArgs),
-    /// Let all nodes forget a member that is down and will not come back
+    /// Remove a permanently failed member from the member list of all nodes
     #[command(after_help = "Examples:\n  rumormill forget db-7")]
     Forget {
-        /// The member's name
+        /// Name of the member, which must be down
         node: String,
         #[command(flatten)]
         target: Target,
     },
-    /// Print what all nodes say of themselves, in one JSON value, for whoever looks for a fault
+    /// Collect diagnostics from all nodes and print them as JSON
     #[command(
         after_help = "Examples:\n  rumormill report > report.json\n\nIt holds names and addresses of nodes, names of keys, labels, and what services say of \
                       themselves, but no values and no secrets."
     )]
     Report(Target),
-    /// Make a node leave its cluster, with a goodbye
+    /// Make a node leave its cluster gracefully
     Leave(Target),
-    /// Make a node join another node's cluster
+    /// Make a node join the cluster of another node
     Join {
-        /// The node to join through
+        /// URL of a node in the cluster to join
         other: String,
         #[command(flatten)]
         target: Target,
@@ -145,13 +145,13 @@ pub(crate) enum Ask {
                         grep '\"app/' all.jsonl | rumormill restore"
 )]
 pub(crate) struct RestoreArgs {
-    /// The backup [default: stdin]
+    /// Backup file [default: stdin]
     #[arg(value_parser = words::path_flag())]
     pub(crate) file: Option<PathBuf>,
-    /// Also replace what is there with what the backup has
+    /// Also overwrite existing keys with the values in the backup
     #[arg(long)]
     pub(crate) overwrite: bool,
-    /// Say what would be written, and write nothing
+    /// Report what would be written without writing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
     #[command(flatten)]
@@ -160,18 +160,19 @@ pub(crate) struct RestoreArgs {
 
 #[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct WatchArgs {
-    /// Only keys that start with this
+    /// Watch only keys with this prefix
     #[arg(default_value = "")]
     pub(crate) prefix: String,
-    /// Run a command, without a shell, for each key whose value differs from the one that it last ran for. All that
-    /// follows is the command. It gets RUMORMILL_KEY, RUMORMILL_VALUE, RUMORMILL_KIND and RUMORMILL_EVENT (change or
-    /// gone), and the entry as JSON on stdin
+    /// Run a command, without a shell, for each key whose value has changed since the command last ran for
+    /// that key. All remaining arguments form the command. It receives the environment variables
+    /// RUMORMILL_KEY, RUMORMILL_VALUE, RUMORMILL_KIND and RUMORMILL_EVENT (change or gone), and the entry as
+    /// JSON on stdin
     #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true, conflicts_with = "json")]
     pub(crate) exec: Vec<OsString>,
-    /// Do not run it for what is there at the first start
+    /// Do not run the command for values that already exist when the watcher first starts
     #[arg(long, requires = "exec")]
     pub(crate) only_new: bool,
-    /// Note in this file what it has run for, and go on from there after a restart
+    /// Record the processed values in this file, and resume from it after a restart
     #[arg(long, value_name = "FILE", requires = "exec", value_parser = words::path_flag())]
     pub(crate) state: Option<PathBuf>,
     #[command(flatten)]
@@ -181,13 +182,13 @@ pub(crate) struct WatchArgs {
 #[derive(Debug, Clone, ClapArgs)]
 #[command(after_help = "Examples:\n  rumormill owners user/17 --n 3\n  rumormill owners cron --watch")]
 pub(crate) struct OwnersArgs {
-    /// The key; it need not be in the store
+    /// Key to look up; it does not have to exist in the store
     #[arg(value_name = "KEY", value_parser = key)]
     pub(crate) owned: String,
-    /// How many nodes, first choice first
+    /// Number of owners to print, in order of preference
     #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) n: u32,
-    /// Print another line whenever the list changes, until stopped
+    /// Keep running and print a new line whenever the list changes
     #[arg(long)]
     pub(crate) watch: bool,
     #[command(flatten)]
@@ -202,20 +203,20 @@ Examples:
   rumormill render app.conf.j2 -
   rumormill render nginx.conf.j2 nginx.conf --check 'nginx -t -c {}' --exec nginx -s reload")]
 pub(crate) struct RenderArgs {
-    /// The template; it is read at the start
+    /// Template file, which is read once at startup
     #[arg(value_parser = words::path_flag())]
     pub(crate) template: PathBuf,
-    /// The file to write. `-` prints the text once
+    /// Output file. Use `-` to render once to stdout
     #[arg(value_parser = words::path_flag())]
     pub(crate) out: PathBuf,
-    /// Write it once and end
+    /// Render once and exit
     #[arg(long)]
     pub(crate) once: bool,
-    /// A command, in quotes, that must accept each new text first. It gets the path of a file with that text in place
-    /// of {}, or else as its last argument
+    /// Command, as one quoted string, that validates new output before it replaces the file. The path of a
+    /// temporary file with the output is substituted for {}, or appended if there is no {}
     #[arg(long, value_name = "CMD", value_parser = words::command)]
     pub(crate) check: Option<Box<[String]>>,
-    /// Run a command, without a shell, when the file has changed. All that follows is the command
+    /// Run a command, without a shell, after the file changes. All remaining arguments form the command
     #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
     pub(crate) exec: Vec<OsString>,
     #[command(flatten)]
@@ -224,73 +225,73 @@ pub(crate) struct RenderArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ServiceCommand {
-    /// Publish a service of the asked node, without a check, until that node stops
+    /// Register a service on the node, without a health check, until the node stops
     #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n\n\
                       For a service that has a check or outlasts a restart, use `services` in the node's configuration.")]
     Add {
-        /// What it is called; it replaces one of this name
+        /// Service name. An existing service with this name on the node is replaced
         #[arg(value_parser = words::service_name)]
         name: String,
-        /// Its port
+        /// Port of the service
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
         port: Option<u16>,
-        /// Its host, as an IP address or a name [default: that of the node]
+        /// IP address or host name of the service [default: the node's host]
         #[arg(long, value_name = "HOST", value_parser = words::host)]
         address: Option<String>,
-        /// A label, like version=2; may be given several times
+        /// Tag such as version=2; can be repeated
         #[arg(long, value_name = "NAME=VALUE", value_parser = read_tag)]
         tag: Vec<(String, String)>,
-        /// up, degraded or down
+        /// Health of the service: up, degraded or down
         #[arg(long, default_value_t = Health::Up, value_parser = words::word::<Health>)]
         health: Health,
-        /// Why it has that health
+        /// Explanation of the health status
         #[arg(long)]
         reason: Option<String>,
-        /// It is down after so many milliseconds, unless it is added again
+        /// Mark the service as down after this many milliseconds, unless it is added again
         #[arg(long, value_name = "MS")]
         ttl_ms: Option<u64>,
         #[command(flatten)]
         target: Target,
     },
-    /// Withdraw a service of the asked node, and list the instances that are left
+    /// Remove a service from the node and list its remaining instances
     Remove {
-        /// What it is called
+        /// Service name
         name: String,
         #[command(flatten)]
         target: Target,
     },
-    /// List the services of all nodes, with their health
+    /// List the services of all nodes and their health
     List {
-        /// Only those of this name
+        /// List only the instances of this service
         name: Option<String>,
         #[command(flatten)]
         target: Target,
     },
 }
 
-/// The node that is asked.
+/// Connection and output options shared by the client commands.
 #[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct Target {
-    /// The node's URL
+    /// URL of the node
     #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = words::text)]
     pub(crate) url: String,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
-    /// The name of the node's cluster. The key works only together with the right name
+    /// Name of the node's cluster. The cluster key is accepted only with the matching name
     #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER", value_parser = words::text)]
     pub(crate) cluster: String,
-    /// Ask without a key, in plain HTTP
+    /// Connect over plain HTTP without a cluster key
     #[arg(long, env = "RUMORMILL_INSECURE", value_parser = words::switch)]
     pub(crate) insecure: bool,
-    /// A token to ask with, in place of the key
+    /// Access token to use instead of the cluster key
     #[arg(long, env = "RUMORMILL_TOKEN", hide_env_values = true, value_parser = words::text)]
     pub(crate) token: Option<String>,
-    /// Print JSON: one value, or one per line
+    /// Print JSON: a single value, or one value per line
     #[arg(long)]
     pub(crate) json: bool,
 }
 
-/// Checked before it becomes part of a path, which proxies rewrite.
+/// Validates a key before it is put into a URL path, because proxies normalise segments such as `..`.
 fn key(text: &str) -> Result<String, InvalidKey> {
     Key::new(text).map(|key| key.as_str().to_owned())
 }

@@ -1,13 +1,13 @@
-//! The flag for the cluster's keys, which most commands have.
+//! The `--key-file` option, which most commands share.
 
 use crate::words;
 use clap::Args as ClapArgs;
 use std::path::PathBuf;
 
-/// Where the cluster's keys lie, for the commands that are not told by a configuration.
+/// Location of the cluster key file, for commands that do not read a node configuration.
 #[derive(Debug, Clone, Default, ClapArgs)]
 pub(crate) struct KeyArgs {
-    /// The file with the cluster's keys [default: rumormill/key in your folder for configuration]
+    /// Cluster key file [default: rumormill/key in your configuration directory]
     #[arg(long, value_name = "FILE", env = "RUMORMILL_KEY_FILE", value_parser = words::path_flag())]
     pub(crate) key_file: Option<PathBuf>,
 }

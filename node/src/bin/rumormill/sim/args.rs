@@ -1,4 +1,4 @@
-//! What `sim run` and `sim swarm` take.
+//! Argument definitions for `sim run` and `sim swarm`.
 
 use crate::words;
 use clap::Args;
@@ -7,41 +7,41 @@ use std::str::FromStr;
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// The scenario, as YAML or JSON
+    /// Scenario file, in YAML or JSON
     #[arg(value_parser = words::path_flag())]
     pub(crate) scenario: PathBuf,
-    /// Which seeds, from A up to but not B [default: the scenario's own]
+    /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: the scenario's seed]
     #[arg(long, value_name = "A..B")]
     pub(crate) seeds: Option<Seeds>,
-    /// Write the whole trace of the run here, as lines of JSON, however long: the dashboard's Replay opens it up to 64 MB,
-    /// and reads its first 300,000 events
+    /// Write the complete trace to this file as JSON Lines. The dashboard's Replay view opens files of up to
+    /// 64 MB and reads the first 300,000 events
     #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = words::path_flag())]
     pub(crate) trace: Option<PathBuf>,
-    /// Print one value of JSON
+    /// Print the result as a single JSON value
     #[arg(long)]
     pub(crate) json: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SwarmArgs {
-    /// For how long [default: until all seeds are run, or a property does not hold]
+    /// Time limit in minutes [default: until all seeds have run or a property is violated]
     #[arg(long, value_parser = minutes, required_unless_present = "seeds")]
     pub(crate) minutes: Option<f64>,
-    /// Which seeds, from A up to but not B [default: new ones each time]
+    /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: new seeds on each run]
     #[arg(long, value_name = "A..B")]
     pub(crate) seeds: Option<Seeds>,
-    /// With thousands of keys; a seed then takes about a second
+    /// Generate scenarios with thousands of keys; each seed takes about a second
     #[arg(long)]
     pub(crate) large: bool,
-    /// With power cuts, once of all nodes
+    /// Generate scenarios with power failures, including one that affects all nodes
     #[arg(long, conflicts_with = "large")]
     pub(crate) power: bool,
-    /// Print one value of JSON
+    /// Print the result as a single JSON value
     #[arg(long)]
     pub(crate) json: bool,
 }
 
-/// Seeds from the first up to, and not including, the end.
+/// A half-open range of seeds, `first..end`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Seeds {
     pub(crate) first: u64,
