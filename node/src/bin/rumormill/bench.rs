@@ -1,9 +1,10 @@
-//! `rumormill bench spread`: real nodes on loopback, one write after another on
-//! nodes chosen at random, each to a key of its own, and the time until every
-//! node has it. A watcher on
-//! each node tells when it does: through the handle in one process, through
-//! server-sent events where the nodes are processes of their own, whose time
-//! counts then. What is idle is measured before the first write.
+//! `rumormill bench spread`: measures how long a write takes to reach every node of a real cluster on
+//! loopback.
+//!
+//! Writes are issued one at a time on randomly chosen nodes, by default to a separate key per node. A watcher
+//! on each node reports their arrival. In-process nodes are watched through their handles. Child processes
+//! are watched through server-sent events, whose latency is included in the result. Idle cost is measured
+//! before the first write.
 
 use crate::args::{BenchSpreadArgs, LogArgs, PageArgs};
 use crate::config::Pages;
@@ -25,27 +26,28 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// What is written, by all or with the node's name behind it. The values are the updates' numbers.
+/// The key that is written with `--one-key`, and otherwise the prefix of the per-node keys. The value is the
+/// number of the update.
 const KEY: &str = "bench/";
 
-/// How long all nodes may take to know each other. A guess.
+/// Maximum time for all nodes to discover each other.
 const JOIN_LIMIT: Duration = Duration::from_secs(300);
 
-/// How long an update may take until it counts as lost. A guess: thirty rounds.
+/// Time after which an update counts as lost: thirty gossip rounds at the default interval.
 const UPDATE_LIMIT: Duration = Duration::from_secs(30);
 
-/// How often the nodes are asked whether they know each other.
+/// Polling interval while waiting for membership to converge.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// Clock ticks in a second: what Linux tells programs on every machine.
+/// Clock ticks per second in `/proc/PID/stat` (Linux's `USER_HZ`).
 const TICKS_PER_S: f64 = 100.0;
 
-/// What one update took.
+/// The measurement of one update.
 #[derive(Debug, Serialize)]
 struct Update {
     update: u32,
     node: String,
-    /// Until the last node had it; none if not all had it in time.
+    /// Time until the last node received the update, or `None` if it did not reach all nodes in time.
     ms: Option<f64>,
     reached: usize,
 }
@@ -63,15 +65,15 @@ struct Summary {
     median_ms: Option<f64>,
     p99_ms: Option<f64>,
     max_ms: Option<f64>,
-    /// Without what the nodes send when idle, and without the transport's own.
+    /// Excludes idle traffic and transport overhead.
     messages_per_update: f64,
     bytes_per_update: f64,
     idle_messages_per_second_per_node: f64,
     idle_bytes_per_second_per_node: f64,
-    /// None where the system does not tell.
+    /// `None` if the operating system does not report CPU time.
     cpu_seconds_per_second_per_node_idle: Option<f64>,
     rss_bytes_per_node: Option<f64>,
-    /// Without the program's own pages and other files, which processes share.
+    /// Anonymous resident memory. Excludes the executable and other mapped files, which processes share.
     own_bytes_per_node: Option<f64>,
 }
 
@@ -87,7 +89,7 @@ pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
         args.nodes
     ));
     let arrivals = cluster.watch().await?;
-    // What follows from joining is not idle yet.
+    // Let the traffic caused by joining subside before measuring the idle cost.
     sleep(Duration::from_secs(2)).await;
     let idle = cluster.idle(Duration::from_secs(args.idle_s)).await?;
     let (updates, spent) = cluster.updates(&args, arrivals).await?;
@@ -130,7 +132,7 @@ fn shown(summary: &Summary) -> anyhow::Result<()> {
     table::print(&lines.collect::<String>())
 }
 
-/// The nodes, wherever they run.
+/// The nodes under test, running either in this process or as child processes.
 struct Cluster {
     clients: Vec<Client>,
     names: Vec<String>,
@@ -138,14 +140,14 @@ struct Cluster {
     children: Vec<(String, Child)>,
 }
 
-/// What was sent, and in how long.
+/// Traffic sent by all nodes during `span`.
 struct Spent {
     messages: u64,
     bytes: u64,
     span: Duration,
 }
 
-/// What one node does per second when nothing happens.
+/// Average resource usage of one idle node.
 struct Idle {
     messages_per_s: f64,
     bytes_per_s: f64,
@@ -154,7 +156,7 @@ struct Idle {
     own: Option<f64>,
 }
 
-/// A node, and which update it has.
+/// Receives `(node index, update number)` whenever an update arrives at a node.
 type Arrivals = mpsc::UnboundedReceiver<(usize, u64)>;
 
 impl Cluster {
@@ -185,9 +187,10 @@ impl Cluster {
                     processes::answers(place, stage.keys.as_ref(), &mut cluster.children).await?;
                 }
             } else {
-                // Two through each of those who were started before: a single one would soon have no room for another link.
+                // Join in a binary tree, two new nodes per existing node. A single seed would reach its
+                // connection limit.
                 let node = stage.start(at, at / 2).await?;
-                // Its port was the system's choice; others join there.
+                // Record the port that the system assigned, so that later nodes can join through it.
                 stage.places[at].listen = node.local_addr();
                 cluster.handles.push(node);
             }
@@ -203,7 +206,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until a node knows all that were started.
+    /// Waits until the node at index `at` sees all nodes as alive.
     async fn knows_all(&mut self, at: usize, begun: Instant) -> anyhow::Result<()> {
         let count = self.names.len();
         loop {
@@ -226,7 +229,7 @@ impl Cluster {
         }
     }
 
-    /// Tells of each update that arrives anywhere.
+    /// Starts a watcher on every node and returns the channel on which they report arrivals.
     async fn watch(&self) -> anyhow::Result<Arrivals> {
         let (tell, arrivals) = mpsc::unbounded_channel();
         for at in 0..self.names.len() {
@@ -257,7 +260,7 @@ impl Cluster {
         Ok(arrivals)
     }
 
-    /// Messages and bytes that all nodes together have sent.
+    /// Returns the total number of messages and bytes sent by all nodes.
     async fn sent(&self) -> anyhow::Result<(u64, u64)> {
         let (mut messages, mut bytes) = (0, 0);
         for at in 0..self.names.len() {
@@ -342,7 +345,7 @@ impl Cluster {
         Ok(Update { update: number, node: self.names[at].clone(), ms, reached })
     }
 
-    /// The processes of the nodes.
+    /// Returns the `/proc` directory names of the processes that run the nodes.
     fn pids(&self) -> Vec<String> {
         if self.children.is_empty() {
             return vec!["self".to_owned()];
@@ -353,7 +356,8 @@ impl Cluster {
     fn cpu_seconds(&self) -> Option<f64> {
         let ticks = |pid: String| -> Option<u64> {
             let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-            // The program's name may hold anything, so fields are counted from behind it: utime and stime are 14 and 15.
+            // The process name can contain any character, so count fields from its closing parenthesis. utime
+            // and stime are fields 14 and 15.
             let mut fields = text.rsplit_once(')')?.1.split_whitespace().skip(11);
             let (user, system): (u64, u64) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
             Some(user + system)
@@ -362,7 +366,7 @@ impl Cluster {
         total.map(|ticks| ticks as f64 / TICKS_PER_S)
     }
 
-    /// What a line of /proc/PID/status says, of all processes together.
+    /// Returns the field `name` of `/proc/PID/status` in bytes, summed over all processes.
     fn memory_bytes(&self, name: &str) -> Option<u64> {
         let bytes = |pid: String| -> Option<u64> {
             let text = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
@@ -389,7 +393,7 @@ fn port(args: &BenchSpreadArgs, at: usize) -> anyhow::Result<u16> {
     })
 }
 
-/// The smallest time that this share of the updates did not exceed.
+/// Returns the nearest-rank quantile: the smallest sample that at least `share` of the samples do not exceed.
 fn quantile(sorted: &[f64], share: f64) -> Option<f64> {
     let rank = (sorted.len() as f64 * share).ceil() as usize;
     sorted.get(rank.saturating_sub(1)).copied()
@@ -399,7 +403,7 @@ fn millis(span: Duration) -> f64 {
     span.as_secs_f64() * 1_000.0
 }
 
-/// SplitMix64 (Steele, Lea and Flood 2014): enough to choose nodes, and the same each time.
+/// SplitMix64 (Steele, Lea and Flood 2014), used to choose the writing nodes reproducibly.
 fn next(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut mixed = *state;
@@ -408,11 +412,11 @@ fn next(state: &mut u64) -> u64 {
     mixed ^ (mixed >> 31)
 }
 
-/// One line that is written over, for whoever waits at a terminal.
+/// Overwrites the progress line on stderr if stderr is a terminal.
 fn progress(line: &str) {
     if stderr().is_terminal() {
         eprint!("\r\x1b[K{line}");
-        // A terminal that is gone needs no line.
+        // Progress output is optional, so ignore errors.
         let _ = stderr().flush();
     }
 }

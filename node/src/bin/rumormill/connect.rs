@@ -1,4 +1,4 @@
-//! How a command reaches the node that it asks, and what a person can do where it does not.
+//! Helpers shared by the client commands: client construction, error hints and output formatting.
 
 use crate::args::Target;
 use crate::exit::Exit;
@@ -11,7 +11,8 @@ use serde::Serialize;
 
 pub(crate) type Method = hyper::Method;
 
-/// The node that is asked, by the key or by a token.
+/// Creates a client for `target`. It authenticates with the token if one is given, and otherwise with the
+/// cluster key, if there is one and `--insecure` is not set.
 pub(crate) fn client(target: &Target) -> anyhow::Result<Client> {
     let client = Client::new(&target.url).map_err(explain)?;
     if let Some(token) = &target.token {
@@ -24,7 +25,7 @@ pub(crate) fn client(target: &Target) -> anyhow::Result<Client> {
     })
 }
 
-/// What the person can do about it.
+/// Converts a client error into a CLI error with a suggested next step and the matching exit code.
 pub(crate) fn explain(error: ClientError) -> anyhow::Error {
     match error {
         ClientError::Unreachable { .. } => {
@@ -45,7 +46,7 @@ pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", serde_json::to_string(value)?))
 }
 
-/// A value for people: text as it is, everything else as JSON.
+/// Formats a value for display: a string without quotes, and any other value as JSON.
 pub(crate) fn plain(value: &Json) -> String {
     serde_json::from_str::<String>(value.0.get()).unwrap_or_else(|_| value.0.get().to_owned())
 }

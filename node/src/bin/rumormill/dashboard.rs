@@ -1,5 +1,6 @@
-//! `rumormill dashboard`: opens a node's dashboard in a browser. Where the cluster has a key, the link holds a code that
-//! the node made for it, which is good once.
+//! `rumormill dashboard`: opens a node's dashboard in a browser.
+//!
+//! If the cluster has a key, the link contains a single-use login code issued by the node.
 
 use crate::args::DashboardArgs;
 use crate::connect;
@@ -20,7 +21,8 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Where a node's dashboard opens, once, within this time or a minute.
+/// Returns a link to the node's dashboard. Its login code can be used once and expires after `lifetime`, or
+/// after one minute by default.
 pub(crate) async fn link(
     client: &Client,
     role: Role,
@@ -33,7 +35,7 @@ pub(crate) async fn link(
     Ok(format!("{}/{code}", client.url()))
 }
 
-/// Opens a link in the person's browser. False if there is none.
+/// Opens `url` in the default browser. Returns `false` if the system's launcher cannot be started.
 pub(crate) fn open(url: &str) -> bool {
     let (program, arguments): (&str, &[&str]) = match std::env::consts::OS {
         "macos" => ("open", &[]),

@@ -1,4 +1,4 @@
-//! `rumormill demo`: several real nodes in this process, on consecutive ports.
+//! `rumormill demo`: runs a cluster of real nodes in this process, on consecutive ports.
 
 use crate::args::{DemoArgs, Scenario};
 use crate::exit::Exit;
@@ -11,7 +11,7 @@ use std::io::{IsTerminal, Write, stdout};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// For how long the dashboard's link may lie in a terminal.
+/// Lifetime of the login code in the printed dashboard link.
 const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
@@ -44,7 +44,7 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     outcome
 }
 
-/// Plays the scenario, if there is one, and leaves the cluster running then. Comes back only when it fails.
+/// Runs the scenario, if any, and then keeps the cluster running. Returns only if the scenario fails.
 pub(crate) async fn play_on(scenario: Option<Scenario>, stage: &mut Stage) -> anyhow::Result<()> {
     if let Some(scenario) = scenario {
         scenarios::play(scenario, stage).await?;
@@ -56,12 +56,12 @@ async fn end(nodes: &[NodeHandle]) {
     let stops: Vec<_> =
         nodes.iter().cloned().map(|node| tokio::spawn(async move { node.shutdown().await })).collect();
     for stop in stops {
-        // A task that panicked has said so.
+        // The panic hook has already reported any panic.
         let _ = stop.await;
     }
 }
 
-/// Names and consecutive ports. Names have the same length, so that they sort as they count.
+/// Assigns a name and a consecutive port to each node. Names are zero-padded so that they sort numerically.
 pub(crate) fn places(args: &DemoArgs) -> anyhow::Result<Vec<Place>> {
     let (first, count) = (args.listen, args.nodes);
     let why = if first.port() == 0 {
@@ -93,15 +93,15 @@ pub(crate) fn print_places(places: &[Place], pid: impl Fn(usize) -> u32) {
     print!("{}", table::table(["NODE", "DASHBOARD AND API", "GOSSIP", "PID"], &rows));
 }
 
-/// Says where the dashboard is, and opens it where there is somebody to see it.
+/// Prints the dashboard link, and opens it in a browser if stdout is a terminal.
 pub(crate) async fn announce(args: &DemoArgs, places: &[Place], keys: Option<&Keys>) -> anyhow::Result<()> {
     let client = client(&places[0], keys)?;
-    // A code is used up when the page opens, so the browser gets one of its own.
+    // Login codes are single-use, so the printed link and the browser each get their own.
     let link =
         async || dashboard::link(&client, Role::Admin, Some(LINK_LIFETIME)).await.map_err(connect::explain);
     println!("\nDashboard: {}", link().await?);
     if keys.is_some() {
-        // As this program was started, for whoever has it on no path.
+        // Use the path that the binary was started with, because it may not be on `PATH`.
         let program = std::env::args().next().unwrap_or_else(|| "rumormill".to_owned());
         println!(
             "The link opens it once, within an hour. For another one: {program} dashboard --url {}",
@@ -109,7 +109,7 @@ pub(crate) async fn announce(args: &DemoArgs, places: &[Place], keys: Option<&Ke
         );
     }
     println!("Ctrl-C ends the demo.");
-    // Whoever reads this through a pipe wants it now.
+    // Flush so that a reader on a pipe sees the output immediately.
     let _ = stdout().flush();
     if !args.no_open && stdout().is_terminal() && !dashboard::open(&link().await?) {
         println!("No browser was found to open it with.");

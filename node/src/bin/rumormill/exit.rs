@@ -1,23 +1,24 @@
-//! Failures with an exit code of their own, so that scripts can tell them apart.
-//! All others end with 1.
+//! Errors with a specific exit code, so that scripts can distinguish them. All other errors exit with status
+//! 1.
 
 use std::fmt;
 
-/// A failure and its exit code.
+/// An error message and the exit code to report it with.
 #[derive(Debug)]
 pub(crate) struct Exit {
-    /// The code.
+    /// Exit code of the process.
     pub(crate) code: u8,
     why: String,
 }
 
 impl Exit {
-    /// What was given makes no sense; says what is allowed. clap exits with 2, too.
+    /// Creates a usage error, which exits with status 2 like clap's own errors. The message should state
+    /// which input is valid.
     pub(crate) fn usage(why: impl fmt::Display) -> anyhow::Error {
         Self { code: 2, why: why.to_string() }.into()
     }
 
-    /// What was asked for is not there.
+    /// Creates a "not found" error, which exits with status 3.
     pub(crate) fn missing(why: impl fmt::Display) -> anyhow::Error {
         Self { code: 3, why: why.to_string() }.into()
     }

@@ -1,5 +1,7 @@
-//! Follows a node through its restarts, for commands that act on what it says. They are told only complete states of a node
-//! that is ready: one that has just started lacks keys and members, which would look as if these were gone.
+//! Watch streams that reconnect across node restarts, for commands that act on changes.
+//!
+//! Callers receive only complete snapshots from a node that is ready. A node that has just started may be
+//! missing keys and members, which would otherwise look like deletions.
 
 use crate::args::Target;
 use crate::connect::{client, explain};
@@ -13,15 +15,16 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::warn;
 
-/// How long it waits before it asks the node again. A guess: a node starts in about that time.
+/// Delay between reconnection attempts, roughly the startup time of a node.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
 
-/// A copy of some of a node's keys.
+/// A local copy of the keys under one prefix.
 #[derive(Debug, Default)]
 pub(crate) struct Mirror(BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>);
 
 impl Mirror {
-    /// What a key reads. Where nodes gave it two kinds at once, the same one as `rumormill get`.
+    /// Returns the entry for `key`. If concurrent writes gave the key several kinds, returns the same entry
+    /// as `rumormill get`.
     pub(crate) fn entry(&self, key: &str) -> Option<&EntryView> {
         self.0.get(key)?.values().next().map(Box::as_ref)
     }
@@ -46,12 +49,13 @@ impl Mirror {
 }
 
 pub(crate) enum Update {
-    /// All keys. It comes first, and again with each new connection.
+    /// All keys under the prefix. This is the first update on every connection.
     Snapshot(Mirror),
     Change(Box<WatchEvent>),
 }
 
-/// Follows the keys with a prefix, until asking again is of no use.
+/// Watches the keys under `prefix` and passes each update to `emit`. Returns only on an error that retrying
+/// cannot fix.
 pub(crate) async fn keys(prefix: &str, target: &Target, mut tell: impl FnMut(Update)) -> anyhow::Error {
     let path = format!("watch?prefix={}&last_event_id=0", query_value(prefix));
     let mut snapshot = None;
@@ -61,7 +65,7 @@ pub(crate) async fn keys(prefix: &str, target: &Target, mut tell: impl FnMut(Upd
             (Some(event), Some(snapshot)) => snapshot.apply(Update::Change(event)),
             (Some(event), None) => tell(Update::Change(event)),
         }
-        // The first id comes with the end of the snapshot.
+        // The first event ID marks the end of the snapshot.
         if let Some(snapshot) = snapshot.take_if(|_| stream.last_event_id().is_some()) {
             tell(Update::Snapshot(snapshot));
         }
@@ -69,7 +73,8 @@ pub(crate) async fn keys(prefix: &str, target: &Target, mut tell: impl FnMut(Upd
     events(&path, target, on_event).await
 }
 
-/// Follows `watch/{path}`, each of whose events is a whole value, until asking again is of no use.
+/// Watches `watch/{path}`, a stream in which every event is a complete value, and passes each value to
+/// `emit`. Returns only on an error that retrying cannot fix.
 pub(crate) async fn values<T: DeserializeOwned>(
     path: &str,
     target: &Target,
@@ -85,7 +90,7 @@ async fn events<T: DeserializeOwned>(
 ) -> anyhow::Error {
     let mut was_connected = false;
     loop {
-        // The key file is read each time, because the cluster's key may have been replaced.
+        // Reread the key file on every attempt, because the cluster key may have been rotated.
         let client = match client(target) {
             Ok(client) => client,
             Err(error) => return error,
@@ -112,32 +117,34 @@ async fn events<T: DeserializeOwned>(
     }
 }
 
-/// The stream, or why the node is not ready.
+/// Opens the stream if the node is ready. The inner error is the reason why the node is not ready.
 async fn open(path: &str, client: &Client) -> Result<Result<WatchStream, String>, ClientError> {
     if let Err(why) = client.readiness().await? {
         return Ok(Err(why));
     }
     let stream = client.follow(path, None).await?;
-    // It may have been restarted between the two requests.
+    // Check again, because the node may have restarted between the two requests.
     Ok(client.readiness().await?.map(|()| stream))
 }
 
-/// Says why the node cannot be followed: each reason once for an outage, however many watches meet it.
+/// Logs why the node is unavailable. Each distinct reason is logged once per outage, regardless of the number
+/// of watches.
 pub(crate) fn tell_outage(why: &str) {
     if told_reasons().insert(why.to_owned()) {
         warn!("{why}; waiting for the node");
     }
 }
 
-/// Says that the outage is over, if there was one.
+/// Logs the end of the current outage, if there is one.
 pub(crate) fn tell_return() {
     if !std::mem::take(&mut *told_reasons()).is_empty() {
-        // At the level of the outage, so that whoever saw that sees this.
+        // Use the same level as for the outage, so that a log filter shows both messages or neither.
         warn!("the node is back");
     }
 }
 
-/// A process follows one node, and has one log.
+/// Returns the reasons logged during the current outage. The set is global because a process watches only one
+/// node.
 fn told_reasons() -> MutexGuard<'static, BTreeSet<String>> {
     static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     TOLD.lock().unwrap_or_else(PoisonError::into_inner)

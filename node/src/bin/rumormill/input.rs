@@ -1,15 +1,15 @@
-//! Files that people bring, and what they pipe in: `-` stands for stdin wherever a file is named.
+//! Reads text from user-supplied files and from stdin. The path `-` means stdin.
 
 use rumormill_api::{decode_text, read_text};
 use std::io::{self, Read};
 use std::path::Path;
 
-/// The text of a file. The error does not name it.
+/// Reads and decodes a text file, normalising its line endings. The error does not include the path.
 pub(crate) fn read(path: &Path) -> Result<String, String> {
     read_text(&bytes(path)?).map_err(|error| error.to_string())
 }
 
-/// The same, with its line ends as they are.
+/// Like [`read`], but preserves line endings.
 pub(crate) fn read_verbatim(path: &Path) -> Result<String, String> {
     decode_text(&bytes(path)?).map_err(|error| error.to_string())
 }
@@ -19,7 +19,7 @@ fn bytes(path: &Path) -> Result<Vec<u8>, String> {
     bytes.map_err(|error| format!("cannot be read ({error})"))
 }
 
-/// A value that is piped in. What a shell's `echo` adds at its end is no part of it.
+/// Reads a value from stdin and strips one trailing line ending, such as the one that `echo` appends.
 pub(crate) fn value() -> Result<String, String> {
     let bytes = stdin().map_err(|error| format!("stdin cannot be read ({error})"))?;
     let mut text = decode_text(&bytes).map_err(|error| format!("stdin: {error}"))?;

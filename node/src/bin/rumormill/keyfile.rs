@@ -1,4 +1,7 @@
-//! Where the program finds the cluster's keys: in the file that it is told of, else where `keygen` and `demo` put them.
+//! Locates the cluster key file and watches it for changes.
+//!
+//! Without an explicit path, the default location is used, which is where `keygen` and `demo` create the
+//! file.
 
 use crate::args::KeyArgs;
 use anyhow::Context;
@@ -7,10 +10,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-/// How often a key file is looked at. A guess: soon for a person who waits, and next to nothing for the system.
+/// Polling interval for the key file. It is short enough for an operator to wait for, and its cost is
+/// negligible.
 const LOOK: Duration = Duration::from_secs(5);
 
-/// The keys that a command uses; none where nobody ever made any.
+/// Reads the keys from `named`, or from the default location. Returns `None` if no path is given and the
+/// default file does not exist.
 pub(crate) fn find(named: Option<&Path>) -> anyhow::Result<Option<(PathBuf, Keys)>> {
     let path = match named {
         Some(path) => Some(path.to_owned()),
@@ -20,17 +25,18 @@ pub(crate) fn find(named: Option<&Path>) -> anyhow::Result<Option<(PathBuf, Keys
     Ok(path.map(read).transpose()?)
 }
 
-/// Looks now and then whether the file has changed: nobody sends a signal when Kubernetes writes a new one.
+/// Polls the key file for changes. Polling is needed because Kubernetes updates a mounted secret without
+/// sending a signal.
 pub(crate) struct Watched {
     path: Option<PathBuf>,
     keys: Option<Keys>,
-    /// What was wrong with the file when it was last looked at.
+    /// The last error that was reported, used to suppress repeats.
     mistake: Option<String>,
     look: Interval,
 }
 
 impl Watched {
-    /// Begins with keys that were read already.
+    /// Creates a watcher from a path and the keys that were already read from it.
     pub(crate) fn new(found: Option<(PathBuf, Keys)>) -> Self {
         let (path, keys) = found.unzip();
         let mut look = interval(LOOK);
@@ -38,7 +44,7 @@ impl Watched {
         Self { path, keys, mistake: None, look }
     }
 
-    /// Comes back when there are other keys in the file, or it holds a mistake that it did not hold before.
+    /// Waits until the file contains different keys, or until reading it fails with a new error.
     pub(crate) async fn changed(&mut self) -> Result<Keys, KeyFileError> {
         loop {
             self.look.tick().await;
@@ -49,7 +55,7 @@ impl Watched {
                     (self.keys, self.mistake) = (Some(keys.clone()), None);
                     return Ok(keys);
                 }
-                // Until it is another one it is told once.
+                // Report an error only if it differs from the previous one.
                 Err(error) => {
                     self.keys = None;
                     let mistake = error.to_string();
@@ -61,13 +67,13 @@ impl Watched {
         }
     }
 
-    /// Looks at once.
+    /// Makes the next poll happen immediately.
     pub(crate) fn hurry(&mut self) {
         self.look.reset_immediately();
     }
 }
 
-/// The keys of a demo, which are made if there are none; none if it is to run without.
+/// Returns the keys for a demo, creating the key file if necessary. Returns `None` if `insecure` is set.
 pub(crate) fn for_demo(args: &KeyArgs, insecure: bool) -> anyhow::Result<Option<(PathBuf, Keys)>> {
     if insecure {
         return Ok(None);

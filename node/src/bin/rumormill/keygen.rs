@@ -1,5 +1,5 @@
-//! `rumormill keygen`: makes the secret that keeps strangers out of a cluster, and puts it where nodes and commands look
-//! for it.
+//! `rumormill keygen`: generates a cluster key and, by default, stores it where nodes and client commands
+//! look for it.
 
 use crate::args::KeygenArgs;
 use crate::exit::Exit;

@@ -1,5 +1,7 @@
-//! `rumormill keyring`: which keys are in force where, so that whoever exchanges one sees when the old one can go. Every
-//! member is asked by itself, at the address that the others have of it.
+//! `rumormill keyring`: shows which cluster keys the nodes use, so that an operator can see when it is safe
+//! to remove an old key during rotation.
+//!
+//! Each member is queried directly at its advertised address.
 
 use crate::args::Target;
 use crate::connect::{client, explain, print_json};
@@ -8,13 +10,13 @@ use rumormill_api::{MemberList, StatusView};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// A key that somebody has.
+/// Usage of one cluster key across the members.
 #[derive(Debug, Default, Serialize)]
 struct Held {
-    /// Its public name, which gives nothing away.
+    /// Public identifier of the key. It does not reveal the secret.
     key: String,
     nodes: usize,
-    /// Those who would be locked out without it.
+    /// Nodes that have no other key and would be locked out if this one were removed.
     only_key_of: Vec<String>,
 }
 
@@ -23,7 +25,7 @@ pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
     let MemberList { members } = client.get("members").await.map_err(explain)?;
     let (mut held, mut unknown) = (BTreeMap::<String, Held>::new(), Vec::new());
     for member in members.iter().filter(|member| member.status.is_active()) {
-        // A member without an address is a tab, which has no key.
+        // A member without an address is a browser client, which has no cluster key.
         let Some(address) = &member.address else { continue };
         let member_client = client.at_member(address).map_err(explain)?;
         let Ok(StatusView { keys, .. }) = member_client.get("status").await else {

@@ -1,5 +1,7 @@
-//! A file that only this process writes, with its helper files. Those are hidden (`.NAME.lock`), so that a program which
-//! includes a whole folder does not read them.
+//! Exclusive write access to a file, enforced with a lock file.
+//!
+//! The lock file and other helper files are hidden (`.NAME.lock`), so that programs that include a whole
+//! directory do not read them.
 
 use anyhow::{Context, bail, ensure};
 use rumormill_node::draft::Draft;
@@ -8,7 +10,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Most symbolic links in a row. As Linux.
+/// Maximum length of a chain of symbolic links, the same as on Linux.
 const LINKS_MAX: usize = 40;
 
 pub(crate) struct LockedFile {
@@ -17,7 +19,7 @@ pub(crate) struct LockedFile {
 }
 
 impl LockedFile {
-    /// Takes the file, which need not exist. Of a symbolic link it takes the target.
+    /// Locks the file at `given`, which does not have to exist. A symbolic link is resolved to its target.
     pub(crate) fn take(given: &Path) -> anyhow::Result<Self> {
         let mut path = std::path::absolute(given)?;
         for _ in 0..LINKS_MAX {
@@ -41,16 +43,17 @@ impl LockedFile {
         helper(&self.path, extension)
     }
 
-    /// The next version of the file, as `.NAME.new` and then `extension`. `mode` counts only if there is none yet.
+    /// Writes the next version of the file to the temporary file `.NAME.new`, with `extension` appended.
+    /// `mode` applies only if the file does not exist yet.
     pub(crate) fn draft(&self, text: &str, extension: Option<&OsStr>, mode: u32) -> io::Result<Draft> {
         let path = self.helper("new").with_added_extension(extension.unwrap_or_default());
         Draft::write(path, text, Some(&self.path), mode)
     }
 }
 
-/// Creates and locks an empty file. None if another process has locked it.
+/// Locks the file at `path`, creating it if necessary. Returns `None` if another process holds the lock.
 pub(crate) fn try_lock(path: &Path) -> io::Result<Option<File>> {
-    // One that another user has left can be locked without being writable.
+    // A lock file left by another user may not be writable, but it can still be locked when opened read-only.
     let created = File::options().append(true).create(true).open(path);
     let file = created.or_else(|error| File::open(path).map_err(|_| error))?;
     match file.try_lock() {

@@ -1,6 +1,7 @@
-//! Logs go to stderr, so that stdout holds nothing but what was asked for. What
-//! is logged may change while the program runs. Where nobody reads them, or a disk
-//! has no room for them, lines are dropped and counted: a log never holds up a node.
+//! Log output, with a filter that can be changed at run time.
+//!
+//! Logs go to stderr, so that stdout contains only command output. Logging never blocks a node: if the reader
+//! stalls or the disk is full, lines are dropped and counted.
 
 use crate::args::LogFormat;
 use crate::words;
@@ -14,27 +15,29 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Registry, reload};
 
-/// Most lines that wait to be written. A guess: some hundred kilobytes, and minutes of an ordinary log.
+/// Maximum number of buffered log lines. This is a few hundred kilobytes, or several minutes of typical
+/// output.
 const LINES_MAX: usize = 2_048;
 
-/// When this goes, what was logged by then is written, if somebody reads it within a second.
+/// A guard that flushes buffered lines when dropped, waiting up to one second for the reader.
 pub(crate) type Written = WorkerGuard;
 
-/// What is logged, and the way to change it.
+/// A handle for changing the log filter and reading the number of dropped lines.
 #[derive(Debug)]
 pub(crate) struct Log {
-    /// Those that nobody read.
+    /// Number of lines dropped because the buffer was full.
     dropped: ErrorCounter,
-    /// Those that could not be written.
+    /// Number of lines dropped because the write failed.
     refused: Arc<AtomicU64>,
     filter: Mutex<String>,
     handle: reload::Handle<Targets, Registry>,
 }
 
-/// Begins to log: what `wanted` says, else `RUST_LOG`, else `default`.
+/// Installs the global logger. The filter is `wanted` if given, otherwise `RUST_LOG`, otherwise `default`.
 ///
 /// # Errors
-/// When that is no filter: where it stands, and what is allowed.
+/// If the filter is invalid, returns its source (such as `--log`) and a message that describes the valid
+/// syntax.
 pub(crate) fn start(
     wanted: Option<&str>,
     format: LogFormat,
@@ -78,12 +81,12 @@ impl LogControl for Log {
     }
 }
 
-/// Writes each line that it is given, or counts it.
+/// A line writer that counts failed writes instead of returning errors.
 #[derive(Debug)]
 struct Lines<W> {
     to: W,
     refused: Arc<AtomicU64>,
-    /// Was the last line refused, so that a part of it may stand there without an end?
+    /// Whether the last write failed and may have left a partial line in the output.
     is_torn: bool,
 }
 
@@ -100,7 +103,8 @@ impl<W: Write> Write for Lines<W> {
     }
 }
 
-/// Libraries below this program that log something. Any other word would be taken for one that says nothing.
+/// Dependencies that emit logs. A filter that names any other external crate is rejected, because a typo
+/// would otherwise silently match nothing.
 const LIBRARIES: [&str; 10] = [
     "axum",
     "hyper",
@@ -114,7 +118,8 @@ const LIBRARIES: [&str; 10] = [
     "want",
 ];
 
-/// Text as a filter: a level, or a list of levels, modules, and modules with a level.
+/// Parses a log filter: either a level, or a comma-separated list of levels, modules and `module=level`
+/// pairs.
 pub(crate) fn parse(wanted: &str) -> Result<Targets, String> {
     let wanted_items = words::bare(wanted).split(',').map(|item| item.replace(char::is_whitespace, ""));
     let items: Vec<String> = wanted_items.filter(|item| !item.is_empty()).collect();
@@ -128,7 +133,7 @@ pub(crate) fn parse(wanted: &str) -> Result<Targets, String> {
         None => is_level(item) || is_module(item),
     };
     let filter = match &items[..] {
-        // A bare level speaks of this program, not of the libraries below it.
+        // A single level applies to Rumormill only. Dependencies stay at `warn`.
         [level] if is_level(level) => format!("warn,rumormill_node={level},rumormill={level}"),
         _ => items.join(","),
     };

@@ -1,6 +1,7 @@
-//! The `rumormill` command: reads the command line, runs what it asks for, and
-//! turns failures into a sentence on stderr and an exit code. What the commands do
-//! is in a module each.
+//! Entry point of the `rumormill` binary.
+//!
+//! Parses the command line and dispatches to the module that implements the command. A failure is printed to
+//! stderr and mapped to an exit code.
 
 #[macro_use]
 mod table;
@@ -49,7 +50,7 @@ use std::io::{BufReader, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-/// It gives memory back that a node has not used for a while, also where the system's own would keep it.
+/// mimalloc returns unused memory to the operating system in cases where the system allocator retains it.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -58,14 +59,15 @@ fn main() -> ExitCode {
     match Args::from_arg_matches(&args).map_or_else(|error| error.exit(), run) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Where nobody can be told, the exit code still says it.
+            // If stderr is closed, the exit code still reports the failure.
             let _ = writeln!(std::io::stderr(), "error: {}", in_words(&error));
             error.downcast_ref().map_or(ExitCode::FAILURE, |exit: &exit::Exit| ExitCode::from(exit.code))
         }
     }
 }
 
-/// Compose files and CI hand on variables that are set but empty: they mean nothing.
+/// Makes `command` ignore environment variables that are set but empty. Compose files and CI systems often
+/// pass unset variables that way.
 fn without_empty_variables(command: clap::Command) -> clap::Command {
     let is_empty =
         |arg: &clap::Arg| arg.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
@@ -74,7 +76,7 @@ fn without_empty_variables(command: clap::Command) -> clap::Command {
         .mut_subcommands(without_empty_variables)
 }
 
-/// An error with its causes, without those that it has in its own words.
+/// Formats an error and its causes on one line, omitting causes that the message already contains.
 fn in_words(error: &anyhow::Error) -> String {
     let mut words = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
@@ -147,7 +149,7 @@ enum Threads {
 }
 
 fn on(threads: Threads, work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    // Each link is an open file, and a hundred nodes in one process have many.
+    // Each connection uses a file descriptor, and a demo can run hundreds of nodes in one process.
     rlimit::raise_limit();
     let mut builder = match threads {
         Threads::One => tokio::runtime::Builder::new_current_thread(),
@@ -155,7 +157,7 @@ fn on(threads: Threads, work: impl Future<Output = anyhow::Result<()>>) -> anyho
     };
     let runtime = builder.enable_all().build()?;
     let outcome = runtime.block_on(work);
-    // A thread that waits for a line of input would hold the program back.
+    // A normal shutdown would wait for any thread that is blocked reading stdin.
     runtime.shutdown_background();
     outcome
 }

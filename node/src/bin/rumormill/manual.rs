@@ -1,5 +1,5 @@
-//! `rumormill demo --manual`: the simplest form. A person presses Enter, and
-//! one node sends to one other. Works the same with lines from a pipe.
+//! `rumormill demo --manual`: step-by-step gossip. Each input line, typed or piped, makes one node send to
+//! one peer.
 
 use crate::args::DemoArgs;
 use crate::demo::places;
@@ -39,7 +39,7 @@ async fn converse(cluster: &mut ManualCluster) -> anyhow::Result<()> {
     for turn in 0.. {
         let at = turn % names.len();
         print!("{}'s turn> ", names[at]);
-        // The prompt is a courtesy; without it everything still works.
+        // The prompt is optional, so ignore errors.
         let _ = stdout().flush();
         let Some(line) = lines.next_line().await.context("cannot read stdin")? else {
             println!();

@@ -1,4 +1,5 @@
-//! `rumormill owners`: the nodes that a key belongs to, in one line; with `--watch`, another line at each change.
+//! `rumormill owners`: prints the nodes that own a key on one line. With `--watch`, prints a new line on each
+//! change.
 
 use crate::args::OwnersArgs;
 use crate::connect::{client, explain};
@@ -13,7 +14,7 @@ pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
     let path = format!("owners/{}?n={}", key_path(&args.owned), args.n);
     let mut last = None;
     let mut show = |list: OwnerList| {
-        // A new connection begins with the list as it is.
+        // Skip duplicates, because the node resends the current list after a reconnection.
         if last.as_ref() != Some(&list) {
             let names: Vec<&str> = list.owners.iter().map(NodeId::as_str).collect();
             println!("{}", if args.target.json { json!(list).to_string() } else { names.join(" ") });

@@ -1,22 +1,22 @@
-//! `rumormill completions` and `rumormill man`: what shells and `man` need, made
-//! from the very definition that the command line is read with.
+//! `rumormill completions` and `rumormill man`: generate shell completions and man pages from the clap
+//! definition of the command line.
 
 use crate::args::{Args, CompletionsArgs, ManArgs};
 use crate::exit::Exit;
 use crate::table;
 use clap::CommandFactory;
 
-/// Prints a script that completes commands and flags.
+/// Prints the completion script for a shell.
 pub(crate) fn completions(args: &CompletionsArgs) -> anyhow::Result<()> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Args::command(), "rumormill", &mut script);
     table::print(&String::from_utf8(script)?)
 }
 
-/// Prints a page in man's own format: of the program, or of one of its commands.
+/// Prints the man page of the binary or of a subcommand in roff format.
 pub(crate) fn man(args: &ManArgs) -> anyhow::Result<()> {
     let mut program = Args::command();
-    // Fills in what commands inherit, and names them in full.
+    // Propagate global options to the subcommands and compute their full names.
     program.build();
     let mut command = &program;
     for name in &args.command {

@@ -1,6 +1,7 @@
-//! `rumormill demo --processes`: each node an operating-system process, which
-//! can be killed by itself. The nodes' stdin is a pipe from here: they end when
-//! it does, however this program ends.
+//! `rumormill demo --processes`: runs each node as a child process, so that nodes can be killed individually.
+//!
+//! Each child's stdin is a pipe from this process, and the child exits when the pipe closes. The nodes
+//! therefore stop even if this process is killed.
 
 use crate::args::{DemoArgs, LogArgs, LogFormat, PageArgs, TuningArgs};
 use crate::config::Pages;
@@ -17,13 +18,13 @@ use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-/// How long a node may take until it answers. A guess, generous for a machine that does other things.
+/// Maximum time for a new node to respond. It is generous to allow for a loaded machine.
 const START_LIMIT: Duration = Duration::from_secs(30);
 
-/// How often a node that does not answer yet is asked.
+/// Polling interval while waiting for a new node to respond.
 const ASK_PAUSE: Duration = Duration::from_millis(20);
 
-/// How long the nodes may take to end before they are killed.
+/// Time that the nodes have to exit before they are killed.
 const END_LIMIT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
@@ -71,13 +72,13 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     drop(pipes);
     let all = async { while ended.join_next().await.is_some() {} };
     if timeout(END_LIMIT, all).await.is_err() {
-        // Dropping the set drops the children, which kills them.
+        // Dropping the `JoinSet` drops the children, which kills them.
         println!("some nodes did not stop in time and were killed");
     }
     Ok(())
 }
 
-/// How a node is started that joins through the first one.
+/// Builds the command that starts the node at `place` and joins it through `first`.
 pub(crate) fn command(
     place: &Place,
     first: &Place,
@@ -112,7 +113,7 @@ pub(crate) fn command(
     Ok(command)
 }
 
-/// Hands on what a node is told of its log and of pages.
+/// Adds the logging and dashboard options to a node's command line.
 pub(crate) fn tell(command: &mut Command, pages: &PageArgs, log: &LogArgs) {
     command.args(["--log", log.log.as_deref().unwrap_or("warn")]);
     if log.log_format == Some(LogFormat::Json) {
@@ -131,7 +132,8 @@ pub(crate) fn spawn(place: &Place, mut command: Command) -> anyhow::Result<Child
     command.spawn().with_context(|| format!("cannot start the process of {}", place.name))
 }
 
-/// Waits until the newest node answers. It says itself, on stderr, why it ends if it does.
+/// Waits until the most recently started node responds. If the node exits instead, it prints the cause to the
+/// inherited stderr.
 pub(crate) async fn answers(
     place: &Place,
     keys: Option<&Keys>,
@@ -144,7 +146,8 @@ pub(crate) async fn answers(
         if let Some(status) = child.try_wait()? {
             bail!("{name} did not start ({status}); its reason stands above");
         }
-        // Somebody else on that port would answer, too; then the node ends, which is seen above.
+        // Compare the name and process ID, because another node may already own the port. In that case the
+        // child exits, which the check above detects.
         if let Ok(status) = client.get::<StatusView>("status").await
             && status.node.as_str() == name
             && Some(status.pid) == child.id()
@@ -161,7 +164,7 @@ pub(crate) async fn answers(
 pub(crate) async fn end(children: Vec<(String, Child)>) {
     for (_, mut child) in children {
         drop(child.stdin.take());
-        // Killed when dropped, if it does not end by itself.
+        // If the child does not exit in time, dropping it kills it.
         let _ = timeout(END_LIMIT, child.wait()).await;
     }
 }

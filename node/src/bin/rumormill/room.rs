@@ -1,4 +1,5 @@
-//! `rumormill demo --room`: opens the room, prints its QR code, and says what is open.
+//! `rumormill demo --room`: opens a listener through which phones join the demo as browser clients, and
+//! prints its QR code and a security notice.
 
 use crate::exit::Exit;
 use crate::stage::Stage;
@@ -10,11 +11,12 @@ use rumormill_node::http::Room;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use tokio::net::TcpListener;
 
-/// White on black, whatever colours the terminal has.
+/// White on black, independent of the terminal's colour scheme.
 const CODE_STYLE: Style =
     Ansi256Color(231).on_default().bg_color(Some(anstyle::Color::Ansi256(Ansi256Color(16))));
 
-/// Opens it at an address; without one, in this machine's network and at the port after the last node's.
+/// Opens the listener at `address`. The default is this machine's network address and the port after the last
+/// node's.
 pub(crate) async fn open(address: Option<SocketAddr>, stage: &Stage) -> anyhow::Result<Room> {
     let next_port = stage.places.last().map_or(0, |last| last.listen.port().wrapping_add(1));
     let address = address.or_else(|| Some(SocketAddr::new(own_address()?, next_port)));
@@ -42,10 +44,10 @@ pub(crate) async fn open(address: Option<SocketAddr>, stage: &Stage) -> anyhow::
     Ok(room)
 }
 
-/// The address by which this machine would speak to others. Nothing is sent to find that out.
+/// Returns the local address of the default route. Connecting a UDP socket sends no packets.
 fn own_address() -> Option<IpAddr> {
     let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
-    // An address that is kept for examples (RFC 5737).
+    // This address is reserved for documentation (RFC 5737).
     socket.connect("192.0.2.1:9").ok()?;
     Some(socket.local_addr().ok()?.ip())
 }

@@ -1,5 +1,7 @@
-//! Runs the user's commands for `watch` and `render`: without a shell, one at a time, and to their end. It also takes the
-//! signals, so that a request to stop never falls between a command and the note that it has run.
+//! Runs user commands for `watch` and `render`, without a shell, one at a time and to completion.
+//!
+//! The runner also handles termination signals, so that a graceful shutdown cannot happen between running a
+//! command and recording its result.
 
 use crate::locked_file::{LockedFile, try_lock};
 use crate::signals::Ends;
@@ -14,29 +16,31 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
 
-/// The pause after a first failure; it doubles with each further one. As consul-template.
+/// Delay after the first failure. It doubles with each further failure. The value is the same as in
+/// consul-template.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 
-/// The longest pause. As consul-template.
+/// Maximum retry delay, the same as in consul-template.
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
-/// How often it looks whether the command of a killed process has ended. A guess.
+/// Polling interval while waiting for a command that a killed predecessor left running.
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) struct Runner {
     ends: Ends,
     is_stopping: bool,
-    /// A file that is locked while a command runs. The command inherits the lock, so it holds even if this process is killed.
+    /// A file that is locked while a command runs. The command inherits the lock, so the lock is held even if
+    /// this process is killed.
     lock: Option<PathBuf>,
 }
 
 impl Runner {
-    /// Commands that belong to the same file do not overlap, also across restarts.
+    /// Creates a runner. Commands for the same `file` never run concurrently, even across restarts.
     pub(crate) fn new(file: Option<&LockedFile>) -> anyhow::Result<Self> {
         Ok(Self { ends: Ends::new()?, is_stopping: false, lock: file.map(|file| file.helper("running")) })
     }
 
-    /// Waits for something. None if the program is to stop.
+    /// Awaits `work`. Returns `None` if a termination signal arrives first or was received earlier.
     pub(crate) async fn unless_stopped<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         if !self.is_stopping {
             tokio::select! {
@@ -48,14 +52,15 @@ impl Runner {
         None
     }
 
-    /// Runs a command with `input` on its stdin. It has failed unless it ends with 0.
+    /// Runs `command` with `input` on its stdin. Returns an error unless it exits with status 0.
     pub(crate) async fn run(&mut self, command: Command, input: &str) -> anyhow::Result<()> {
         let Some(path) = self.lock.clone() else { return self.run_to_end(command, input).await };
         let _lock = self.unless_stopped(lock(&path)).await.context("told to stop")??;
         #[cfg(unix)]
         rustix::io::fcntl_setfd(&_lock, rustix::io::FdFlags::empty())?;
         let outcome = self.run_to_end(command, input).await;
-        // A daemon that the command has started keeps its lock, so the next command takes a new file.
+        // A daemon started by the command would hold the inherited lock indefinitely. Remove the file so that
+        // the next command locks a new one.
         let _ = fs::remove_file(path);
         outcome
     }
@@ -67,7 +72,7 @@ impl Runner {
         let mut child = child.with_context(|| format!("cannot start '{program}'{hint}"))?;
         let mut stdin = child.stdin.take().expect("it is piped");
         let feed = async move {
-            // A command need not read it.
+            // The command is not required to read its input.
             let _ = stdin.write_all(input.as_bytes()).await;
             drop(stdin);
             std::future::pending().await
@@ -92,7 +97,7 @@ impl Runner {
     }
 }
 
-/// A program with its arguments.
+/// Builds a command from a program name followed by its arguments. Panics if `words` is empty.
 pub(crate) fn command(words: &[impl AsRef<OsStr>]) -> Command {
     let (program, arguments) = words.split_first().expect("empty commands are refused where they are read");
     let mut command = Command::new(program);
@@ -100,12 +105,12 @@ pub(crate) fn command(words: &[impl AsRef<OsStr>]) -> Command {
     command
 }
 
-/// The pause before the next try, after a failure that followed the pause `last`.
+/// Returns the next retry delay, given the previous delay `last`.
 pub(crate) fn backoff(last: Duration) -> Duration {
     (last * 2).clamp(BACKOFF_MIN, BACKOFF_MAX)
 }
 
-/// Comes back at that time; never if there is none.
+/// Sleeps until `at`, or forever if `at` is `None`.
 pub(crate) async fn alarm(at: Option<Instant>) {
     match at {
         Some(at) => sleep_until(at).await,

@@ -1,8 +1,8 @@
-//! What happens in a demo: a counter that several nodes increment at once,
-//! configuration that spreads to watchers, the health of services as all see
-//! it. Everything goes through the nodes' HTTP API, so a scenario plays with
-//! nodes in this process and in processes of their own, beside whoever uses
-//! the dashboard or the command line meanwhile.
+//! The demo scenarios: concurrent counter increments, configuration changes delivered to watchers, and
+//! service health during a node failure.
+//!
+//! Scenarios use the HTTP API, so they work with both in-process nodes and child processes. The dashboard and
+//! the CLI can be used while a scenario runs.
 
 use crate::args::Scenario;
 use crate::stage::Stage;
@@ -18,29 +18,28 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-/// Increments of each node.
+/// Number of increments per node.
 const INCREMENTS: i64 = 100;
 
-/// The counter that they increment.
+/// Key of the counter that all nodes increment.
 const COUNTER: &str = "demo/hits";
 
-/// What the settings' keys begin with.
+/// Key prefix of the settings.
 const SETTINGS: &str = "demo/";
 
-/// The service that each node has.
+/// Name of the service that each node publishes.
 const SERVICE: &str = "web";
 
-/// Time for whoever reads along.
+/// Delay between steps, which gives the user time to read the output.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// How often the nodes are asked whether they know.
+/// Polling interval while waiting for the nodes to converge.
 const LOOK: Duration = Duration::from_millis(5);
 
-/// How long something may take until all nodes know. A guess: the longest
-/// suspicion at the default tuning, twice.
+/// Maximum time for the nodes to converge: twice the longest suspicion timeout with the default tuning.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Plays a scenario. The cluster stays as it is then.
+/// Runs a scenario and leaves the cluster in its final state.
 pub(crate) async fn play(scenario: Scenario, stage: &mut Stage) -> anyhow::Result<()> {
     println!();
     match scenario {
@@ -205,7 +204,8 @@ async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), Cl
     send::<ServiceList>(client, hyper::Method::POST, "services", &body).await.map(drop)
 }
 
-/// Waits until all of these see the service of one as it is, and says when each did.
+/// Waits until every node in `by` sees the service of node `of` with the given health, and prints how long
+/// each one took.
 async fn seen(
     stage: &Stage,
     clients: &[Client],

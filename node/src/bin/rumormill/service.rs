@@ -1,4 +1,5 @@
-//! `rumormill service`: publishes, withdraws and lists services. It cannot give one a check; only a node's configuration can.
+//! `rumormill service`: registers, removes and lists services. Health checks can be declared only in a node's
+//! configuration.
 
 use crate::args::ServiceCommand;
 use crate::connect::{Method, client, explain, print_json};

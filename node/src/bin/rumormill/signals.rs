@@ -1,17 +1,17 @@
-//! When a person or the system wants something of the program.
+//! Portable handling of termination and reload signals.
 
 use std::io;
 
-/// Who wants the program to end.
+/// The source of a termination request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
-    /// A person who waits for it: Ctrl-C.
+    /// Ctrl-C (SIGINT), from a user who is waiting for the process to exit.
     Person,
-    /// The system, which may still send it work: SIGTERM.
+    /// SIGTERM, from a supervisor. Requests may still be routed to the node.
     System,
 }
 
-/// Comes back at Ctrl-C or SIGTERM.
+/// Waits for Ctrl-C or SIGTERM.
 pub(crate) async fn end() {
     match Ends::new() {
         Ok(mut ends) => drop(ends.next().await),
@@ -24,7 +24,7 @@ mod system {
     use super::{End, io};
     use tokio::signal::unix::{Signal, SignalKind, signal};
 
-    /// Requests to end: Ctrl-C and SIGTERM.
+    /// A stream of termination signals: Ctrl-C and SIGTERM.
     pub(crate) struct Ends {
         interrupts: Signal,
         terminations: Signal,
@@ -37,7 +37,7 @@ mod system {
             Ok(Self { interrupts, terminations })
         }
 
-        /// Comes back at the next one.
+        /// Waits for the next signal.
         pub(crate) async fn next(&mut self) -> End {
             tokio::select! {
                 _ = self.interrupts.recv() => End::Person,
@@ -46,7 +46,7 @@ mod system {
         }
     }
 
-    /// Requests to read the configuration again: SIGHUP.
+    /// A stream of SIGHUP signals, which request a configuration reload.
     pub(crate) struct Hangups(Signal);
 
     impl Hangups {
@@ -54,7 +54,7 @@ mod system {
             Ok(Self(signal(SignalKind::hangup())?))
         }
 
-        /// Comes back at the next one.
+        /// Waits for the next signal.
         pub(crate) async fn next(&mut self) {
             self.0.recv().await;
         }
@@ -65,7 +65,7 @@ mod system {
 mod system {
     use super::{End, io};
 
-    /// Requests to end: Ctrl-C.
+    /// A stream of termination signals: Ctrl-C only.
     pub(crate) struct Ends;
 
     impl Ends {
@@ -73,7 +73,7 @@ mod system {
             Ok(Self)
         }
 
-        /// Comes back at the next one.
+        /// Waits for the next signal.
         pub(crate) async fn next(&mut self) -> End {
             if tokio::signal::ctrl_c().await.is_err() {
                 std::future::pending::<()>().await;
@@ -82,7 +82,7 @@ mod system {
         }
     }
 
-    /// Nobody asks for the configuration to be read again here.
+    /// A placeholder for platforms without SIGHUP.
     pub(crate) struct Hangups;
 
     impl Hangups {
@@ -90,7 +90,7 @@ mod system {
             Ok(Self)
         }
 
-        /// Never comes back.
+        /// Never completes.
         pub(crate) async fn next(&mut self) {
             std::future::pending::<()>().await;
         }

@@ -1,5 +1,5 @@
-//! `rumormill sim spread`: runs the simulator's experiment once per seed, on
-//! all cores, and prints the runs in the order of their seeds.
+//! `rumormill sim spread`: runs the simulator's dissemination experiment once per seed on all cores, and
+//! prints the results in seed order.
 
 use crate::args::SpreadArgs;
 use crate::exit::Exit;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc;
 use std::thread;
 
-/// Parts per million in one.
+/// Factor that converts a fraction to parts per million.
 const PPM: f64 = 1_000_000.0;
 
 pub(crate) fn run(args: SpreadArgs) -> anyhow::Result<()> {
@@ -45,7 +45,7 @@ fn config(args: &SpreadArgs) -> SpreadConfig {
     }
 }
 
-/// Where the nodes stand, if not all in one place.
+/// Returns the actions that set up zones and pairwise latencies. The list is empty for a uniform network.
 fn stand(args: &SpreadArgs) -> Vec<Act> {
     let ms = Duration::from_millis;
     let latency = Latency::Fixed(ms(args.zone_latency_ms));
@@ -54,7 +54,7 @@ fn stand(args: &SpreadArgs) -> Vec<Act> {
     distances.into_iter().chain(zones).collect()
 }
 
-/// Measures all runs side by side and hands them on one by one.
+/// Runs all seeds in parallel and passes the results to `each` in seed order.
 fn in_order(
     config: &SpreadConfig,
     stand: &[Act],
@@ -63,7 +63,7 @@ fn in_order(
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let threads = cores.min(config.runs as usize);
     let next = AtomicU32::new(0);
-    // Room for one result per thread: whoever is far ahead waits.
+    // The channel holds one result per thread, so workers block if the consumer falls behind.
     let (sender, results) = mpsc::sync_channel(threads);
     thread::scope(|scope| {
         for _ in 0..threads {
@@ -76,7 +76,7 @@ fn in_order(
                     }
                     let seed = config.seed.wrapping_add(turn.into());
                     let result = spread::run_apart(&SpreadConfig { seed, runs: 1, ..config.clone() }, stand);
-                    // Nobody listens any more after a failure.
+                    // The receiver is dropped after an error.
                     if sender.send((turn, result)).is_err() {
                         return;
                     }
@@ -118,7 +118,8 @@ fn row(result: &SpreadResult) -> String {
     ])
 }
 
-/// Columns wide enough for every experiment that ends: rows come one by one, so they cannot be measured first.
+/// Formats one row. Column widths are fixed, because rows are printed as they complete. They fit any
+/// experiment that terminates.
 fn line(cells: [String; 8]) -> String {
     let [seed, informed, rounds, after, messages, quiet, bytes, hops] = cells;
     format!(

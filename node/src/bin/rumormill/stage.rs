@@ -1,4 +1,5 @@
-//! The nodes of a demo, in this process or in others, and how to reach them.
+//! The nodes of a demo or benchmark, and API clients for them. The nodes run in this process or as child
+//! processes.
 
 use crate::config::Pages;
 use crate::start;
@@ -9,7 +10,7 @@ use rumormill_node::trust::Keys;
 use rumormill_node::{Node, NodeHandle};
 use std::net::SocketAddr;
 
-/// A node of the demo.
+/// The name and listen address of a demo node.
 #[derive(Debug, Clone)]
 pub(crate) struct Place {
     pub(crate) name: String,
@@ -22,15 +23,15 @@ impl Place {
     }
 }
 
-/// Where a scenario plays.
+/// The cluster on which a scenario runs.
 #[derive(Debug)]
 pub(crate) struct Stage {
     pub(crate) places: Vec<Place>,
     pub(crate) tuning: Tuning,
     pub(crate) pages: Pages,
-    /// None where the nodes have none.
+    /// The cluster keys, or `None` for an insecure cluster.
     pub(crate) keys: Option<Keys>,
-    /// The nodes in this process, in the places' order; none if they are processes of their own.
+    /// The in-process nodes, in the same order as `places`. Empty if the nodes are child processes.
     pub(crate) nodes: Vec<NodeHandle>,
 }
 
@@ -39,7 +40,8 @@ impl Stage {
         self.places.iter().map(|place| client(place, self.keys.as_ref())).collect()
     }
 
-    /// Starts the node of a place and joins it through another one, if that is another.
+    /// Starts the node at index `at` and joins it through the node at index `through`, unless the two are
+    /// equal.
     pub(crate) async fn start(&self, at: usize, through: usize) -> anyhow::Result<NodeHandle> {
         let Place { name, listen } = &self.places[at];
         let mut builder = Node::builder().name(name.clone()).listen(listen.to_string());
@@ -55,7 +57,7 @@ impl Stage {
     }
 }
 
-/// The API of a node of a demo.
+/// Creates an API client for a demo node.
 pub(crate) fn client(place: &Place, keys: Option<&Keys>) -> Result<Client, ClientError> {
     let client = Client::new(&place.url())?;
     Ok(match keys {

@@ -1,15 +1,15 @@
-//! What systemd is told of a node that it runs (`Type=notify`). Elsewhere nothing happens.
+//! Status notifications for systemd units with `Type=notify`. They have no effect outside systemd.
 
 #[cfg(unix)]
 use sd_notify::{NotifyState, notify};
 
-/// Services that need the node may start.
+/// Notifies systemd that the node is ready, so that dependent units can start.
 pub(crate) fn is_ready() {
     #[cfg(unix)]
     tell(NotifyState::Ready);
 }
 
-/// The node leaves its cluster.
+/// Notifies systemd that the node is shutting down.
 pub(crate) fn stops() {
     #[cfg(unix)]
     tell(NotifyState::Stopping);

@@ -1,17 +1,17 @@
-//! Text for stdout, in aligned columns where there are some, and in colours
-//! where a person looks at a terminal.
+//! Output to stdout: aligned tables, coloured on a terminal, and print macros that do not panic on a closed
+//! pipe.
 
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use anyhow::Context;
 use std::io::{self, Write, stdout};
 
-/// The columns whose words have a colour.
+/// Headings of the columns whose values are coloured.
 const COLOURED: [&str; 2] = ["STATUS", "HEALTH"];
 
-/// A heading and rows, each column as wide as its widest cell.
+/// Formats a heading and rows as a table. Each column is as wide as its widest cell.
 pub(crate) fn table<const N: usize>(heading: [&str; N], rows: &[[String; N]]) -> String {
-    // `NO_COLOR`, `CLICOLOR_FORCE` and `TERM=dumb` have their say in this, too.
+    // This also honours `NO_COLOR`, `CLICOLOR_FORCE` and `TERM=dumb`.
     drawn(heading, rows, AutoStream::choice(&stdout()) != ColorChoice::Never)
 }
 
@@ -22,7 +22,7 @@ fn drawn<const N: usize>(heading: [&str; N], rows: &[[String; N]], coloured: boo
     };
     let widths: Vec<usize> = (0..N).map(width).collect();
     let line = |cells: [&str; N], style: &dyn Fn(usize) -> Style| {
-        // Nothing follows the last cell that says something.
+        // Stop at the last non-empty cell to avoid trailing whitespace.
         let last = cells.iter().rposition(|cell| !cell.is_empty()).unwrap_or(0);
         let mut line = String::new();
         for (column, cell) in cells.iter().enumerate().take(last + 1) {
@@ -43,7 +43,7 @@ fn drawn<const N: usize>(heading: [&str; N], rows: &[[String; N]], coloured: boo
     text
 }
 
-/// The colour of a status or a health, beside its word.
+/// Returns the style for a member status or service health.
 fn colour(word: &str) -> Style {
     let of = |colour: AnsiColor| colour.on_default();
     match word {
@@ -55,7 +55,8 @@ fn colour(word: &str) -> Style {
     }
 }
 
-/// Prints at once. A reader that has enough (`| head`) is no failure.
+/// Writes `text` to stdout and flushes it. Exits with status 0 if the reader has closed the pipe, as `head`
+/// does.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     let mut out = stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
@@ -64,18 +65,18 @@ pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     }
 }
 
-/// The same for what a command says in passing: `println!` would panic where nobody can be told.
+/// Replaces `std::println!`, which panics if stdout is closed.
 macro_rules! println {
     () => { $crate::table::say("\n") };
     ($($text:tt)*) => { $crate::table::say(&format!("{}\n", format_args!($($text)*))) };
 }
 
-/// See `println!`.
+/// Replaces `std::print!`, which panics if stdout is closed.
 macro_rules! print {
     ($($text:tt)*) => { $crate::table::say(&format!($($text)*)) };
 }
 
-/// And for stderr. Whoever closed it wants to hear nothing.
+/// Replaces `std::eprintln!` with a version that ignores write errors.
 macro_rules! eprintln {
     ($($text:tt)*) => { drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{}\n", format_args!($($text)*)))) };
 }
@@ -87,17 +88,18 @@ pub(crate) fn say(text: &str) {
     }
 }
 
-/// Comes back when nobody reads stdout any more: who waits for a first line should not have to wait for a second one.
+/// Waits until the reader closes stdout. This lets `watch | head -1` exit without waiting for a second line
+/// of output.
 #[cfg(unix)]
 pub(crate) async fn unread() {
     use rustix::event::{PollFd, PollFlags, poll};
     let waits = tokio::task::spawn_blocking(|| {
         let out = stdout();
         let mut watched = [PollFd::new(&out, PollFlags::empty())];
-        // Nothing is asked for, so only errors and the end are told.
+        // With no events requested, `poll` returns only for an error or a hangup.
         while poll(&mut watched, None).is_err() {}
     });
-    // It cannot fail, and the program does not wait for it at its end.
+    // The task cannot fail, and the runtime does not wait for it at shutdown.
     let _ = waits.await;
 }
 

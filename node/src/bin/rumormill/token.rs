@@ -1,4 +1,6 @@
-//! `rumormill token`: makes tokens for people and programs that are not to have the cluster's key. No node is asked.
+//! `rumormill token`: creates access tokens for users and programs that should not have the cluster key.
+//!
+//! Tokens are signed locally, without contacting a node.
 
 use crate::args::TokenArgs;
 use crate::keyfile;

@@ -1,5 +1,7 @@
-//! Words that people bring in variables and flags. Compose files, `--env-file` and shells leave blanks and quotes around them,
-//! and everybody has another word for yes: all of them are read here.
+//! Lenient parsers for values from command-line flags and environment variables.
+//!
+//! Compose files, `--env-file` and shells can leave whitespace and quotes around a value, and booleans have
+//! many spellings. These parsers accept all such forms.
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use rumormill_core::Service;
@@ -8,24 +10,24 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-/// A text without the blanks and quotes around it.
+/// Strips surrounding whitespace and one pair of matching quotes.
 pub(crate) fn bare(text: &str) -> &str {
     let text = text.trim();
     let within = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
     within('"').or_else(|| within('\'')).map_or(text, str::trim)
 }
 
-/// The same, for a flag that can also be a variable.
+/// [`bare`] as a clap value parser, for flags that can also be set by an environment variable.
 pub(crate) fn text(text: &str) -> Result<String, std::convert::Infallible> {
     Ok(bare(text).to_owned())
 }
 
-/// One of the words that a type has.
+/// Parses a keyword, ignoring case and surrounding whitespace and quotes.
 pub(crate) fn word<T: FromStr>(text: &str) -> Result<T, T::Err> {
     bare(text).to_lowercase().parse()
 }
 
-/// Yes or no.
+/// Parses a boolean such as `true`, `yes`, `on` or `1`. An empty string is `false`.
 pub(crate) fn switch(text: &str) -> Result<bool, &'static str> {
     match bare(text).to_lowercase().as_str() {
         "1" | "true" | "yes" | "on" | "y" | "t" => Ok(true),
@@ -34,7 +36,7 @@ pub(crate) fn switch(text: &str) -> Result<bool, &'static str> {
     }
 }
 
-/// An address and a port; the system says what else is wrong with it when it is used.
+/// Checks that `text` has the form `HOST:PORT`. The host is not validated until the address is used.
 pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
     match text.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(()),
@@ -42,13 +44,13 @@ pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
     }
 }
 
-/// The host of a service.
+/// Parses the host of a service: an IP address or a host name.
 pub(crate) fn host(text: &str) -> Result<String, &'static str> {
     let why = "it must be an IP address or a host name, without scheme and port, like 10.0.0.9 or db.example";
     cluster::host(text).map(str::to_owned).ok_or(why)
 }
 
-/// The name of a service.
+/// Validates a service name.
 pub(crate) fn service_name(text: &str) -> Result<String, String> {
     match Service::new(text).check() {
         Ok(()) => Ok(text.to_owned()),
@@ -56,7 +58,8 @@ pub(crate) fn service_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// A program and its arguments from one text, with quotes as in a shell.
+/// Splits `text` into a program and its arguments, using shell quoting rules. Rejects pipes, redirections and
+/// command lists.
 pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
     let words = shlex::split(text).ok_or("a quote is not closed")?;
     if words.iter().any(|word| ["|", "||", "&&", ";", "<", ">"].contains(&word.as_str())) {
@@ -65,7 +68,7 @@ pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
     if words.is_empty() { Err("it names no program") } else { with_home(&words) }
 }
 
-/// The words of a command, with the home folder for the `~` of those that begin with `~/`.
+/// Expands a leading `~/` in each argument to the home directory.
 pub(crate) fn with_home(words: &[String]) -> Result<Box<[String]>, &'static str> {
     let fill = |word: &String| match word.strip_prefix("~/") {
         Some(below) => Some(format!("{}/{below}", std::env::home_dir()?.to_str()?)),
@@ -74,10 +77,10 @@ pub(crate) fn with_home(words: &[String]) -> Result<Box<[String]>, &'static str>
     words.iter().map(fill).collect::<Option<_>>().ok_or("there is no home folder here; write '~' out")
 }
 
-/// The file or folder that is meant. A shell fills in `~` and `$HOME` only where it sees them, and behind `=`, in quotes and in
-/// files it does not.
+/// Parses a path and expands a leading `~`. Shells do not expand `~` after `=`, in quotes or in files. A path
+/// that starts with `$` is rejected as an unexpanded environment variable.
 pub(crate) fn path(given: &OsStr) -> Result<PathBuf, String> {
-    // Whatever is there under this very name is meant: earlier versions took every name as it was.
+    // Use an existing path verbatim, for compatibility with earlier versions that did no expansion.
     if Path::new(given).exists() {
         return Ok(given.into());
     }
@@ -95,7 +98,7 @@ pub(crate) fn path(given: &OsStr) -> Result<PathBuf, String> {
     }
 }
 
-/// Reads a flag that names a file or a folder.
+/// Returns a clap value parser for a file or directory path.
 pub(crate) fn path_flag() -> impl TypedValueParser<Value = PathBuf> {
     OsStringValueParser::new().try_map(|given| path(&given))
 }

@@ -1,5 +1,6 @@
-//! Publishes the services of the node's configuration, and keeps their health as their checks find it. A result is published
-//! only when it differs from the last one, so a check that finds nothing new sends no gossip.
+//! Publishes the services declared in the node's configuration and runs their health checks.
+//!
+//! A result is published only if it differs from the previous one, so a stable service causes no gossip.
 
 mod probe;
 
@@ -14,19 +15,19 @@ use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::error;
 
-/// The declared services, each with the task that checks it.
+/// The declared services, each with its health check task if it has a check.
 #[derive(Default)]
 pub(crate) struct Checks(Vec<(Declared, Option<JoinHandle<()>>)>);
 
 impl Checks {
-    /// Makes these the declared services. Those that are as before go on undisturbed.
+    /// Replaces the set of declared services with `wanted`. Checks of unchanged services keep running.
     pub(crate) async fn configure(&mut self, wanted: &[Declared], node: &NodeHandle) {
         node.reserve_services(wanted.iter().map(|declared| declared.service.name.clone()));
         let published: Vec<String> = self.0.iter().map(|(old, _)| old.service.name.clone()).collect();
         for (old, task) in self.0.extract_if(.., |(old, _)| !wanted.contains(old)) {
             task.inspect(JoinHandle::abort);
             if wanted.iter().all(|new| new.service.name != old.service.name) {
-                // A node that has stopped offers nothing anyway.
+                // This fails only if the node has stopped, in which case it no longer publishes any service.
                 let _ = node.withdraw(&old.service.name).await;
             }
         }
@@ -37,7 +38,7 @@ impl Checks {
             let Declared { service, check } = new.clone();
             let is_published = match check {
                 None => publish(service.clone(), node).await,
-                // The old record stays until the new check has a result.
+                // Keep the existing record until the new check has a result.
                 Some(_) if published.contains(&service.name) => true,
                 Some(_) => publish(service.clone().with_health(Health::Down, "not checked yet"), node).await,
             };
@@ -68,14 +69,16 @@ async fn run(service: Service, check: Check, node: NodeHandle) {
     }
 }
 
-/// Where the node's record has no room for the reason, the health is told without it.
+/// Publishes `service` and returns `true` on success. Retries without the reason, which may not fit in the
+/// node's member record.
 async fn publish(service: Service, node: &NodeHandle) -> bool {
     let bare = Service { reason: String::new(), ..service.clone() };
     let log = |why: &_| error!(service = service.name, %why, "the service is not published");
     node.publish(service.clone()).await.is_ok() || node.publish(bare).await.inspect_err(log).is_ok()
 }
 
-/// One line that a record can hold, whatever a command has printed.
+/// Formats `outcome` as a valid health reason: a single line without control characters, truncated to the
+/// size limit.
 fn reason(outcome: &Outcome, now: OffsetDateTime) -> String {
     let time = now.truncate_to_second().format(&Rfc3339).unwrap_or_default();
     let colon = if outcome.output.trim().is_empty() { "" } else { ":" };

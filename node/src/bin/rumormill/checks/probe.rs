@@ -1,4 +1,5 @@
-//! One run of a check. When it is over or out of time, no connection and no process of it is left.
+//! Runs a single HTTP, TCP or command health check. No connection or child process outlives the check, even
+//! if it times out.
 
 use crate::config::services::{Check, Probe};
 use crate::runner;
@@ -15,14 +16,16 @@ use tokio::io::{self, AsyncRead, AsyncReadExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// How long the body of an answer is read; only the status counts. A guess: half of the shortest timeout.
+/// Maximum time spent draining a response body, half of the shortest check timeout. Only the status code
+/// affects the result.
 const BODY_WAIT: Duration = Duration::from_millis(50);
 
 pub(super) struct Outcome {
     pub(super) health: Health,
-    /// The same words for as long as nothing changes, and others for another health.
+    /// Short description of the result, used to detect changes. It is stable while the result is unchanged,
+    /// and differs whenever `health` differs.
     pub(super) cause: String,
-    /// What a command that failed has printed first. It may differ each time.
+    /// The start of a failed command's output. It may vary between runs.
     pub(super) output: String,
 }
 
@@ -53,7 +56,8 @@ async fn connect(address: &str) -> anyhow::Result<TcpStream> {
     TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))
 }
 
-/// Redirects are not followed: only the configuration says where the node connects.
+/// Sends a GET request and maps the status code to a health. Redirects are not followed, so the node connects
+/// only to configured addresses.
 async fn http(url: &Uri, stream: TcpStream) -> anyhow::Result<Outcome> {
     let request = Request::get(url.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string))
         .header(header::HOST, url.authority().map_or("", |authority| authority.as_str()))
@@ -63,12 +67,12 @@ async fn http(url: &Uri, stream: TcpStream) -> anyhow::Result<Outcome> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
     let status = async move {
         let mut response = sender.send_request(request).await?;
-        // Servers log an error if their client hangs up early.
+        // Drain the body, because servers log an error if the client disconnects early.
         let drain = async { while let Some(Ok(_)) = response.frame().await {} };
         let _ = timeout(BODY_WAIT, drain).await;
         hyper::Result::Ok(response.status())
     };
-    // The connection ends when the response is dropped, and its errors show there.
+    // The connection closes when the response is dropped. Connection errors surface through the response.
     let status = tokio::join!(status, connection).0?;
     let health = match status.as_u16() {
         200..400 => Health::Up,
@@ -99,7 +103,8 @@ async fn command(words: &[String]) -> anyhow::Result<Outcome> {
     })
 }
 
-/// Reads all, so that the writer never blocks, and keeps the beginning.
+/// Returns the first `TEXT_BYTES_MAX` bytes from `pipe`. The rest is read and discarded so that the writer
+/// never blocks.
 async fn head(mut pipe: impl AsyncRead + Unpin) -> io::Result<String> {
     let mut head = Vec::new();
     (&mut pipe).take(TEXT_BYTES_MAX as u64).read_to_end(&mut head).await?;
@@ -107,7 +112,7 @@ async fn head(mut pipe: impl AsyncRead + Unpin) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&head).into_owned())
 }
 
-/// Kills a command and all that it has started, when dropped.
+/// A guard that kills a command's process group when dropped.
 #[cfg(unix)]
 struct ProcessGroup(u32);
 
@@ -116,7 +121,7 @@ impl Drop for ProcessGroup {
     fn drop(&mut self) {
         use rustix::process::{Pid, Signal, kill_process_group};
         if let Some(group) = Pid::from_raw(self.0.cast_signed()) {
-            // Usually none of them is left.
+            // This usually fails because all processes in the group have already exited.
             let _ = kill_process_group(group, Signal::KILL);
         }
     }

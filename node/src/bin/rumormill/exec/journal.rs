@@ -1,5 +1,8 @@
-//! For which value of each key the command last ran. The file of `--state` holds JSON lines: a [`Header`], then
-//! `[key, record]` before and after each run, with `null` for a key that is gone. A key's last line counts.
+//! Records the value of each key for which the `--exec` command last ran.
+//!
+//! The `--state` file is in JSON Lines format. A [`Header`] is followed by one `[key, record]` line before
+//! and one after each run. The record is `null` once a deletion has been processed. The last line for a key
+//! takes precedence.
 
 use crate::exit::Exit;
 use crate::locked_file::LockedFile;
@@ -15,7 +18,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 const FORMAT: u32 = 1;
 
-/// The file is compacted after as many new lines as there are keys, and so many more. A guess.
+/// The file is compacted once the number of appended lines reaches the number of keys plus this slack.
 const SLACK_LINES: usize = if cfg!(test) { 4 } else { 1_000 };
 
 #[derive(Serialize, Deserialize)]
@@ -27,12 +30,13 @@ struct Header {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) kind: Kind,
-    /// The hash of the value.
+    /// Hash of the processed value, or `None` if the run has not completed successfully.
     done: Option<String>,
 }
 
 impl Record {
-    /// Equals no value: a run that fails or is cut off may have done half of its work.
+    /// Returns the record of a run in progress. It matches no value, because a failed or interrupted run may
+    /// have had partial effects and must be repeated.
     pub(super) fn begun(kind: Kind) -> Self {
         Self { kind, done: None }
     }
@@ -47,7 +51,8 @@ pub(super) struct Journal {
     records: BTreeMap<String, Record>,
     file: Option<LockedFile>,
     is_new: bool,
-    /// How many lines may still be appended. None at first, because the file may end in half a line.
+    /// Number of lines that can be appended before the file is rewritten. It starts at zero because an
+    /// existing file may end in a partial line.
     room: usize,
 }
 
@@ -64,7 +69,7 @@ impl Journal {
         Ok(Self { prefix: prefix.to_owned(), records: records.unwrap_or_default(), file, is_new, room: 0 })
     }
 
-    /// Has no watcher left anything to go on from?
+    /// Returns `true` if there was no saved state to resume from.
     pub(super) fn is_new(&self) -> bool {
         self.is_new
     }
@@ -77,7 +82,7 @@ impl Journal {
         self.records.get(key)
     }
 
-    /// Counts these as done.
+    /// Marks `entries` as processed without running the command.
     pub(super) fn skip<'a>(&mut self, entries: impl Iterator<Item = &'a EntryView>) -> anyhow::Result<()> {
         self.records.extend(entries.map(|entry| (entry.key.clone(), Record::done(entry))));
         self.save(None)
@@ -89,7 +94,8 @@ impl Journal {
         self.save(Some(&line))
     }
 
-    /// Appends the line if there is one and it can, and else writes everything.
+    /// Appends the line `new` to the file. Rewrites the whole file instead if there is no new line,
+    /// compaction is due or appending fails.
     fn save(&mut self, new: Option<&str>) -> anyhow::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         if self.room > 0 && new.is_some_and(|line| append(file, line).is_ok()) {
@@ -121,7 +127,8 @@ fn put(records: &mut BTreeMap<String, Record>, key: String, record: Option<Recor
     };
 }
 
-/// None for an empty file, as `mktemp` makes it.
+/// Parses a state file, ignoring a partial last line. Returns `None` for an empty file, such as one created
+/// by `mktemp`.
 fn parse(prefix: &str, bytes: &[u8]) -> anyhow::Result<Option<BTreeMap<String, Record>>> {
     let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
     let Some(first) = lines.next() else { return Ok(None) };

@@ -1,5 +1,7 @@
-//! `rumormill watch --exec`. One rule decides: the command runs for a key whose value differs from the one in the journal.
-//! Events only say which keys to compare, so it does not matter whether some are missed or come twice.
+//! `rumormill watch --exec`: runs a command when keys change.
+//!
+//! The command runs for every key whose current value differs from the value recorded in the journal. Events
+//! only select the keys to compare, so missed or duplicate events are harmless.
 
 mod journal;
 mod queue;
@@ -22,11 +24,12 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-/// The variables that the command gets. It always gets the first.
+/// Environment variables passed to the command. The first one is always set.
 pub(crate) const VARIABLES: [&str; 4] =
     ["RUMORMILL_EVENT", "RUMORMILL_KEY", "RUMORMILL_KIND", "RUMORMILL_VALUE"];
 
-/// Longest value that is put into a variable: every register fits. Linux starts no program with one of 128 KiB.
+/// Maximum size of a value passed in an environment variable. Every register value fits. Linux refuses to
+/// execute a program if one variable reaches 128 KiB.
 const VARIABLE_BYTES_MAX: usize = 64 * 1024;
 
 pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
@@ -82,9 +85,9 @@ struct Watcher {
     mirror: Mirror,
     journal: Journal,
     queue: Queue,
-    /// Does the next snapshot count as done (`--only-new`)?
+    /// Whether to mark the next snapshot as processed without running the command (`--only-new`).
     skips_snapshot: bool,
-    /// Why the program ends once no command runs.
+    /// A fatal error, which is returned after the running command has finished.
     failure: Option<anyhow::Error>,
 }
 
@@ -114,7 +117,7 @@ impl Watcher {
         self.mirror.entry(key).map(Record::done)
     }
 
-    /// The next run that is due.
+    /// Returns the next job that is due, after recording its start in the journal.
     fn begin(&mut self) -> anyhow::Result<Option<Job>> {
         if let Some(failure) = self.failure.take() {
             return Err(failure);
@@ -141,13 +144,13 @@ impl Watcher {
     }
 }
 
-/// One run of the command.
+/// One invocation of the command.
 struct Job {
     key: String,
     kind: Kind,
-    /// None if the key is gone.
+    /// The current entry, or `None` if the key was deleted or has expired.
     entry: Option<EntryView>,
-    /// How long it has waited after a failure.
+    /// Backoff delay that preceded this attempt. It is zero for a first attempt.
     pause: Duration,
 }
 

@@ -1,11 +1,13 @@
-//! The keys that wait for their turn, each at most once. A key that changes all the time, or whose command fails, holds
-//! up no other.
+//! Schedules the keys for which the command may have to run.
+//!
+//! Each key is queued at most once, so a key that changes constantly or whose command keeps failing cannot
+//! starve other keys.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// When a key is due, and a sequence number.
+/// The time at which a key is due, and a sequence number that breaks ties.
 type Turn = (Instant, u64);
 
 #[derive(Default)]
@@ -16,7 +18,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Makes a key due after a pause, unless it is due sooner already.
+    /// Schedules `key` for `now + pause`, unless it is already scheduled earlier.
     pub(super) fn push(&mut self, key: &str, pause: Duration, now: Instant) {
         self.sequence += 1;
         let turn = (now + pause, self.sequence);
@@ -29,7 +31,7 @@ impl Queue {
         self.waiting.insert(turn, (key.to_owned(), pause));
     }
 
-    /// The key that has been due for longest, and the pause that it had.
+    /// Removes and returns the key that has been due the longest, with the delay that it was scheduled with.
     pub(super) fn pop(&mut self, now: Instant) -> Option<(String, Duration)> {
         let (key, pause) = self.waiting.first_entry().filter(|first| first.key().0 <= now)?.remove();
         self.turns.remove(&key);

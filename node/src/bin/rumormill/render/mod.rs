@@ -1,5 +1,6 @@
-//! `rumormill render`: keeps a file equal to what a template makes of keys, services and members. After each change, and
-//! after each failure, it renders again and does whatever is still to be done.
+//! `rumormill render`: keeps a file up to date with a template that reads keys, services and members.
+//!
+//! After every change or failure, the template is rendered again and any outstanding steps are retried.
 
 mod output;
 mod sources;
@@ -18,7 +19,7 @@ use template::Template;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-/// Least time between two renderings. A guess: programs should not reload more often.
+/// Minimum time between renders, which limits how often dependent programs are reloaded.
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
@@ -32,7 +33,8 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
         return Err(Exit::usage("that would overwrite the template; name another file to write"));
     }
     if args.once || is_stdout {
-        // A script may wait for a node that is starting, but not for one that is not there.
+        // A one-shot render waits for a node that is starting, but fails immediately if the node is
+        // unreachable.
         let _ready = client(&args.target)?.readiness().await.map_err(explain)?;
     }
     if is_stdout {
@@ -46,7 +48,7 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
             Ok(text) => output::replace(&text, &file, args, &mut runner).await,
             Err(mistake) => Err(mistake),
         };
-        // The command may be owed for an earlier text, also if this one is no good.
+        // The command may still be pending for earlier output, even if this render failed.
         let outcome = written.and(output::run_pending(&file, args, &mut runner).await);
         if args.once {
             return outcome;

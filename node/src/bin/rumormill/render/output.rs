@@ -1,5 +1,7 @@
-//! Puts a rendered text in place: check it, replace the file, run the command. A marker file exists from before the
-//! replacement until the command has succeeded, so a process that is killed in between leaves that to the next one.
+//! Installs rendered output: validates it, replaces the file and runs the `--exec` command.
+//!
+//! A marker file is created before the replacement and removed after the command succeeds. If the process is
+//! killed in between, the next process finds the marker and runs the command.
 
 use crate::args::RenderArgs;
 use crate::locked_file::LockedFile;
@@ -9,12 +11,12 @@ use std::fs;
 use std::path::Path;
 use tracing::info;
 
-/// The mode of a new file, less the umask. As a shell's `>`.
+/// Permissions of a new file before the umask is applied, the same as for a shell redirection.
 const NEW_FILE: u32 = 0o666;
 
 const PENDING: &str = "pending";
 
-/// Replaces the file if the text differs and passes the check.
+/// Replaces the file with `text` if the content differs and passes the `--check` command.
 pub(super) async fn replace(
     text: &str,
     file: &LockedFile,
@@ -26,7 +28,8 @@ pub(super) async fn replace(
     }
     let out = args.out.display();
     let cannot_write = || format!("cannot write {out}");
-    // A check may tell the format by it. Without a check, it would only draw programs that read the whole folder.
+    // The check command may need the extension to detect the format. Without a check, omit it so that
+    // programs that scan the directory do not pick up the temporary file.
     let extension = args.out.extension().filter(|_| args.check.is_some());
     let draft = file.draft(text, extension, NEW_FILE).with_context(cannot_write)?;
     if let Some(check) = &args.check {
@@ -45,7 +48,7 @@ pub(super) async fn replace(
     replaced.with_context(cannot_write)
 }
 
-/// Runs the command unless it has succeeded since the last replacement.
+/// Runs the `--exec` command unless it has already succeeded since the file was last replaced.
 pub(super) async fn run_pending(
     file: &LockedFile,
     args: &RenderArgs,
@@ -59,7 +62,8 @@ pub(super) async fn run_pending(
     fs::remove_file(&marker).with_context(|| format!("cannot remove {}", marker.display()))
 }
 
-/// The path in place of `{}`, or else at the end: a check that is not given it would pass the old file unnoticed.
+/// Substitutes `path` for `{}` in `words`, or appends it if there is no placeholder. A check without the path
+/// would silently validate the old file.
 fn with_path(words: &[String], path: &Path) -> Vec<String> {
     let last = words.iter().all(|word| !word.contains("{}")).then_some("{}");
     words

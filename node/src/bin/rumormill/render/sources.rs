@@ -1,5 +1,7 @@
-//! What a template reads. Nobody has to declare that: each read is noted, what was read is followed from then on, and a
-//! rendering counts only if all that it read had been loaded.
+//! Tracks and watches the data that a template reads.
+//!
+//! Dependencies are discovered during rendering: each read is recorded, and a watch is started for data that
+//! is not loaded yet. The output is used only if all data that the template read was loaded.
 
 use crate::args::Target;
 use crate::follow::{self, Mirror};
@@ -9,10 +11,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
 
-/// Most watches on keys, each of which is a connection. Beyond it, shorter prefixes are followed. A guess.
+/// Maximum number of key watches, each of which uses a connection. Above this limit, watches are merged by
+/// shortening their prefixes.
 const WATCHES_MAX: usize = 16;
 
-/// What the followers write and the template reads. All run on one thread, so nothing changes during a rendering.
+/// State that the watch tasks write and the template reads. Everything runs on one thread, so the state
+/// cannot change during a render.
 #[derive(Clone, Default)]
 pub(super) struct Shared {
     data: Arc<Mutex<Data>>,
@@ -21,7 +25,7 @@ pub(super) struct Shared {
 
 #[derive(Default)]
 pub(super) struct Data {
-    /// By prefix.
+    /// The loaded keys, indexed by watched prefix.
     mirrors: BTreeMap<String, Mirror>,
     cluster: Option<ClusterView>,
     reads: Reads,
@@ -46,7 +50,7 @@ impl Shared {
 }
 
 impl Data {
-    /// A mirror with all keys of this prefix, once there is one.
+    /// Records a read of `prefix` and returns a mirror that covers it, or `None` if none is loaded yet.
     pub(super) fn keys(&mut self, prefix: &str) -> Option<&Mirror> {
         let found = self.mirrors.iter().find(|(followed, _)| prefix.starts_with(*followed));
         self.reads.prefixes.insert(prefix.to_owned());
@@ -54,7 +58,7 @@ impl Data {
         found.map(|(_, mirror)| mirror)
     }
 
-    /// Members and services, once they are loaded.
+    /// Records a read of the members and services and returns them, or `None` if they are not loaded yet.
     pub(super) fn cluster(&mut self) -> Option<&ClusterView> {
         self.reads.has_cluster = true;
         self.reads.is_incomplete |= self.cluster.is_none();
@@ -85,7 +89,7 @@ impl Sources {
         &self.data
     }
 
-    /// Renders until nothing was missing.
+    /// Calls `render` repeatedly, loading missing data in between, until it reads only loaded data.
     pub(super) async fn complete<T>(&mut self, render: impl Fn() -> T) -> anyhow::Result<T> {
         loop {
             let rendered = render();
@@ -109,7 +113,7 @@ impl Sources {
         }
     }
 
-    /// Comes back when something has changed, or the node refuses to be followed.
+    /// Waits for the data to change. Returns an error if a watch has failed permanently.
     pub(super) async fn changed(&mut self) -> anyhow::Result<()> {
         loop {
             tokio::select! {
@@ -122,7 +126,7 @@ impl Sources {
         }
     }
 
-    /// Follows these prefixes and no others.
+    /// Starts and stops watches so that exactly `prefixes` are watched.
     fn follow_keys(&mut self, prefixes: Vec<String>) {
         for (prefix, watch) in self.watches.extract_if(.., |prefix, _| !prefixes.contains(prefix)) {
             watch.abort();
@@ -142,7 +146,8 @@ impl Sources {
     }
 }
 
-/// At most `most` prefixes, as long as they can be, such that each of `wanted` begins with one of them.
+/// Returns at most `most` prefixes such that every string in `wanted` starts with one of them. The strings
+/// are truncated to the greatest common length limit that achieves this.
 fn cover(wanted: &BTreeSet<String>, most: usize) -> Vec<String> {
     let longest = wanted.iter().map(String::len).max().unwrap_or(0);
     let mut covers = (0..=longest).rev().map(|length| {

@@ -1,4 +1,5 @@
-//! The template language: Jinja, with functions that read the cluster. A template reads no file and runs no program.
+//! The template language: Jinja, extended with functions that read cluster state. Templates cannot read files
+//! or run programs.
 
 use super::sources::Shared;
 use crate::exit::Exit;
@@ -27,11 +28,11 @@ impl Template {
         let source = input::read_verbatim(path).map_err(|why| Exit::usage(format!("{name}: {why}")))?;
         let mut environment = Environment::new();
         environment.set_syntax(SyntaxConfig::builder().keep_trailing_newline(true).build()?);
-        // A key that is missing must not leave a hole in a configuration.
+        // Printing a missing key must fail, instead of leaving a gap in a configuration file.
         environment.set_undefined_behavior(UndefinedBehavior::SemiStrict);
         environment.set_auto_escape_callback(|_| AutoEscape::None);
         environment.set_debug(true);
-        // Values read as they were written, not as in Python (`True`, `None`).
+        // Print values as JSON instead of Python-style (`True`, `None`).
         environment.set_formatter(|out, state, value| match value.kind() {
             ValueKind::Bool
             | ValueKind::None
@@ -60,7 +61,8 @@ impl Template {
     }
 }
 
-/// JSON would hide a missing value as `null`, and show a function by its name in Rust.
+/// Rejects values that JSON would misrepresent: an undefined value would become `null`, and a function would
+/// become its Rust name.
 fn check_printable(value: &Value) -> Result<(), Error> {
     match value.kind() {
         ValueKind::Undefined => Err(ErrorKind::UndefinedError.into()),
@@ -104,17 +106,19 @@ fn cluster(data: &Shared, read: impl FnOnce(&ClusterView) -> serde_json::Value) 
 
 fn value(entry: &EntryView) -> Value {
     let text = entry.value.0.get();
-    // JSON allows numbers that no machine type holds.
+    // JSON allows numbers that are out of range for `f64`. Fall back to the source text for those.
     serde_json::from_str(text).unwrap_or_else(|_| text.into())
 }
 
-/// Only fields whose changes are told.
+/// Returns the member fields that templates can read. These are limited to fields whose changes trigger a
+/// watch event.
 fn member(member: &MemberView) -> serde_json::Value {
     let address = member.address.as_deref().and_then(|url| Address::new(url).ok());
     json!({ "id": member.id, "status": member.status, "host": address.as_ref().map(Address::host), "tags": member.tags })
 }
 
-/// The error with its line, but without the values of variables, which may be secret.
+/// Converts a template error into a usage error that quotes the source line. Variable values are omitted
+/// because they may be secret.
 fn mistake(error: Error) -> anyhow::Error {
     let place = error.template_source().zip(error.line());
     match place.and_then(|(source, line)| source.lines().nth(line.saturating_sub(1))) {

@@ -1,20 +1,21 @@
-//! A scenario in a file, YAML or JSON: read, and checked that it makes sense.
+//! Reads and validates scenario files in YAML or JSON.
 
 use crate::input;
 use rumormill_sim::Scenario;
 use serde::de::DeserializeOwned;
 use std::path::Path;
 
-/// Reads a scenario. The error names the file, and what is wrong and allowed.
+/// Reads a scenario. The error contains the path, the problem and the allowed values.
 pub(crate) fn read(path: &Path) -> Result<Scenario, String> {
     input::read(path).and_then(|text| parse(&text)).map_err(|why| format!("{}: {why}", path.display()))
 }
 
-/// JSON is YAML, too. By way of JSON, faults read the same in both.
+/// Parses a scenario. JSON is a subset of YAML, so one parser handles both. Converting through a JSON value
+/// gives faults the same representation in both formats.
 fn parse(text: &str) -> Result<Scenario, String> {
     let mut value: serde_json::Value =
         serde_saphyr::from_str(text).map_err(|error| format!("is neither YAML nor JSON: {error}"))?;
-    // One by one, so that the error can say which act it is about.
+    // Deserialise the actions one at a time, so that an error can include the index of the action.
     let acts = value.get_mut("acts").and_then(serde_json::Value::as_array_mut).map(std::mem::take);
     let mut scenario: Scenario = understood(value)?;
     for (index, act) in acts.unwrap_or_default().into_iter().enumerate() {
@@ -25,7 +26,7 @@ fn parse(text: &str) -> Result<Scenario, String> {
     Ok(scenario)
 }
 
-/// A value of some type. The error names the field.
+/// Deserialises `value`. The error includes the path of the invalid field.
 fn understood<T: DeserializeOwned>(value: serde_json::Value) -> Result<T, String> {
     serde_path_to_error::deserialize(value).map_err(|error| match error.path().to_string().as_str() {
         "." => error.inner().to_string(),
@@ -48,7 +49,7 @@ mod tests {
         assert_eq!(parse(&json), Ok(scenario));
     }
 
-    /// Is all there that there was? More may have come.
+    /// Returns `true` if `now` contains everything in `before`. Objects in `now` may have additional fields.
     fn has_all(now: &Value, before: &Value) -> bool {
         match (now, before) {
             (Value::Object(now), Value::Object(before)) => {

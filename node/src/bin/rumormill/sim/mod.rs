@@ -1,6 +1,7 @@
-//! `rumormill sim run` and `rumormill sim swarm`: scenarios under every checker,
-//! on all cores, until a property does not hold. What must hold is the
-//! simulator's business; reading files and saying what came of it is done here.
+//! `rumormill sim run` and `rumormill sim swarm`: run scenarios with all checkers on all cores, and stop at
+//! the first property violation.
+//!
+//! The simulator crate defines the properties. This module reads scenario files and reports the results.
 
 mod args;
 mod file;
@@ -18,30 +19,30 @@ use serde::Serialize;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// The last line: how far it came, and what it found.
+/// The final summary: how many seeds ran, and the violation if one was found.
 #[derive(Debug, Serialize)]
 struct Report {
     seeds: u64,
     settled: u64,
     seconds: f64,
-    /// Of a single run: equal to that of any other place where it was played.
+    /// Set for a single run only. The same scenario and seed produce the same hash on every platform.
     #[serde(skip_serializing_if = "Option::is_none")]
     trace_hash: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<Finding>,
 }
 
-/// A property that did not hold, and how to see it again.
+/// A property violation and the information needed to reproduce it.
 #[derive(Debug, Serialize)]
 struct Finding {
     seed: u64,
     violation: rumormill_sim::Violation,
-    /// None if no folder took the scenario.
+    /// `None` if the scenario could not be saved.
     #[serde(flatten)]
     kept: Option<Kept>,
 }
 
-/// Where the smaller scenario is.
+/// The path of the saved, shrunk scenario and the command that replays it.
 #[derive(Debug, Serialize)]
 struct Kept {
     scenario: PathBuf,
@@ -66,7 +67,8 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
 }
 
 pub(crate) fn swarm(args: &SwarmArgs) -> anyhow::Result<()> {
-    // Forever new ones unless told otherwise: nobody runs a billion seeds in a nanosecond.
+    // By default, derive the first seed from the clock. It advances by one every 256 ns, much faster than
+    // seeds can run, so consecutive invocations use different seeds.
     let first = || std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos() as u64 >> 8);
     let seeds = args.seeds.unwrap_or_else(|| args::Seeds { first: first(), end: u64::MAX });
     let until = args.minutes.map(|minutes| Instant::now() + Duration::from_secs_f64(minutes * 60.0));
@@ -88,7 +90,7 @@ fn finish(played: Played, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
     if failed { Err(anyhow!("a property does not hold")) } else { Ok(()) }
 }
 
-/// Makes the scenario smaller, and keeps it in a file.
+/// Shrinks the failing scenario and saves it to a file.
 fn told(failure: &Failure) -> anyhow::Result<Finding> {
     let Failure { scenario, violation } = failure;
     eprintln!("seed {}: {violation}; making it smaller …", scenario.seed);
@@ -101,7 +103,8 @@ fn told(failure: &Failure) -> anyhow::Result<Finding> {
     Ok(Finding { seed: scenario.seed, violation: violation.clone(), kept })
 }
 
-/// Writes a scenario to the first folder that takes it. If none does, stderr has it: what was found is told in any case.
+/// Writes `scenario` to the first writable directory in `folders`. If there is none, prints it to stderr so
+/// that the finding is not lost.
 fn keep(scenario: &Scenario, folders: &[PathBuf]) -> anyhow::Result<Option<Kept>> {
     let name = format!("rumormill-seed-{}.json", scenario.seed);
     let text = serde_json::to_string_pretty(scenario)?;

@@ -1,4 +1,4 @@
-//! Many seeds side by side, on all cores, up to the first that fails.
+//! Runs a range of seeds in parallel on all cores, stopping at the first failure.
 
 use super::args::Seeds;
 use rumormill_sim::{Checked, Scenario, Violation, check, check_until_settled};
@@ -9,10 +9,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How often it says how far it is.
+/// Interval between progress messages.
 const TELL_EVERY: Duration = Duration::from_secs(2);
 
-/// What came of it.
+/// The result of running a range of seeds.
 #[derive(Debug)]
 pub(crate) struct Played {
     pub(crate) seeds: u64,
@@ -21,15 +21,15 @@ pub(crate) struct Played {
     pub(crate) failure: Option<Failure>,
 }
 
-/// A scenario that violates a property.
+/// A failing scenario and the property that it violates.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) scenario: Scenario,
     pub(crate) violation: Violation,
 }
 
-/// Plays the scenario of each seed until they are all played, the time is over,
-/// or a property does not hold. Of several failures the least seed is told.
+/// Runs the scenario for each seed until all seeds have run, `until` has passed or a property is violated. If
+/// several seeds fail, the lowest one is reported.
 pub(crate) fn play(
     seeds: Seeds,
     until: Option<Instant>,
@@ -50,7 +50,8 @@ pub(crate) fn play(
                         return;
                     }
                     let scenario = scenario(seed);
-                    // A single run is watched to its end, as written.
+                    // A single seed runs for the scenario's full duration. With several seeds, each run stops
+                    // once the cluster has settled.
                     let single = seeds.end - seeds.first == 1;
                     let run = if single { check } else { check_until_settled };
                     let checked = run(&scenario).expect("the scenario was checked");

@@ -1,4 +1,4 @@
-//! The trace of one run: its hash, and a file of it, which the dashboard's Replay opens.
+//! Computes the trace hash of a single run, and writes trace files for the dashboard's Replay view.
 
 use anyhow::Context;
 use rumormill_core::Instant;
@@ -8,10 +8,11 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::Path;
 
-/// Events between two times that records are written, so that they need not all be kept.
+/// Number of events simulated between writes to the trace file, which bounds memory use.
 const BATCH: u32 = 10_000;
 
-/// Plays a scenario to its end, writes its trace to a file if there is one, and returns the trace's hash.
+/// Runs `scenario` to completion and returns the hash of its trace. Also writes the trace to `file`, if
+/// given.
 pub(crate) fn hash(scenario: &Scenario, file: Option<&Path>) -> anyhow::Result<u64> {
     let mut sim = Sim::new(scenario.clone())?;
     let Some(path) = file else {
