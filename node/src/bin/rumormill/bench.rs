@@ -426,7 +426,7 @@ mod tests {
     use super::quantile;
 
     #[test]
-    fn quantiles_are_times_that_were_measured() {
+    fn quantile_returns_a_measured_sample() {
         let times: Vec<f64> = (1..=100).map(f64::from).collect();
         assert_eq!(
             [0.5, 0.99, 1.0].map(|share| quantile(&times, share)),

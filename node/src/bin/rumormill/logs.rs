@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_filter_that_would_log_nothing_is_refused() {
+    fn filter_is_normalised_and_unknown_targets_are_rejected() {
         for (wanted, expected) in [
             ("info ", "warn,rumormill_node=info,rumormill=info"),
             ("\"info\"", "warn,rumormill_node=info,rumormill=info"),
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn after_lines_that_had_no_room_the_next_begins_anew() {
+    fn output_resumes_on_new_line_after_failed_write() {
         let (mut full, mut roomy) = ([0; 10], [0; 8]);
         let mut lines = Lines { to: &mut full[..], refused: Arc::default(), is_torn: false };
         for line in ["first\n", "second\n", "third\n"] {

@@ -60,7 +60,7 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             // If stderr is closed, the exit code still reports the failure.
-            let _ = writeln!(std::io::stderr(), "error: {}", in_words(&error));
+            let _ = writeln!(std::io::stderr(), "error: {}", format_error(&error));
             error.downcast_ref().map_or(ExitCode::FAILURE, |exit: &exit::Exit| ExitCode::from(exit.code))
         }
     }
@@ -77,7 +77,7 @@ fn without_empty_variables(command: clap::Command) -> clap::Command {
 }
 
 /// Formats an error and its causes on one line, omitting causes that the message already contains.
-fn in_words(error: &anyhow::Error) -> String {
+fn format_error(error: &anyhow::Error) -> String {
     let mut words = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
         if !words.contains(&cause) {

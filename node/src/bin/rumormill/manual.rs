@@ -26,14 +26,14 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     print!("{}", table::table(["NODE", "GOSSIP"], &rows));
     println!("\nEvery node holds one string, empty at first; nothing is sent until you say so.\n{HELP}");
     let outcome = tokio::select! {
-        outcome = converse(&mut cluster) => outcome,
+        outcome = prompt_loop(&mut cluster) => outcome,
         () = signals::end() => Ok(()),
     };
     cluster.shutdown().await;
     outcome
 }
 
-async fn converse(cluster: &mut ManualCluster) -> anyhow::Result<()> {
+async fn prompt_loop(cluster: &mut ManualCluster) -> anyhow::Result<()> {
     let names: Vec<NodeId> = cluster.nodes().map(|(id, _)| id.clone()).collect();
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     for turn in 0.. {
@@ -70,7 +70,7 @@ async fn converse(cluster: &mut ManualCluster) -> anyhow::Result<()> {
 fn print_exchange(from: &NodeId, exchange: &Exchange) {
     println!("  {from} sends to {}, chosen at random", exchange.peer);
     for step in &exchange.steps {
-        if let Some(line) = in_words(step) {
+        if let Some(line) = describe_step(step) {
             println!("    {line}");
         }
     }
@@ -85,7 +85,7 @@ fn print_exchange(from: &NodeId, exchange: &Exchange) {
     }
 }
 
-fn in_words(Heard { node, event, value }: &Heard) -> Option<String> {
+fn describe_step(Heard { node, event, value }: &Heard) -> Option<String> {
     Some(match event {
         Event::Sent { to: Some(to), kind, bytes, cause, .. } => {
             format!("{node} -> {to}  {kind}, {bytes} bytes, because {}", cause.as_str())

@@ -61,7 +61,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
             outcome = &mut play => return outcome,
             Some(Ok((name, pid, status))) = ended.join_next() => {
                 let pid = pid.map_or_else(String::new, |pid| format!(" (process {pid})"));
-                println!("{name}{pid} ended: {}", in_words(status));
+                println!("{name}{pid} ended: {}", describe_exit(status));
                 if ended.is_empty() {
                     bail!("no node is left");
                 }
@@ -169,7 +169,7 @@ pub(crate) async fn end(children: Vec<(String, Child)>) {
     }
 }
 
-fn in_words(status: std::io::Result<ExitStatus>) -> String {
+fn describe_exit(status: std::io::Result<ExitStatus>) -> String {
     match status {
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),

@@ -16,9 +16,9 @@ use std::thread;
 const PPM: f64 = 1_000_000.0;
 
 pub(crate) fn run(args: SpreadArgs) -> anyhow::Result<()> {
-    let (config, stand) = (config(&args), stand(&args));
+    let (config, topology) = (config(&args), topology(&args));
     let mut results = Vec::new();
-    in_order(&config, &stand, |result| {
+    in_order(&config, &topology, |result| {
         let result = result.map_err(Exit::usage)?;
         if results.is_empty() && !args.json {
             print(&heading())?;
@@ -46,7 +46,7 @@ fn config(args: &SpreadArgs) -> SpreadConfig {
 }
 
 /// Returns the actions that set up zones and pairwise latencies. The list is empty for a uniform network.
-fn stand(args: &SpreadArgs) -> Vec<Act> {
+fn topology(args: &SpreadArgs) -> Vec<Act> {
     let ms = Duration::from_millis;
     let latency = Latency::Fixed(ms(args.zone_latency_ms));
     let zones = (!args.zones.is_empty()).then(|| Act::Zones { sizes: args.zones.clone(), latency });
@@ -57,7 +57,7 @@ fn stand(args: &SpreadArgs) -> Vec<Act> {
 /// Runs all seeds in parallel and passes the results to `each` in seed order.
 fn in_order(
     config: &SpreadConfig,
-    stand: &[Act],
+    topology: &[Act],
     mut each: impl FnMut(Result<SpreadResult, ScenarioError>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
@@ -75,7 +75,8 @@ fn in_order(
                         return;
                     }
                     let seed = config.seed.wrapping_add(turn.into());
-                    let result = spread::run_apart(&SpreadConfig { seed, runs: 1, ..config.clone() }, stand);
+                    let result =
+                        spread::run_apart(&SpreadConfig { seed, runs: 1, ..config.clone() }, topology);
                     // The receiver is dropped after an error.
                     if sender.send((turn, result)).is_err() {
                         return;

@@ -6,17 +6,17 @@ use sd_notify::{NotifyState, notify};
 /// Notifies systemd that the node is ready, so that dependent units can start.
 pub(crate) fn is_ready() {
     #[cfg(unix)]
-    tell(NotifyState::Ready);
+    send(NotifyState::Ready);
 }
 
 /// Notifies systemd that the node is shutting down.
 pub(crate) fn stops() {
     #[cfg(unix)]
-    tell(NotifyState::Stopping);
+    send(NotifyState::Stopping);
 }
 
 #[cfg(unix)]
-fn tell(state: NotifyState<'_>) {
+fn send(state: NotifyState<'_>) {
     if let Err(error) = notify(&[state]) {
         tracing::warn!(%error, "systemd cannot be told how the node does");
     }

@@ -12,10 +12,10 @@ const COLOURED: [&str; 2] = ["STATUS", "HEALTH"];
 /// Formats a heading and rows as a table. Each column is as wide as its widest cell.
 pub(crate) fn table<const N: usize>(heading: [&str; N], rows: &[[String; N]]) -> String {
     // This also honours `NO_COLOR`, `CLICOLOR_FORCE` and `TERM=dumb`.
-    drawn(heading, rows, AutoStream::choice(&stdout()) != ColorChoice::Never)
+    format_table(heading, rows, AutoStream::choice(&stdout()) != ColorChoice::Never)
 }
 
-fn drawn<const N: usize>(heading: [&str; N], rows: &[[String; N]], coloured: bool) -> String {
+fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], coloured: bool) -> String {
     let width = |column: usize| {
         let cells = rows.iter().map(|row| row[column].chars().count());
         cells.chain([heading[column].chars().count()]).max().unwrap_or(0)
@@ -115,16 +115,16 @@ mod tests {
     #[test]
     fn columns_align() {
         let rows = [["a".to_owned(), "1".to_owned()], ["longer".to_owned(), "22".to_owned()]];
-        assert_eq!(drawn(["NAME", "N"], &rows, false), "NAME    N\na       1\nlonger  22\n");
+        assert_eq!(format_table(["NAME", "N"], &rows, false), "NAME    N\na       1\nlonger  22\n");
     }
 
     #[test]
-    fn a_status_has_its_colour_and_stays_in_its_column() {
+    fn coloured_status_keeps_column_alignment() {
         let rows = [["a", "down", ""], ["down", "alive", "note"]].map(|row| row.map(str::to_owned));
         let heading = ["NODE", "STATUS", "NOTE"];
         let plain = "NODE  STATUS  NOTE\na     down\ndown  alive   note\n";
-        assert_eq!(drawn(heading, &rows, false), plain);
-        let coloured = drawn(heading, &rows, true);
+        assert_eq!(format_table(heading, &rows, false), plain);
+        let coloured = format_table(heading, &rows, true);
         assert!(coloured.starts_with("\x1b[1mNODE\x1b[0m  \x1b[1mSTATUS\x1b[0m"), "{coloured:?}");
         assert!(coloured.contains("\na     \x1b[31mdown\x1b[0m\n"), "{coloured:?}");
         assert!(coloured.contains("\ndown  \x1b[32malive\x1b[0m   note\n"), "{coloured:?}");

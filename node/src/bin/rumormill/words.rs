@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_read_through_blanks_quotes_and_capitals() {
+    fn values_ignore_whitespace_quotes_and_case() {
         for yes in ["1", "true", "TRUE", " yes ", "\"on\"", "'Y'", "\" true \""] {
             assert_eq!(switch(yes), Ok(true), "{yes}");
         }
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_is_the_one_that_is_meant() {
+    fn path_expands_tilde_and_rejects_variables() {
         let read = |text: &str| path(OsStr::new(text));
         let home = std::env::home_dir().expect("tests have one");
         assert_eq!(read("~/none/x"), Ok(home.join("none/x")));

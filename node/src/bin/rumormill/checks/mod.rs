@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_output_makes_a_valid_reason() {
+    fn arbitrary_output_yields_valid_reason() {
         let outcome = Outcome { health: Health::Down, cause: "failed".into(), output: "é\0\n".repeat(200) };
         let reason = reason(&outcome, OffsetDateTime::UNIX_EPOCH);
         assert!(reason.starts_with("since 1970-01-01T00:00:00Z: failed: é é"), "{reason}");

@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_file_stays_short_and_opens_after_a_torn_write() {
+    fn state_file_is_compacted_and_survives_torn_write() {
         let folder = std::env::temp_dir().join(format!("rumormill-journal-{}", std::process::id()));
         fs::create_dir_all(&folder).expect("a folder");
         let path = folder.join("state");

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_waits_once_and_keeps_its_earliest_turn() {
+    fn key_is_queued_once_at_its_earliest_deadline() {
         let (mut queue, now) = (Queue::default(), Instant::now());
         for (key, pause) in
             [("failed", 9), ("mended", 9), ("b", 0), ("a", 0), ("b", 0), ("mended", 0), ("a", 9)]

@@ -46,7 +46,7 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     while let Some(rendered) = runner.unless_stopped(sources.complete(|| template.render())).await {
         let written = match rendered? {
             Ok(text) => output::replace(&text, &file, args, &mut runner).await,
-            Err(mistake) => Err(mistake),
+            Err(error) => Err(error),
         };
         // The command may still be pending for earlier output, even if this render failed.
         let outcome = written.and(output::run_pending(&file, args, &mut runner).await);

@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prefixes_are_shortened_only_when_there_are_too_many() {
+    fn prefixes_are_shortened_only_above_the_limit() {
         let wanted = ["app/ä", "app/ö", "db/", "db/port"].map(str::to_owned).into();
         assert_eq!(cover(&wanted, 3), ["app/ä", "app/ö", "db/"]);
         assert_eq!(cover(&wanted, 2), ["app/", "db/"]);

@@ -52,12 +52,15 @@ impl Template {
             check_printable(value).map(|()| json)
         });
         add_functions(&mut environment, data);
-        environment.add_template_owned(name.clone(), source).map_err(mistake)?;
+        environment.add_template_owned(name.clone(), source).map_err(template_error)?;
         Ok(Self { environment, name })
     }
 
     pub(super) fn render(&self) -> anyhow::Result<String> {
-        self.environment.get_template(&self.name).and_then(|template| template.render(())).map_err(mistake)
+        self.environment
+            .get_template(&self.name)
+            .and_then(|template| template.render(()))
+            .map_err(template_error)
     }
 }
 
@@ -119,7 +122,7 @@ fn member(member: &MemberView) -> serde_json::Value {
 
 /// Converts a template error into a usage error that quotes the source line. Variable values are omitted
 /// because they may be secret.
-fn mistake(error: Error) -> anyhow::Error {
+fn template_error(error: Error) -> anyhow::Error {
     let place = error.template_source().zip(error.line());
     match place.and_then(|(source, line)| source.lines().nth(line.saturating_sub(1))) {
         Some(line) => Exit::usage(format!("{error}: {}", line.trim())),

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seeds_are_two_numbers_in_order() {
+    fn seed_range_requires_two_ascending_numbers() {
         assert_eq!("3..10".parse(), Ok(Seeds { first: 3, end: 10 }));
         for wrong in ["3", "10..3", "3..3", "a..b", "-1..2", ""] {
             assert!(wrong.parse::<Seeds>().is_err(), "{wrong}");

@@ -17,9 +17,9 @@ fn parse(text: &str) -> Result<Scenario, String> {
         serde_saphyr::from_str(text).map_err(|error| format!("is neither YAML nor JSON: {error}"))?;
     // Deserialise the actions one at a time, so that an error can include the index of the action.
     let acts = value.get_mut("acts").and_then(serde_json::Value::as_array_mut).map(std::mem::take);
-    let mut scenario: Scenario = understood(value)?;
+    let mut scenario: Scenario = deserialize(value)?;
     for (index, act) in acts.unwrap_or_default().into_iter().enumerate() {
-        let act = understood(act).map_err(|error| format!("act {index}: {error}"))?;
+        let act = deserialize(act).map_err(|error| format!("act {index}: {error}"))?;
         scenario.acts.push(act);
     }
     scenario.check().map_err(|error| error.to_string())?;
@@ -27,7 +27,7 @@ fn parse(text: &str) -> Result<Scenario, String> {
 }
 
 /// Deserialises `value`. The error includes the path of the invalid field.
-fn understood<T: DeserializeOwned>(value: serde_json::Value) -> Result<T, String> {
+fn deserialize<T: DeserializeOwned>(value: serde_json::Value) -> Result<T, String> {
     serde_path_to_error::deserialize(value).map_err(|error| match error.path().to_string().as_str() {
         "." => error.inner().to_string(),
         field => format!("{field}: {}", error.inner()),
@@ -40,7 +40,7 @@ mod tests {
     use serde_json::Value;
 
     #[test]
-    fn yaml_and_json_read_the_same() {
+    fn yaml_and_json_parse_identically() {
         let yaml =
             "nodes: 3\nacts:\n  - at_us: 1000\n    act: {crash: {node: 1}}\n  - {at_us: 2000, act: heal}\n";
         let scenario = parse(yaml).expect("it makes sense");
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_of_the_last_release_is_read_whole() {
+    fn released_scenario_parses_without_loss() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released/0.1.0/scenario.yaml");
         let text = std::fs::read_to_string(&path).expect("it is there");
         let before: Value = serde_saphyr::from_str(&text).expect("it is YAML");
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_named_with_what_is_allowed() {
+    fn invalid_scenario_error_lists_allowed_values() {
         for (text, expected) in [
             (
                 "acts: [{at_us: 1, act: heal}, {at_us: 1, act: {quake: {node: 1}}}]",

@@ -82,16 +82,16 @@ pub(crate) fn swarm(args: &SwarmArgs) -> anyhow::Result<()> {
 
 fn finish(played: Played, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
     let Played { seeds, settled, took, failure } = played;
-    let failure = failure.map(|failure| told(&failure)).transpose()?;
+    let failure = failure.map(|failure| shrink_and_save(&failure)).transpose()?;
     let failed = failure.is_some();
     let trace_hash = hash.map(|hash| format!("{hash:016x}"));
     let report = Report { seeds, settled, seconds: took.as_secs_f64(), trace_hash, failure };
-    print(&if json { format!("{}\n", serde_json::to_string(&report)?) } else { words(&report) })?;
+    print(&if json { format!("{}\n", serde_json::to_string(&report)?) } else { format_report(&report) })?;
     if failed { Err(anyhow!("a property does not hold")) } else { Ok(()) }
 }
 
 /// Shrinks the failing scenario and saves it to a file.
-fn told(failure: &Failure) -> anyhow::Result<Finding> {
+fn shrink_and_save(failure: &Failure) -> anyhow::Result<Finding> {
     let Failure { scenario, violation } = failure;
     eprintln!("seed {}: {violation}; making it smaller …", scenario.seed);
     let smaller = shrink::shrink(scenario, shrink::RUNS_MAX);
@@ -121,7 +121,7 @@ fn keep(scenario: &Scenario, folders: &[PathBuf]) -> anyhow::Result<Option<Kept>
     Ok(None)
 }
 
-fn words(report: &Report) -> String {
+fn format_report(report: &Report) -> String {
     let Report { seeds, settled, seconds, trace_hash, failure } = report;
     let hash = trace_hash.as_ref().map(|hash| format!("trace hash {hash}\n")).unwrap_or_default();
     let early = match seeds - settled {

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// Interval between progress messages.
-const TELL_EVERY: Duration = Duration::from_secs(2);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The result of running a range of seeds.
 #[derive(Debug)]
@@ -62,13 +62,13 @@ pub(crate) fn play(
             });
         }
         drop(sender);
-        let mut tell_at = started + TELL_EVERY;
+        let mut report_at = started + PROGRESS_INTERVAL;
         for (scenario, checked) in results {
             played.take(scenario, checked);
             over.store(played.failure.is_some(), Ordering::Relaxed);
-            if stderr().is_terminal() && Instant::now() >= tell_at {
+            if stderr().is_terminal() && Instant::now() >= report_at {
                 eprintln!("{} seeds …", played.seeds);
-                tell_at = Instant::now() + TELL_EVERY;
+                report_at = Instant::now() + PROGRESS_INTERVAL;
             }
         }
     });

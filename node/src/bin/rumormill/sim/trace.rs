@@ -51,7 +51,7 @@ mod tests {
     use rumormill_core::{Duration, TraceRecord};
 
     #[test]
-    fn a_written_trace_begins_with_a_header_and_changes_no_hash() {
+    fn trace_file_has_header_and_does_not_change_hash() {
         let scenario =
             Scenario { name: "short".to_owned(), until_us: Duration::from_secs(3), ..Scenario::default() };
         let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_cannot_be_written_is_named() {
+    fn write_error_names_the_file() {
         let error = hash(&Scenario::default(), Some(Path::new("/no/such/folder/trace.jsonl"))).unwrap_err();
         assert!(format!("{error:#}").contains("/no/such/folder/trace.jsonl"), "{error:#}");
     }
