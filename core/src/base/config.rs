@@ -1,6 +1,6 @@
-//! What an engine is told at its start, and what may change while it runs.
-//! Every default says where it comes from. Reading files, flags and
-//! environments is the drivers' business.
+//! Engine configuration: the settings that are fixed at startup, and those that can change at runtime.
+//!
+//! Drivers are responsible for reading configuration files, flags and environment variables.
 
 use crate::id::{Address, Generation, NodeId};
 use crate::time::Duration;
@@ -10,69 +10,68 @@ use core::fmt;
 use core::str::FromStr;
 use serde::{Deserialize, Serialize};
 
-/// Longest cluster name, in bytes.
+/// Maximum length of a cluster name, in bytes.
 pub const CLUSTER_BYTES_MAX: usize = 64;
 
-/// How news spreads.
+/// The strategy that disseminates writes through the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Strategy {
-    /// Each interval, exchange with `fanout` random members. Nothing is sent
-    /// at the moment of a change. (Demers et al., "Epidemic Algorithms for
-    /// Replicated Database Maintenance", 1987, §1.3.)
+    /// Synchronises with `fanout` random members in each round. Nothing is sent at the time of a write.
+    /// (Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", 1987, §1.3.)
     Random,
-    /// Forward what is new at once to one's children in the k-ary tree. No
-    /// repair: what is lost on the way stays lost until the next join or
-    /// reconnect. (Riak Core's recursive gossip.)
+    /// Forwards each write immediately to the node's children in a k-ary tree, as Riak Core's recursive
+    /// gossip does. There is no periodic anti-entropy, so a lost write stays missing until the next join or
+    /// reconnect.
     Tree,
-    /// Tell each member once at the moment of a change, where each message says up to whom its
-    /// receiver has to tell others; and a random push-pull each interval for repair.
+    /// Broadcasts each write immediately, so that every member receives it once. Each message assigns its
+    /// receiver a range of members to forward to. A random push-pull exchange in each round repairs losses.
     #[default]
     Hybrid,
-    /// Push at once along links that prune themselves to a spanning tree,
-    /// announce on the others, ask for what was announced and does not come;
-    /// and as hybrid, a random push-pull each interval. (Leitão, Pereira and
-    /// Rodrigues, "Epidemic Broadcast Trees", 2007.)
+    /// Pushes each write along links that are pruned to a spanning tree, and announces it on the remaining
+    /// links. A node requests announced writes that do not arrive. As with `Hybrid`, a random push-pull
+    /// exchange in each round repairs losses. (Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees",
+    /// 2007.)
     Plumtree,
 }
 
 impl Strategy {
-    /// Does it forward news at once?
+    /// Returns `true` if the strategy forwards writes immediately.
     pub fn is_eager(self) -> bool {
         matches!(self, Self::Tree | Self::Hybrid | Self::Plumtree)
     }
 
-    /// Does it forward news to one's children in the k-ary tree?
+    /// Returns `true` if the strategy always forwards writes along the k-ary tree.
     pub fn follows_tree(self) -> bool {
         self == Self::Tree
     }
 
-    /// Does it compare whole states each interval?
+    /// Returns `true` if the strategy runs anti-entropy repair in each round.
     pub fn repairs(self) -> bool {
         matches!(self, Self::Random | Self::Hybrid | Self::Plumtree)
     }
 }
 
-/// Who gives in a random exchange.
+/// The direction in which data flows in an anti-entropy exchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Mode {
-    /// The one that asked sends what the other lacks.
+    /// The initiator sends the writes that its peer is missing.
     Push,
-    /// The one that asked gets what it lacks.
+    /// The initiator receives the writes that it is missing.
     Pull,
-    /// Both.
+    /// Each side receives the writes that it is missing.
     #[default]
     PushPull,
 }
 
 impl Mode {
-    /// Does the asker send?
+    /// Returns `true` if the initiator sends data.
     pub fn pushes(self) -> bool {
         matches!(self, Self::Push | Self::PushPull)
     }
 
-    /// Does the asker receive?
+    /// Returns `true` if the initiator receives data.
     pub fn pulls(self) -> bool {
         matches!(self, Self::Pull | Self::PushPull)
     }
@@ -81,7 +80,7 @@ impl Mode {
 macro_rules! words {
     ($type:ident, $what:literal, $($word:literal => $value:ident),+) => {
         impl $type {
-            /// The word for it in configuration, API and command line.
+            /// Returns the name used in configuration files, in the API and on the command line.
             pub fn as_str(self) -> &'static str {
                 match self { $(Self::$value => $word),+ }
             }
@@ -105,7 +104,7 @@ macro_rules! words {
 words!(Strategy, "strategy", "random" => Random, "tree" => Tree, "hybrid" => Hybrid, "plumtree" => Plumtree);
 words!(Mode, "mode", "push" => Push, "pull" => Pull, "push-pull" => PushPull);
 
-/// A word that names nothing.
+/// The error returned when a string is not the name of a [`Strategy`] or [`Mode`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UnknownWord {
     what: &'static str,
@@ -120,56 +119,52 @@ impl fmt::Display for UnknownWord {
 
 impl core::error::Error for UnknownWord {}
 
-/// What may be changed while an engine runs.
+/// The settings that can be changed while an engine is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Tuning {
-    /// How news spreads. Default hybrid.
+    /// The dissemination strategy. Defaults to hybrid.
     pub strategy: Strategy,
-    /// Who gives in an exchange of the random strategy. Default push-pull, the
-    /// fastest of the three (Demers et al. 1987, §1.3). Hybrid always uses it.
+    /// The exchange mode of the random strategy. Defaults to push-pull, which converges fastest (Demers et
+    /// al. 1987, §1.3). The hybrid strategy always uses push-pull.
     pub mode: Mode,
-    /// Members asked each interval. Default 1, as Demers et al. and Akka do.
+    /// Number of members contacted in each round. Defaults to 1, as in Demers et al. and Akka.
     pub fanout: u32,
-    /// Time between rounds, in microseconds. Default 1 s, as Akka's and
-    /// chitchat's gossip interval.
+    /// Time between rounds, in microseconds. Defaults to 1 s, the gossip interval of Akka and chitchat.
     pub interval_us: Duration,
-    /// How much each interval varies, in percent of itself. Default 10: a guess
-    /// that is enough to keep nodes that started together from marching in step.
+    /// Random variation of each interval, in percent. It keeps nodes that started together from running their
+    /// rounds in lockstep. Defaults to 10.
     pub jitter_percent: u8,
-    /// Children per node of the tree. Default 2, as Riak Core.
+    /// Number of children of each tree node. Defaults to 2, as in Riak Core.
     pub arity: u32,
-    /// Do the tree's leaves point back to its start? Default yes, as Riak
-    /// Core: only then does news from any node reach every node.
+    /// Whether the leaves of the tree wrap around to its first nodes, which a write needs in order to reach
+    /// every node from any origin. Defaults to `true`, as in Riak Core.
     pub cycles: bool,
-    /// The limit on what the node sends.
+    /// The rate limit for outgoing messages.
     pub limiter: LimiterConfig,
-    /// How long an asked member has to answer, directly or through others,
-    /// before it is suspected, in microseconds: SWIM's protocol period. Default
-    /// 1 s, as memberlist's probe interval.
+    /// Time within which a probed member must respond, directly or indirectly, before it is suspected, in
+    /// microseconds. This is SWIM's protocol period. Defaults to 1 s, the probe interval of memberlist.
     pub probe_us: Duration,
-    /// How many others are asked to ask a member that does not answer. Default
-    /// 3, as memberlist (SWIM's k; Das et al. 2002, §3.1).
+    /// Number of members that are requested to probe an unresponsive member indirectly (SWIM's k; Das et al.
+    /// 2002, §3.1). Defaults to 3, as in memberlist.
     pub indirect_probes: u8,
-    /// The shortest time from suspicion to death, in `probe_us` times log10 of
-    /// the members, at least one. Default 4, as memberlist (Lifeguard's α).
+    /// Multiplier for the minimum suspicion timeout (Lifeguard's α). With n members, the minimum is
+    /// `suspicion_mult` × `probe_us` × max(1, log10 n). Defaults to 4, as in memberlist.
     pub suspicion_mult: u8,
-    /// The longest such time, as a multiple of the shortest: what a suspicion
-    /// lasts that nobody else confirms. Default 6, as memberlist (Lifeguard's
-    /// β); 1 makes it fixed, as SWIM has it.
+    /// The maximum suspicion timeout as a multiple of the minimum (Lifeguard's β). The maximum applies while
+    /// no other member confirms the suspicion. Defaults to 6, as in memberlist. A value of 1 gives SWIM's
+    /// fixed timeout.
     pub suspicion_max_mult: u8,
-    /// How many times longer a node at most waits for answers when it seems to
-    /// be the one that is slow. Default 8, as Lifeguard (Dadgar et al. 2018,
-    /// §4.1); 0 switches that off.
+    /// Limit on the local health multiplier, which extends probe timeouts while the local node itself appears
+    /// to be slow. Defaults to 8, as in Lifeguard (Dadgar et al. 2018, §4.1). A value of 0 disables it.
     pub local_health_max: u8,
-    /// How long a member that is down or has left is remembered, in
-    /// microseconds. Default 24 h, as Serf's reconnect timeout.
+    /// How long a member that is down or has left stays in the member list, in microseconds. Defaults to 24
+    /// h, the reconnect timeout of Serf.
     pub forget_us: Duration,
-    /// How long an unused link stays open, in microseconds, unless the tree
-    /// needs it. Default 10 s: a guess, ten rounds.
+    /// How long an idle link stays open, in microseconds, unless the strategy needs it. Defaults to 10 s,
+    /// which is ten rounds at the default interval.
     pub link_idle_us: Duration,
-    /// Most links that a node dials or keeps. Default 64: a guess, far above
-    /// the handful that the tree and a round need.
+    /// Maximum number of links that a node dials or keeps open. Defaults to 64.
     pub links_max: u32,
 }
 
@@ -196,39 +191,38 @@ impl Default for Tuning {
     }
 }
 
-/// How many messages a node may send. One token is one gossip message.
+/// The rate limit for outgoing messages. Each gossip message costs one token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum LimiterConfig {
     /// No limit.
     Unlimited,
-    /// A token bucket: bursts up to `capacity`, `refill_per_s` in the long run.
+    /// A token bucket that allows bursts of `capacity` messages and a sustained rate of `refill_per_s`.
     Bucket {
-        /// Tokens of a full bucket. 0 sends nothing.
+        /// Number of tokens in a full bucket. A value of 0 blocks all gossip.
         capacity: u32,
-        /// Tokens that come back each second.
+        /// Number of tokens added per second.
         refill_per_s: u32,
-        /// Tokens that only repair may take, so that a storm of forwarded
-        /// rumors cannot starve anti-entropy.
+        /// Number of tokens reserved for anti-entropy repair, so that a burst of rumors cannot starve it.
         reserve: u32,
     },
-    /// The reference's fixed window: `tokens`, set back to `tokens` each period.
+    /// A fixed window, as in Riak Core. The budget is reset to `tokens` at the start of each period.
     Window {
-        /// Tokens at the start of each window. 0 sends nothing.
+        /// Number of tokens per window. A value of 0 blocks all gossip.
         tokens: u32,
-        /// The window's length, in microseconds.
+        /// Length of the window, in microseconds.
         period_us: Duration,
-        /// Tokens that only repair may take.
+        /// Number of tokens reserved for anti-entropy repair.
         reserve: u32,
     },
 }
 
 impl LimiterConfig {
-    /// Riak Core's own limit: 45 tokens per 10 seconds
-    /// (`riak_core_gossip.erl`, `?DEFAULT_LIMIT`). It had no reserve.
+    /// Riak Core's default limit: 45 tokens per 10 seconds, with no reserve (`riak_core_gossip.erl`,
+    /// `?DEFAULT_LIMIT`).
     pub const RIAK: Self = Self::Window { tokens: 45, period_us: Duration::from_secs(10), reserve: 0 };
 
-    /// Why these numbers make no sense, if they do not.
+    /// Returns the reason why the configuration is invalid, or `None` if it is valid.
     pub fn invalid(&self) -> Option<&'static str> {
         match *self {
             Self::Bucket { capacity, reserve, .. } if capacity > 0 && reserve >= capacity => {
@@ -246,27 +240,28 @@ impl LimiterConfig {
 }
 
 impl Default for LimiterConfig {
-    /// 256 at once, 128 a second, an eighth kept for repair. A guess: with
-    /// coalescing it carries any number of writes, and a node that forwards
-    /// to two children stays below it at 60 separate changes a second.
+    /// Returns a bucket of 256 tokens that refills at 128 per second and reserves 32 for repair.
+    ///
+    /// A node that forwards to two children stays within this limit at 60 separate writes per second. At
+    /// higher rates, queued writes are coalesced into shared messages.
     fn default() -> Self {
         Self::Bucket { capacity: 256, refill_per_s: 128, reserve: 32 }
     }
 }
 
-/// Most members that one round may ask: a hub that asks everyone is no gossip.
+/// Maximum value of [`Tuning::fanout`].
 pub const FANOUT_MAX: u32 = 64;
-/// Widest tree.
+/// Maximum value of [`Tuning::arity`].
 pub const ARITY_MAX: u32 = 64;
-/// Most helpers that one probe may have.
+/// Maximum value of [`Tuning::indirect_probes`].
 pub const INDIRECT_PROBES_MAX: u8 = 16;
-/// Shortest interval; below it rounds would overlap on any real network.
+/// Minimum gossip interval and probe period. Shorter rounds would overlap on a real network.
 pub const INTERVAL_MIN: Duration = Duration::from_millis(10);
-/// Longest interval.
+/// Maximum gossip interval and probe period.
 pub const INTERVAL_MAX: Duration = Duration::from_secs(3_600);
 
 impl Tuning {
-    /// Are all numbers within their limits?
+    /// Checks that all settings are within their limits, and returns the first violation.
     pub fn check(&self) -> Result<(), ConfigError> {
         let within = |ok: bool, error: ConfigError| if ok { Ok(()) } else { Err(error) };
         within(self.fanout <= FANOUT_MAX, ConfigError::Fanout)?;
@@ -284,86 +279,86 @@ impl Tuning {
     }
 }
 
-/// A number outside its limits, or a name that is none.
+/// An invalid configuration value.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// The cluster's name is empty or too long.
+    /// The cluster name is empty or too long.
     #[error("the cluster's name must be 1 to {CLUSTER_BYTES_MAX} bytes long")]
     Cluster,
-    /// Too many members asked each round.
+    /// `fanout` exceeds [`FANOUT_MAX`].
     #[error("fanout must be 0 to {FANOUT_MAX}")]
     Fanout,
-    /// Too many children.
+    /// `arity` exceeds [`ARITY_MAX`].
     #[error("arity must be 0 to {ARITY_MAX}")]
     Arity,
-    /// Rounds too close together or too far apart.
+    /// `interval_us` is below [`INTERVAL_MIN`] or above [`INTERVAL_MAX`].
     #[error("interval must be 10 ms to 1 hour")]
     Interval,
-    /// More jitter than the interval itself.
+    /// `jitter_percent` exceeds 100.
     #[error("jitter must be 0 to 100 percent")]
     Jitter,
-    /// No time to answer, or far too much.
+    /// `probe_us` is below [`INTERVAL_MIN`] or above [`INTERVAL_MAX`].
     #[error("the time to answer a probe must be 10 ms to 1 hour")]
     Probe,
-    /// Too many helpers for one probe.
+    /// `indirect_probes` exceeds [`INDIRECT_PROBES_MAX`].
     #[error("indirect probes must be 0 to {INDIRECT_PROBES_MAX}")]
     IndirectProbes,
-    /// A suspicion that ends at once or never.
+    /// `suspicion_mult` or `suspicion_max_mult` is 0 or exceeds 100.
     #[error("the multiples of a suspicion's time must be 1 to 100")]
     Suspicion,
-    /// More patience than makes sense.
+    /// `local_health_max` exceeds 100.
     #[error("the local health's limit must be 0 to 100")]
     LocalHealth,
-    /// Members would be forgotten before they are known to be gone.
+    /// `forget_us` is less than ten times `probe_us`, so a member could be removed before the cluster learns
+    /// that it is down.
     #[error("members that are gone must be remembered for ten times the time to answer a probe, or longer")]
     Forget,
-    /// Too few links for a tree and a round.
+    /// `links_max` is less than 4, which is too few for both the broadcast and the gossip round.
     #[error("links must be at least 4")]
     Links,
-    /// The limiter's numbers contradict each other.
+    /// The rate limiter configuration is invalid, for the given reason.
     #[error("{0}")]
     Limiter(&'static str),
 }
 
-/// When a node has its first round.
+/// The time at which a node runs its first gossip round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FirstRound {
-    /// At a random moment within the first interval.
+    /// At a random time within the first interval.
     #[default]
     Random,
-    /// After exactly this long. For experiments in synchronous rounds.
+    /// After exactly this delay. Intended for experiments with synchronous rounds.
     After(Duration),
 }
 
-/// What an engine is told at its start.
+/// The startup configuration of an engine.
 #[derive(Debug, Clone)]
 pub struct EngineConfig {
-    /// The cluster's name: links to another cluster are refused.
+    /// The cluster name. Links to nodes of a different cluster are rejected.
     pub cluster: String,
-    /// This node's name.
+    /// The name of this node.
     pub id: NodeId,
-    /// Where others can dial it; none for a node that cannot be dialled.
+    /// The address at which peers can dial this node, or `None` if it accepts no connections.
     pub address: Option<Address>,
-    /// Which run of the node this is.
+    /// Identifies this start of the node.
     pub generation: Generation,
-    /// Where to ask to join; may name this node itself.
+    /// Seed addresses for joining the cluster. The list may include the node's own address.
     pub join: Vec<Address>,
-    /// What may change later.
+    /// The initial values of the settings that can change at runtime.
     pub tuning: Tuning,
-    /// When the first round is.
+    /// The time of the first gossip round.
     pub first_round: FirstRound,
-    /// Report every message sent and received as an event?
+    /// Whether to emit an event for every message sent or received.
     pub tracing: bool,
-    /// Speak as a later version might: with one more field at the end of each
-    /// message, and a message of an unknown type each round? For tests of a
-    /// cluster that is being updated.
+    /// Whether to imitate a future protocol version, for testing rolling upgrades. The node then appends an
+    /// extra field to each message, and sends a message of an unknown type in each round.
     pub preview: bool,
 }
 
 impl EngineConfig {
-    /// A configuration with every default: alone, not dialable, first generation.
+    /// Creates a configuration with default settings, no seeds, no address and generation 1.
     pub fn new(cluster: &str, id: NodeId) -> Self {
         Self {
             cluster: cluster.into(),
@@ -378,7 +373,7 @@ impl EngineConfig {
         }
     }
 
-    /// Are all numbers and names within their limits?
+    /// Checks that the cluster name and all settings are within their limits.
     pub fn check(&self) -> Result<(), ConfigError> {
         if self.cluster.is_empty() || self.cluster.len() > CLUSTER_BYTES_MAX {
             return Err(ConfigError::Cluster);

@@ -1,19 +1,21 @@
-//! The 64-bit hashes by which two nodes compare what they hold. XXH3: fast and
-//! the same on every target. Not for secrets: it resists chance, not intent.
+//! 64-bit hashes that nodes use to compare their state.
+//!
+//! The hash function is XXH3, which is fast and gives the same result on every target. It is not
+//! cryptographic and does not resist deliberate collisions.
 
 use core::fmt;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A hash of a whole state or member list. Equal states have equal hashes.
-/// It is the exclusive-or of the hashes of its parts, so a change costs only
-/// what changed.
+/// The hash of a whole state or member list. Equal states have equal hashes.
+///
+/// It is the XOR of the hashes of all parts, so it can be updated incrementally.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct StateHash(pub u64);
 
 impl StateHash {
-    /// Adds a part, or takes it away again: the operation is its own inverse.
+    /// Adds the hash of a part, or removes it if it was added before.
     pub fn toggle(&mut self, part: u64) {
         self.0 ^= part;
     }
@@ -25,8 +27,8 @@ impl fmt::Debug for StateHash {
     }
 }
 
-/// Hashes text and numbers as one part, unambiguously: the text's length is
-/// hashed too, and numbers have a fixed width.
+/// Hashes a string and a sequence of numbers as one part. The encoding is unambiguous, because it includes
+/// the string's length and the numbers have a fixed width.
 pub fn part(text: &str, numbers: &[u64]) -> u64 {
     let mut seed = xxh3_64(text.as_bytes()) ^ (text.len() as u64);
     for number in numbers {
@@ -35,7 +37,7 @@ pub fn part(text: &str, numbers: &[u64]) -> u64 {
     seed
 }
 
-/// Hashes one more number onto a hash.
+/// Combines `hash` and `number` into a new hash.
 pub fn chain(hash: u64, number: u64) -> u64 {
     let mut bytes = [0; 16];
     bytes[..8].copy_from_slice(&hash.to_le_bytes());

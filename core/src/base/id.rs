@@ -1,5 +1,6 @@
-//! Names of things: nodes, their lives, the writers of state, links and
-//! addresses. Parsed once, valid for ever after; no behaviour lives here.
+//! Identifiers for nodes, generations, writers, links and addresses.
+//!
+//! Names and addresses are validated when they are constructed.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -7,37 +8,37 @@ use alloc::sync::Arc;
 use core::fmt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// Longest node name, in bytes. Short enough that a thousand members fit one
-/// frame; a guess otherwise.
+/// Maximum length of a node name, in bytes. It is small enough for a thousand members to fit in one frame.
 pub const NODE_ID_BYTES_MAX: usize = 64;
 
-/// Longest address, in bytes: generous for a WebSocket URL; a guess.
+/// Maximum length of an address, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 256;
 
-/// Why a name or an address was refused.
+/// The reason why a name or an address is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidName {
-    /// The text was empty.
+    /// The string is empty.
     #[error("is empty")]
     Empty,
-    /// The text was longer than the limit, in bytes.
+    /// The string is longer than the given number of bytes.
     #[error("is longer than {0} bytes")]
     TooLong(usize),
-    /// A node name held something other than `A-Z a-z 0-9 - _ .`.
+    /// A node name contains a character other than `A-Z a-z 0-9 - _ .`.
     #[error("may only hold English letters, digits, '-', '_' and '.'")]
     Character,
-    /// An address did not start with `ws://` or `wss://`, or held a space.
+    /// An address does not start with `ws://` or `wss://`, or contains whitespace or a control character.
     #[error("must be a URL that starts with ws:// or wss://")]
     NotAWebSocketUrl,
 }
 
-/// The name of a node: 1 to 64 letters, digits, `-`, `_` or `.`. Names order by
-/// their bytes, the same on every node, so that all nodes build the same tree.
+/// The name of a node: 1 to 64 ASCII letters, digits, `-`, `_` or `.`.
+///
+/// Names are ordered bytewise, so all nodes derive the same tree and ring from the same member list.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(Arc<str>);
 
 impl NodeId {
-    /// Checks and keeps a name.
+    /// Validates `name` and creates a node name from it.
     pub fn new(name: &str) -> Result<Self, InvalidName> {
         match name {
             "" => Err(InvalidName::Empty),
@@ -49,18 +50,18 @@ impl NodeId {
         }
     }
 
-    /// The name as text.
+    /// Returns the name as a string slice.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// Where a node can be dialled: a `ws://` or `wss://` URL.
+/// The `ws://` or `wss://` URL at which a node can be dialled.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address(Arc<str>);
 
 impl Address {
-    /// Checks and keeps an address. It is not resolved or dialled.
+    /// Validates `url` and creates an address from it. The host is not resolved or contacted.
     pub fn new(url: &str) -> Result<Self, InvalidName> {
         match url {
             "" => Err(InvalidName::Empty),
@@ -74,12 +75,12 @@ impl Address {
         }
     }
 
-    /// The URL as text.
+    /// Returns the URL as a string slice.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The name or number of the host in it; a number of IPv6 without its brackets.
+    /// Returns the host name or IP address. An IPv6 address is returned without brackets.
     pub fn host(&self) -> &str {
         let (_, rest) = self.0.split_once("://").expect("it was checked");
         let place = rest.split(['/', '?', '#']).next().unwrap_or_default();
@@ -124,7 +125,7 @@ macro_rules! text_newtype {
 text_newtype!(NodeId);
 text_newtype!(Address);
 
-/// Borrows where the format can, so that a name costs one allocation.
+/// Deserializes a string, borrowing it if the format allows, so that a name needs only one allocation.
 pub(crate) fn de_text<'de, D: Deserializer<'de>>(d: D) -> Result<Cow<'de, str>, D::Error> {
     struct Text;
     impl<'de> de::Visitor<'de> for Text {
@@ -142,41 +143,44 @@ pub(crate) fn de_text<'de, D: Deserializer<'de>>(d: D) -> Result<Cow<'de, str>, 
     d.deserialize_str(Text)
 }
 
-/// Which run of a node's process this is. A later start has a larger number:
-/// native nodes use the Unix time of the start in milliseconds, the simulator
-/// counts. Two nodes with one name differ in it.
+/// Identifies one start of a node's process. Later starts have larger numbers.
+///
+/// Native nodes use the start time in Unix milliseconds, and the simulator uses a counter. The generation
+/// also distinguishes two nodes that have the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Generation(pub u64);
 
 impl Generation {
-    /// The incarnation with which the run begins.
+    /// Returns the incarnation number at which this generation starts.
     pub fn first_incarnation(self) -> Incarnation {
         Incarnation(self.0)
     }
 }
 
-/// How late a member's word on itself is: it takes a larger number to deny that
-/// it is down (SWIM, §4.2). It begins with the number of the generation, so
-/// that a node that starts again outdoes what was said of it before.
+/// A member's incarnation number (SWIM, §4.2). A member refutes a report that it is down by incrementing it.
+///
+/// The initial value is the generation number, so the record of a restarted node supersedes all records of
+/// its previous generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
 
 impl Incarnation {
-    /// The one that outdoes this.
+    /// Returns the next incarnation number, saturating at the maximum.
     pub(crate) fn next(self) -> Self {
         Self(self.0.saturating_add(1))
     }
 }
 
-/// Who wrote: one run of a node. Each start is a new writer, so a node that
-/// lost its data uses no sequence number twice.
+/// The origin of a write: one generation of a node.
+///
+/// Each start creates a new writer, so a node that has lost its data does not reuse sequence numbers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Writer {
-    /// The node.
+    /// The name of the node.
     pub node: NodeId,
-    /// The run.
+    /// The generation of the node.
     pub generation: Generation,
 }
 
@@ -186,14 +190,14 @@ impl fmt::Display for Writer {
     }
 }
 
-/// One connection, as one engine and its driver name it. The engine numbers
-/// those that it dials, the driver those that it accepts.
+/// Identifies a connection between an engine and its driver. The engine assigns the IDs of outgoing
+/// connections, and the driver assigns those of incoming connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LinkId {
-    /// Dialled by this node; numbered by the engine.
+    /// An outgoing connection, numbered by the engine.
     Dialed(u64),
-    /// Accepted by this node; numbered by the driver.
+    /// An incoming connection, numbered by the driver.
     Accepted(u64),
 }
 

@@ -1,6 +1,7 @@
-//! What every other room uses: time, names, numbers and collections that behave
-//! the same everywhere, and what an engine is configured with. Nothing here
-//! knows of states, members or messages.
+//! Foundations for all other modules: configuration, identifiers, time, hashing, random numbers and
+//! collections.
+//!
+//! Everything here behaves identically on all targets, and is independent of state, membership and messages.
 
 pub mod config;
 pub mod hash;

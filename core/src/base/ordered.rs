@@ -1,9 +1,11 @@
-//! Ordered maps and sets for few items: sorted vectors with the method names of the standard library's B-trees. The
-//! code of a B-tree is larger, and a page in a browser has to load it for each kind of key and value.
+//! Small ordered maps and sets, implemented as sorted vectors.
 //!
-//! Inserting and removing take time in proportion to the size, so what grows with the data (entries, logs of writes)
-//! stays in B-trees, and many items at once are sorted in, not inserted: a peer may send hundreds of thousands, in the
-//! order that suits it.
+//! The methods mirror those of `BTreeMap` and `BTreeSet`. These types exist to keep the WebAssembly bundle
+//! small: the B-tree code is larger, and is instantiated for every key and value type.
+//!
+//! Insertion and removal are O(n), so collections that grow with the data, such as entries and write logs,
+//! still use B-trees. Add many items with `extend` or `collect`, which sort once. A peer can send hundreds of
+//! thousands of items in worst-case order, and inserting those one by one would take quadratic time.
 
 use crate::sort;
 use alloc::vec::{self, Vec};
@@ -11,77 +13,76 @@ use core::iter;
 use core::ops::{Bound, Index, RangeBounds};
 use core::slice;
 
-/// An ordered map.
+/// An ordered map backed by a sorted vector.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Map<K, V>(Vec<(K, V)>);
 
-/// An ordered set.
+/// An ordered set backed by a sorted vector.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Set<K>(Map<K, ()>);
 
-/// What an iterator over a map does to each item.
 type Pairs<'a, K, V> = iter::Map<slice::Iter<'a, (K, V)>, fn(&'a (K, V)) -> (&'a K, &'a V)>;
 type PairsMut<'a, K, V> = iter::Map<slice::IterMut<'a, (K, V)>, fn(&'a mut (K, V)) -> (&'a K, &'a mut V)>;
 type Keys<'a, K> = iter::Map<slice::Iter<'a, (K, ())>, fn(&'a (K, ())) -> &'a K>;
 type IntoKeys<K> = iter::Map<vec::IntoIter<(K, ())>, fn((K, ())) -> K>;
 
 impl<K, V> Map<K, V> {
-    /// An empty map.
+    /// Creates an empty map.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// How many items there are.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Is there none?
+    /// Returns `true` if the map contains no entries.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Takes all items out.
+    /// Removes all entries.
     pub fn clear(&mut self) {
         self.0.clear();
     }
 
-    /// The items in the order of their keys.
+    /// Returns an iterator over the entries, in key order.
     pub fn iter(&self) -> Pairs<'_, K, V> {
         self.into_iter()
     }
 
-    /// The items in the order of their keys; the values can be changed.
+    /// Returns an iterator over the entries, in key order, with mutable references to the values.
     pub fn iter_mut(&mut self) -> PairsMut<'_, K, V> {
         self.into_iter()
     }
 
-    /// The keys in order.
+    /// Returns an iterator over the keys, in ascending order.
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + ExactSizeIterator {
         self.0.iter().map(|(key, _)| key)
     }
 
-    /// The values in the order of their keys.
+    /// Returns an iterator over the values, in key order.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + ExactSizeIterator {
         self.0.iter().map(|(_, value)| value)
     }
 
-    /// The values in the order of their keys, to be changed.
+    /// Returns an iterator over mutable references to the values, in key order.
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    /// The keys in order.
+    /// Consumes the map and returns its keys, in ascending order.
     pub fn into_keys(self) -> impl Iterator<Item = K> {
         self.0.into_iter().map(|(key, _)| key)
     }
 
-    /// Keeps the items for which that is true.
+    /// Retains only the entries for which `keeps` returns `true`.
     pub fn retain(&mut self, mut keeps: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain_mut(|(key, value)| keeps(key, value));
     }
 
-    /// Takes the last item out.
+    /// Removes and returns the entry with the greatest key.
     pub fn pop_last(&mut self) -> Option<(K, V)> {
         self.0.pop()
     }
@@ -92,22 +93,22 @@ impl<K: Ord, V> Map<K, V> {
         self.0.binary_search_by(|(at, _)| at.cmp(key))
     }
 
-    /// The value for a key.
+    /// Returns a reference to the value for `key`.
     pub fn get(&self, key: &K) -> Option<&V> {
         self.find(key).ok().map(|at| &self.0[at].1)
     }
 
-    /// The value for a key, to be changed.
+    /// Returns a mutable reference to the value for `key`.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.find(key).ok().map(|at| &mut self.0[at].1)
     }
 
-    /// Is there a value for that key?
+    /// Returns `true` if the map contains `key`.
     pub fn contains_key(&self, key: &K) -> bool {
         self.find(key).is_ok()
     }
 
-    /// Puts a value in. Returns the one whose place it takes.
+    /// Inserts a value and returns the previous value for `key`, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
             Ok(at) => Some(core::mem::replace(&mut self.0[at].1, value)),
@@ -118,12 +119,12 @@ impl<K: Ord, V> Map<K, V> {
         }
     }
 
-    /// Takes a value out.
+    /// Removes and returns the value for `key`.
     pub fn remove(&mut self, key: &K) -> Option<V> {
         self.find(key).ok().map(|at| self.0.remove(at).1)
     }
 
-    /// The value for a key, which is made if there is none.
+    /// Returns the value for `key`, inserting the result of `fresh` if the key is absent.
     pub fn or_insert_with(&mut self, key: K, fresh: impl FnOnce() -> V) -> &mut V {
         let at = match self.find(&key) {
             Ok(at) => at,
@@ -135,7 +136,7 @@ impl<K: Ord, V> Map<K, V> {
         &mut self.0[at].1
     }
 
-    /// The value for a key, by default the type's own.
+    /// Returns the value for `key`, inserting the default value if the key is absent.
     pub fn or_default(&mut self, key: K) -> &mut V
     where
         V: Default,
@@ -143,7 +144,7 @@ impl<K: Ord, V> Map<K, V> {
         self.or_insert_with(key, V::default)
     }
 
-    /// The items whose keys lie in a range, in order.
+    /// Returns an iterator over the entries whose keys are in the given range, in key order.
     pub fn range(&self, keys: impl RangeBounds<K>) -> Pairs<'_, K, V> {
         let from = match keys.start_bound() {
             Bound::Included(start) => self.0.partition_point(|(key, _)| key < start),
@@ -163,66 +164,67 @@ impl<K: Ord, V> Index<&K> for Map<K, V> {
     type Output = V;
 
     /// # Panics
-    /// When there is no value for that key.
+    ///
+    /// Panics if the map does not contain `key`.
     fn index(&self, key: &K) -> &V {
         self.get(key).expect("the caller knows that there is a value for the key")
     }
 }
 
 impl<K> Set<K> {
-    /// An empty set.
+    /// Creates an empty set.
     pub const fn new() -> Self {
         Self(Map::new())
     }
 
-    /// How many items there are.
+    /// Returns the number of items.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Is there none?
+    /// Returns `true` if the set contains no items.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Takes all items out.
+    /// Removes all items.
     pub fn clear(&mut self) {
         self.0.clear();
     }
 
-    /// The items in order.
+    /// Returns an iterator over the items, in ascending order.
     pub fn iter(&self) -> Keys<'_, K> {
         self.into_iter()
     }
 
-    /// The least item.
+    /// Returns the smallest item.
     pub fn first(&self) -> Option<&K> {
         self.iter().next()
     }
 
-    /// Takes the least item out.
+    /// Removes and returns the smallest item.
     pub fn pop_first(&mut self) -> Option<K> {
         (!self.is_empty()).then(|| self.0.0.remove(0).0)
     }
 
-    /// Keeps the items for which that is true.
+    /// Retains only the items for which `keeps` returns `true`.
     pub fn retain(&mut self, mut keeps: impl FnMut(&K) -> bool) {
         self.0.retain(|key, ()| keeps(key));
     }
 }
 
 impl<K: Ord> Set<K> {
-    /// Is it in here?
+    /// Returns `true` if the set contains `key`.
     pub fn contains(&self, key: &K) -> bool {
         self.0.contains_key(key)
     }
 
-    /// Puts an item in. False if it was here already.
+    /// Inserts an item. Returns `false` if it was already present.
     pub fn insert(&mut self, key: K) -> bool {
         self.0.insert(key, ()).is_none()
     }
 
-    /// Takes an item out. True if it was here.
+    /// Removes an item. Returns `true` if it was present.
     pub fn remove(&mut self, key: &K) -> bool {
         self.0.remove(key).is_some()
     }
@@ -292,7 +294,8 @@ impl<K: Ord, V> Extend<(K, V)> for Map<K, V> {
         if self.0[sorted.saturating_sub(1)..].is_sorted_by(|(a, _), (b, _)| a < b) {
             return;
         }
-        // Of equal keys the last one counts: they keep their order, and each takes the place of the one before.
+        // The last of several equal keys wins: the sort is stable, and each duplicate replaces its
+        // predecessor.
         sort::sort_by(&mut self.0, |(a, _), (b, _)| a.cmp(b));
         self.0.dedup_by(|later, earlier| {
             let same = later.0 == earlier.0;
@@ -348,7 +351,7 @@ mod tests {
             }
             assert!(ours.iter().eq(theirs.iter()));
         }
-        // Counted, since time is no measure: what a hostile peer sends is compared n log n times.
+        // Count comparisons instead of measuring time. Even worst-case input must need only O(n log n).
         #[derive(Clone)]
         struct Counted<'a>(u32, &'a core::cell::Cell<u64>);
         impl PartialEq for Counted<'_> {

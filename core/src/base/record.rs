@@ -1,8 +1,11 @@
-//! Records that may grow. In the compact format a record carries its length, so
-//! a reader skips fields at its end that it does not know, and takes fields that
-//! an older writer does not know for empty. New fields therefore come last, and
-//! must mean nothing when they are zero, none or empty. For the same reason zeros
-//! at the end of a record need not be sent: what is rarely said comes last, too.
+//! Extensible records, which keep the binary format compatible between versions.
+//!
+//! A record is prefixed with its length. A reader skips trailing fields that it does not know, and decodes
+//! missing trailing fields as zero, `None` or empty. New fields must therefore be appended, and their zero
+//! value must mean that the field is absent.
+//!
+//! Because missing bytes decode as zeros, the encoder omits trailing zeros. Put rarely used fields last to
+//! benefit from this.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,18 +16,19 @@ use postcard::{Deserializer, Error};
 use serde::de::{DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize, Serializer, de};
 
-/// Most zeros that are left out at the end of a record.
+/// Maximum number of trailing zero bytes that the encoder omits.
 const UNSENT_MAX: u8 = 32;
 
-/// Most bytes that a record may lack at its end: those, and as many for fields that
-/// newer versions add. It bounds what a few bytes can claim to be.
+/// Maximum number of missing bytes that the decoder fills with zeros: `UNSENT_MAX` omitted bytes, and the
+/// same number again for fields added in later versions. It bounds the size to which a short input can
+/// expand.
 const MISSING_MAX: u8 = 2 * UNSENT_MAX;
 
-/// Most records of one list. More than any node sends at one time: millions of empty
-/// ones would fit a frame, and take a hundred times as much memory.
+/// Maximum number of records in a list, which is more than any node sends in one message. Without a limit, a
+/// frame could contain millions of empty records and decode to a hundred times its size.
 pub(crate) const LIST_MAX: usize = 4_096;
 
-/// A value that travels as a record.
+/// A value that is encoded as an extensible record. Human-readable formats encode the value directly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record<T>(pub T);
 
@@ -63,7 +67,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Record<T> {
     }
 }
 
-/// For a field that is a record.
+/// Serde adapter that encodes a field as a record.
 pub(crate) mod one {
     use super::{Deserialize, DeserializeOwned, Record, Serialize, Serializer};
 
@@ -80,7 +84,7 @@ pub(crate) mod one {
     }
 }
 
-/// For a field that is a list of records.
+/// Serde adapter that encodes a field as a list of records.
 pub(crate) mod list {
     use super::{DeserializeOwned, Record, Serialize, Serializer, Vec};
 
@@ -96,7 +100,7 @@ pub(crate) mod list {
         deserialize_upto(d, super::LIST_MAX, |_| 1)
     }
 
-    /// Reads a list of records that weigh at most so much in all.
+    /// Deserializes a list of records, and fails if their total `weight` exceeds `max`.
     pub(crate) fn deserialize_upto<'de, T, D>(
         d: D,
         max: usize,
@@ -111,7 +115,7 @@ pub(crate) mod list {
     }
 }
 
-/// Reads a list of at most so many entries.
+/// Deserializes a list, and fails if it has more than `MAX` entries.
 pub(crate) fn bounded<'de, const MAX: usize, T, D>(d: D) -> Result<Vec<T>, D::Error>
 where
     T: Deserialize<'de>,
@@ -120,8 +124,10 @@ where
     upto(d, MAX, |_| 1)
 }
 
-/// Reads a list whose entries weigh at most so much in all. An entry that holds a list weighs as much as what is in
-/// there: else a frame of tiny parts, each list within its own maximum, would take a hundred times as much memory.
+/// Deserializes a list, and fails if the total `weight` of its entries exceeds `max`.
+///
+/// The weight of an entry should include any lists nested in it. Otherwise a frame could keep every list
+/// within its own limit and still decode to a hundred times its size.
 pub(crate) fn upto<'de, T, D>(d: D, max: usize, weight: impl Fn(&T) -> usize) -> Result<Vec<T>, D::Error>
 where
     T: Deserialize<'de>,
@@ -137,7 +143,7 @@ where
             let Self(mut room, weight, _) = self;
             let mut list = Vec::with_capacity(entries.size_hint().unwrap_or(0).min(AT_FIRST));
             while let Some(entry) = entries.next_element()? {
-                // Whatever is empty takes room as well.
+                // Empty entries also use memory, so each entry weighs at least 1.
                 room = room.checked_sub(weight(&entry).max(1)).ok_or_else(|| de::Error::custom(TOO_MUCH))?;
                 list.push(entry);
             }
@@ -147,24 +153,23 @@ where
     d.deserialize_seq(List(max, weight, core::marker::PhantomData))
 }
 
-/// Why a list is not read to its end.
+/// The error message for a list that exceeds its limit.
 const TOO_MUCH: &str = "more than any node says at one time";
 
-/// For how many entries there is room at first. A guess: most lists have fewer, and one that only claims to be long
-/// costs little.
+/// Maximum number of entries to preallocate, so that a forged length prefix cannot cause a large allocation.
 const AT_FIRST: usize = 1_024;
 
-/// The body of a record.
+/// Encodes `value` as a record body, without the length prefix.
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
     let room = Trimmed { bytes: Vec::with_capacity(ROOM), zeros: 0 };
     postcard::serialize_with_flavor(value, room).expect("these types always encode")
 }
 
-/// For how many bytes there is room at first. A guess: most records have fewer.
+/// Initial capacity of the encoding buffer, in bytes.
 const ROOM: usize = 64;
 
-/// Leaves out the zeros at the end: those that stand for a whole number, tag or length,
-/// not bytes of a text.
+/// A postcard output that omits trailing zeros. It trims only zeros that were written as single bytes
+/// (numbers, tags and lengths), and not those at the end of a longer string.
 struct Trimmed {
     bytes: Vec<u8>,
     zeros: usize,
@@ -193,12 +198,13 @@ impl ser_flavors::Flavor for Trimmed {
     }
 }
 
-/// A value from the body of its record, which may be of another version.
+/// Decodes a record body, which may have been written by a different version.
 pub(crate) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     decode_with::<T, ()>(body).map(|(value, ())| value)
 }
 
-/// The same, and something more behind it. Empty where another version has something else there.
+/// Decodes a `T` followed by a `U`. Returns the default `U` if the remaining bytes are not a valid `U`, which
+/// can happen if a different version wrote them.
 pub(crate) fn decode_with<T: DeserializeOwned, U: DeserializeOwned + Default>(
     body: &[u8],
 ) -> Result<(T, U), String> {
@@ -207,7 +213,7 @@ pub(crate) fn decode_with<T: DeserializeOwned, U: DeserializeOwned + Default>(
     Ok((value, U::deserialize(&mut reader).unwrap_or_default()))
 }
 
-/// Reads zeros behind the end.
+/// A postcard input that yields up to `MISSING_MAX` zeros after the end of the data.
 struct Body<'de> {
     rest: &'de [u8],
     missing: u8,
@@ -231,7 +237,7 @@ impl<'de> Flavor<'de> for Body<'de> {
     }
 
     fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
-        // A text of one zero byte, which looked like a number when it was sent.
+        // The encoder cannot distinguish a string of one zero byte from the number 0, and omits it too.
         if count == 1 && self.rest.is_empty() {
             return self.pop().map(|_| &[0][..]);
         }

@@ -1,25 +1,27 @@
-//! The engine's own random numbers: one ChaCha8 stream per engine, seeded by
-//! the driver. A stream cipher, because whoever could foretell a node's choice
-//! of peers could starve one of them of gossip. Draws are 64 bits wide on
-//! every target; no `usize` takes part.
+//! The engine's random number generator: one ChaCha8 stream per engine, seeded by the driver.
+//!
+//! A stream cipher is used because an attacker that could predict a node's choice of peers could starve one
+//! of them of gossip. All draws are 64 bits wide and never involve `usize`, so every target produces the same
+//! sequence.
 
 use crate::time::Duration;
 use alloc::vec::Vec;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng as _, SeedableRng};
 
-/// A seeded stream of random numbers.
+/// A seeded, deterministic random number generator.
 #[derive(Debug, Clone)]
 pub struct Rng(ChaCha8Rng);
 
 impl Rng {
-    /// The stream that belongs to a seed.
+    /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Self {
         Self(ChaCha8Rng::seed_from_u64(seed))
     }
 
-    /// A uniform number below `bound`; 0 when `bound` is 0. Unbiased: Lemire,
-    /// "Fast Random Integer Generation in an Interval", 2019, algorithm 5.
+    /// Returns a uniformly distributed number less than `bound`, or 0 if `bound` is 0.
+    ///
+    /// The result is unbiased (Lemire, "Fast Random Integer Generation in an Interval", 2019, algorithm 5).
     pub fn below(&mut self, bound: u64) -> u64 {
         if bound == 0 {
             return 0;
@@ -33,19 +35,20 @@ impl Rng {
         }
     }
 
-    /// Is an event of probability `parts_per_million` happening now?
+    /// Returns `true` with a probability of `parts_per_million` / 1,000,000.
     pub fn chance(&mut self, parts_per_million: u32) -> bool {
         self.below(1_000_000) < u64::from(parts_per_million)
     }
 
-    /// `base` changed by up to `percent` of itself in either direction.
+    /// Returns `base`, randomly increased or decreased by up to `percent` percent.
     pub fn jitter(&mut self, base: Duration, percent: u8) -> Duration {
         let swing = base.as_micros() / 100 * u64::from(percent.min(100));
         Duration::from_micros(base.as_micros() - swing + self.below(2 * swing + 1))
     }
 
-    /// Up to `count` different numbers below `bound`, in the order drawn.
-    /// Floyd's algorithm (Bentley and Floyd, "A Sample of Brilliance", 1987).
+    /// Returns `min(count, bound)` distinct numbers less than `bound`, in the order in which they were drawn.
+    ///
+    /// Uses Floyd's algorithm (Bentley and Floyd, "A Sample of Brilliance", 1987).
     pub fn sample(&mut self, bound: u32, count: u32) -> Vec<u32> {
         let count = count.min(bound);
         let mut drawn: Vec<u32> = Vec::with_capacity(count as usize);

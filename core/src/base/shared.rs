@@ -1,17 +1,14 @@
-//! A value that copies share until one of them changes: what makes it cheap
-//! to keep a whole simulated cluster as it was. Nothing here knows what the
-//! value is.
+//! A copy-on-write wrapper, which makes snapshots of a simulated cluster cheap.
 
 use alloc::sync::Arc;
 use core::ops::{Deref, DerefMut};
 
-/// A value behind a reference count. Cloning is a count; the first change
-/// after it copies the value, if another clone is still there.
+/// A reference-counted, copy-on-write value. Cloning increments the count. Mutable access copies the value if
+/// another clone still exists.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shared<T>(Arc<T>);
 
 impl<T> Shared<T> {
-    /// A value that nobody shares yet.
     pub(crate) fn new(value: T) -> Self {
         Self(Arc::new(value))
     }

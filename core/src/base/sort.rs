@@ -1,15 +1,17 @@
-//! Sorting in little code, because the page may take only so much (`BYTES_MAX` in `xtask/src/bundle.rs`). The standard library's
-//! sort is compiled anew for every type and every comparison, four to five kilobytes each time. Here only the numbers of
-//! the items are sorted, by one copy of that code.
+//! A stable sort that is optimised for code size.
+//!
+//! The dashboard bundle has a size limit (`BYTES_MAX` in `xtask/src/bundle.rs`), and the standard library's
+//! sort adds 4 to 5 kB for each combination of item type and comparator. This module sorts indices through a
+//! `dyn` comparator, so that code is instantiated only once.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// So few items are put in their places one after the other, without any memory. The same number as the standard
-/// library's.
+/// Slices up to this length are sorted by insertion, without allocating. The standard library uses the same
+/// threshold.
 const FEW: usize = 20;
 
-/// Sorts so that equal items keep their order.
+/// Sorts `items` with a comparator. The sort is stable.
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     if items.len() <= FEW {
         for end in 1..items.len() {
@@ -23,7 +25,7 @@ pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     }
     let mut places = places(items.len(), &|a, b| compare(&items[a], &items[b]));
     for at in 0..items.len() {
-        // Each swap brings one item to its place for good.
+        // Each swap moves one item to its final position.
         while places[at] != at {
             let place = places[at];
             items.swap(at, place);
@@ -32,12 +34,12 @@ pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     }
 }
 
-/// Sorts by the items' own order; equal items keep theirs.
+/// Sorts `items` in ascending order. The sort is stable.
 pub fn sort<T: Ord>(items: &mut [T]) {
     sort_by(items, T::cmp);
 }
 
-/// For each item its place among all.
+/// Returns the position of each item in the sorted order.
 fn places(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
     let mut order: Vec<usize> = (0..count).collect();
     order.sort_by(|&a, &b| compare(a, b));

@@ -1,13 +1,16 @@
-//! Time as the engine knows it: whole microseconds, handed in by the driver.
-//! Nothing here reads a clock, and nothing here is a floating-point number.
+//! Time types with microsecond resolution.
+//!
+//! The driver supplies the current time. The engine never reads a clock, and does not use floating point for
+//! time.
 
 use core::fmt;
 use core::ops::{Add, Div, Mul, Sub};
 use serde::{Deserialize, Serialize};
 
-/// A point in time: microseconds since the Unix epoch, as the driver of one
-/// node believes. A driver never hands an engine an earlier instant than the
-/// one before; the engine treats an earlier one as "no time has passed".
+/// A point in time, in microseconds since the Unix epoch according to the local driver's clock.
+///
+/// A driver should pass non-decreasing instants to its engine. The engine treats an earlier instant as if no
+/// time had passed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Instant(u64);
@@ -18,55 +21,55 @@ pub struct Instant(u64);
 pub struct Duration(u64);
 
 impl Instant {
-    /// The Unix epoch, and the start of simulated time.
+    /// The Unix epoch, which is also the start of simulated time.
     pub const ZERO: Self = Self(0);
 
-    /// An instant `micros` microseconds after the epoch.
+    /// Creates an instant that is `micros` microseconds after the epoch.
     pub const fn from_micros(micros: u64) -> Self {
         Self(micros)
     }
 
-    /// Microseconds since the epoch.
+    /// Returns the number of microseconds since the epoch.
     pub const fn as_micros(self) -> u64 {
         self.0
     }
 
-    /// How long ago `earlier` was; zero if it lies ahead.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later than `self`.
     pub const fn since(self, earlier: Self) -> Duration {
         Duration(self.0.saturating_sub(earlier.0))
     }
 }
 
 impl Duration {
-    /// No time at all.
+    /// A duration of zero.
     pub const ZERO: Self = Self(0);
 
-    /// A span of `micros` microseconds.
+    /// Creates a duration from microseconds.
     pub const fn from_micros(micros: u64) -> Self {
         Self(micros)
     }
 
-    /// A span of `millis` milliseconds.
+    /// Creates a duration from milliseconds, saturating on overflow.
     pub const fn from_millis(millis: u64) -> Self {
         Self(millis.saturating_mul(1_000))
     }
 
-    /// A span of `secs` seconds.
+    /// Creates a duration from seconds, saturating on overflow.
     pub const fn from_secs(secs: u64) -> Self {
         Self(secs.saturating_mul(1_000_000))
     }
 
-    /// The span in microseconds.
+    /// Returns the duration in microseconds.
     pub const fn as_micros(self) -> u64 {
         self.0
     }
 
-    /// The span in milliseconds, rounded down.
+    /// Returns the duration in milliseconds, rounded down.
     pub const fn as_millis(self) -> u64 {
         self.0 / 1_000
     }
 
-    /// Is this no time at all?
+    /// Returns `true` if the duration is zero.
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }

@@ -1,5 +1,7 @@
-//! How news spreads at the moment when it is new: along a computed tree, or along
-//! links that prune themselves to one. It says to whom, and sends nothing.
+//! Eager dissemination: selects the peers to which a new write is forwarded.
+//!
+//! The strategies are range broadcast (`ranges`), a computed k-ary tree (`tree`) and Plumtree (`plumtree`).
+//! This module only chooses targets and times. The engine sends the messages.
 
 pub mod overlay;
 pub mod plumtree;
@@ -23,25 +25,27 @@ use throttle::Throttle;
 use tree::Tree;
 use zones::Zones;
 
-/// Most writes that are named to one peer, or wait for it; beyond it states are
-/// compared instead. A guess.
+/// Maximum number of writes that are announced to one peer or queued for it. Beyond this limit, the node
+/// falls back to anti-entropy repair.
+#[doc(alias = "pending updates limit")]
 pub const NEWS_MAX: usize = 1_024;
 
-/// What a node keeps to spread news.
+/// The broadcast state of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct Broadcast<S: State> {
-    /// Without neighbours while another strategy is in force.
+    /// Has no neighbours unless the strategy is Plumtree.
     pub(crate) plumtree: Plumtree<S>,
     pub(crate) recent: RecentWrites,
     pub(crate) throttle: Throttle,
     pub(crate) zones: Zones,
-    /// What others were to tell further, of the last moments.
+    /// Recently forwarded updates, oldest first. They are sent again if a forwarder becomes unreachable.
     handed_on: VecDeque<HandedOn<S>>,
-    /// Until when all tell along the tree, because somebody knows nothing else.
+    /// Until this time the hybrid strategy uses the tree, because some member does not support range
+    /// broadcast.
     tree_until: Option<Instant>,
 }
 
-/// News, and up to which member others tell it.
+/// A forwarded update. `to` lists each receiver together with the end of its forwarding range.
 #[derive(Debug, Clone)]
 struct HandedOn<S: State> {
     at: Instant,
@@ -49,11 +53,11 @@ struct HandedOn<S: State> {
     to: Vec<(NodeId, NodeId)>,
 }
 
-/// How long a node remembers who was to tell others, to tell them itself if that one is gone. A guess: longer than the
-/// word takes that a link is broken.
+/// How long a forwarded update is kept for resending. It should exceed the time needed to detect a broken
+/// link.
 const HANDED_ON_FOR: Duration = Duration::from_secs(1);
 
-/// For how long all tell along the tree after the last link with a node that knows nothing else.
+/// How long the tree fallback lasts after the last link to a node that does not support range broadcast.
 const TREE_FOR: Duration = Duration::from_secs(60);
 
 impl<S: State> Broadcast<S> {
@@ -68,7 +72,7 @@ impl<S: State> Broadcast<S> {
         }
     }
 
-    /// Others tell news up to these members.
+    /// Records that `news` was forwarded. `to` lists each receiver together with the end of its range.
     pub(crate) fn hand_on(&mut self, news: &Part<S::Delta>, to: Vec<(NodeId, NodeId)>, now: Instant) {
         if !to.is_empty() {
             if self.handed_on.len() >= NEWS_MAX {
@@ -78,12 +82,13 @@ impl<S: State> Broadcast<S> {
         }
     }
 
-    /// What others were to tell a while ago they have told.
+    /// Discards forwarded updates that are older than `HANDED_ON_FOR`.
     pub(crate) fn on_round(&mut self, now: Instant) {
         self.handed_on.retain(|handed| now.since(handed.at) <= HANDED_ON_FOR);
     }
 
-    /// What a member was to tell others lately, and up to whom. It cannot be reached.
+    /// Reclaims the ranges recently assigned to `from`, which has become unreachable. Returns each update
+    /// together with the end of the range that still has to be covered.
     pub(crate) fn take_back(&mut self, from: &NodeId, now: Instant) -> Vec<(Part<S::Delta>, NodeId)> {
         let mut taken = Vec::new();
         for handed in self.handed_on.iter_mut().filter(|handed| now.since(handed.at) <= HANDED_ON_FOR) {
@@ -96,7 +101,7 @@ impl<S: State> Broadcast<S> {
         taken
     }
 
-    /// Somebody says that nodes tell along the tree for so many more seconds.
+    /// Extends the tree fallback after a peer has reported that it lasts for another `seconds` seconds.
     pub(crate) fn on_tree(&mut self, seconds: u8, now: Instant) {
         if seconds > 0 {
             let until = now + Duration::from_secs(u64::from(seconds)).min(TREE_FOR);
@@ -104,26 +109,27 @@ impl<S: State> Broadcast<S> {
         }
     }
 
-    /// There is a link with a node that knows nothing but the tree.
+    /// Restarts the tree fallback, because a linked peer does not support range broadcast.
     pub(crate) fn on_old_peer(&mut self, now: Instant) {
         self.tree_until = Some(now + TREE_FOR);
     }
 
-    /// For how many seconds all still tell along the tree.
+    /// Returns the remaining duration of the tree fallback, in seconds.
     pub(crate) fn tree_s(&self, now: Instant) -> u8 {
         let left = self.tree_until.map_or(Duration::ZERO, |until| until.since(now));
-        // Rounded down, or those who tell each other would never come to an end.
+        // Round down. Otherwise nodes that report this value to each other would extend it forever.
         (left.as_micros() / 1_000_000) as u8
     }
 }
 
-/// Most members that are told by one, where many are suspected. A guess: as many as a cluster of thousands needs while a
-/// tenth of it is gone.
+/// Maximum number of targets that `children` checks for suspicion, which bounds the extra fanout. It is sized
+/// for a cluster of thousands in which a tenth of the members have failed.
 const TOLD_MAX: usize = 16;
 
-/// To whom a member sends along the tree; nobody if it is not in it. A child that is suspected may pass on nothing, so its
-/// own children are told as well. Else those of a dead member would hear nothing until all know of the death, and not even
-/// that others suspect it.
+/// Returns the members to which `of` forwards along the tree, or an empty list if `of` is not in the tree.
+///
+/// A suspected child may not forward anything, so its own children are included too. Otherwise the subtree of
+/// a failed member would receive nothing, not even the suspicion, until the member is declared down.
 pub(crate) fn children(of: &NodeId, members: &Members, tree: Tree) -> Vec<NodeId> {
     let Some(position) = members.tree_position(of) else { return Vec::new() };
     let count = members.tree_count();
@@ -141,7 +147,7 @@ pub(crate) fn children(of: &NodeId, members: &Members, tree: Tree) -> Vec<NodeId
     told.into_iter().filter_map(|at| members.tree_at(at)).map(|member| member.id.clone()).collect()
 }
 
-/// Does one of the two send to the other along the tree?
+/// Returns `true` if either member forwards to the other along the tree.
 pub(crate) fn are_neighbours(a: &NodeId, b: &NodeId, members: &Members, tree: Tree) -> bool {
     let (Some(a), Some(b)) = (members.tree_position(a), members.tree_position(b)) else { return false };
     let count = members.tree_count();

@@ -1,21 +1,20 @@
-//! Who is next to whom in the overlay of `plumtree`: a union of a few circles,
-//! each of which holds all members in a pseudo-random order of its own (an
-//! H-graph; Law and Siu, "Distributed Construction of Random Expander
-//! Networks", 2003). The order follows from the names alone, so equal member
-//! lists make the same graph on every node, nobody negotiates, and a hole
-//! closes by itself. What links are for is not known here.
+//! The overlay graph on which Plumtree runs.
+//!
+//! The graph is the union of a few cycles, each of which contains all members in a different pseudo-random
+//! order (an H-graph; Law and Siu, "Distributed Construction of Random Expander Networks", 2003). The order
+//! depends only on member names. Nodes with equal member lists therefore compute the same graph without
+//! negotiation, and a cycle closes automatically when a member is removed.
 
 use crate::hash;
 use crate::id::NodeId;
 use alloc::vec::Vec;
 use core::array;
 
-/// How many circles: a member has at most twice as many neighbours. Six, where
-/// Plumtree's paper has five (§4.1). A guess: with one circle less, too few
-/// ways are left when half of the members fail at once.
+/// Number of cycles. Each gives a member up to two neighbours, for a total of six; the Plumtree paper uses
+/// five (§4.1). Two cycles would leave too few paths if half of the members failed simultaneously.
 pub const CIRCLES: usize = 3;
 
-/// One member's place in the overlay: its neighbours, and no one else's.
+/// The neighbours of one member in the overlay.
 #[derive(Debug, Clone)]
 pub struct Overlay {
     own: NodeId,
@@ -25,16 +24,16 @@ pub struct Overlay {
 #[derive(Debug, Clone)]
 struct Circle {
     own: u64,
-    /// The members after and before this one, going round.
+    /// The successor and the predecessor of this member on the cycle.
     ends: Option<[Place; 2]>,
 }
 
-/// Where a member is, going round from this one: past the top of the circle or
-/// not, then by key, then by name, so that the order is total.
+/// A sort key for a member's position on a cycle, starting from the local member: whether the position has
+/// wrapped around, then the hash key, then the name as a tie-breaker.
 type Place = (bool, u64, NodeId);
 
 impl Overlay {
-    /// The place of `own` among these members.
+    /// Computes the neighbours of `own` among `members`.
     pub fn new<'a>(own: &NodeId, members: impl Iterator<Item = &'a NodeId>) -> Self {
         let keys = keys(own);
         let circles = keys.map(|own| Circle { own, ends: None });
@@ -43,7 +42,7 @@ impl Overlay {
         overlay
     }
 
-    /// A member is there. Adding one twice changes nothing.
+    /// Adds a member. Adding it again has no effect.
     pub fn add(&mut self, id: &NodeId) {
         if *id == self.own {
             return;
@@ -53,13 +52,15 @@ impl Overlay {
         }
     }
 
-    /// Is that member next to this one? If one that is goes, whoever follows
-    /// it has to be looked for among all members; any other changes nothing.
+    /// Returns `true` if `id` is a neighbour.
+    ///
+    /// The overlay must be rebuilt from the full member list when a neighbour is removed. Removing any other
+    /// member has no effect on it.
     pub fn is_neighbour(&self, id: &NodeId) -> bool {
         self.places().any(|(_, _, neighbour)| neighbour == id)
     }
 
-    /// Everyone next to this member, by name.
+    /// Returns the neighbours, sorted by name.
     pub fn neighbours(&self) -> Vec<NodeId> {
         let mut ids: Vec<NodeId> = self.places().map(|(_, _, id)| id.clone()).collect();
         crate::sort::sort(&mut ids);
@@ -94,7 +95,7 @@ impl Circle {
     }
 }
 
-/// A member's keys, one for each circle.
+/// Returns a member's hash key on each cycle.
 fn keys(id: &NodeId) -> [u64; CIRCLES] {
     let name = hash::part(id.as_str(), &[]);
     array::from_fn(|circle| hash::chain(name, circle as u64))
@@ -114,7 +115,7 @@ mod tests {
         names.iter().map(|own| (own.clone(), Overlay::new(own, names.iter()).neighbours())).collect()
     }
 
-    /// How many members are reached within how many steps.
+    /// Returns the number of members reachable from `start`, and the number of hops to the furthest one.
     fn reach(graph: &BTreeMap<NodeId, Vec<NodeId>>, start: &NodeId) -> (usize, u32) {
         let mut seen = BTreeSet::from([start]);
         let mut edge = alloc::vec![start];

@@ -1,9 +1,11 @@
-//! Plumtree: every node pushes to its neighbours in the overlay at once, and a
-//! link on which something known came is pruned; what remains is a spanning
-//! tree. On the pruned links news is announced a little later, and whoever
-//! lacks what was announced to it asks for it, which grafts the link back into
-//! the tree. (Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees", 2007,
-//! §3.) It says who is to be told or asked what; it sends nothing.
+//! Plumtree (Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees", 2007, §3).
+//!
+//! Each node pushes new writes to its eager neighbours in the overlay. A link that delivers a duplicate is
+//! pruned and becomes lazy, so the eager links converge to a spanning tree. Lazy links carry only delayed
+//! announcements of write IDs. If an announced write does not arrive in time, the node requests it, which
+//! grafts that link back into the tree.
+//!
+//! This module decides which messages are due. The engine sends them.
 
 use super::overlay::Overlay;
 use super::recent::RecentWrites;
@@ -15,66 +17,63 @@ use crate::time::{Duration, Instant};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// How long news waits before it is announced. A guess: what is new within a
-/// tenth of a second is announced together, so that any number of writes costs
-/// ten announcements a second on a link, and mostly fewer, because what a
-/// neighbour announces meanwhile it need not be told.
+/// How long announcements are batched before they are sent.
+///
+/// This limits each link to ten announcements per second at any write rate. There are usually fewer, because
+/// writes that the neighbour announces in the meantime are removed from the batch.
 pub const ANNOUNCE_AFTER: Duration = Duration::from_millis(100);
 
-/// How long what was announced may still come by the tree before it is asked
-/// for, at least. A guess: with [`ANNOUNCE_AFTER`] it is longer than the
-/// deepest tree of ten thousand nodes takes at 10 ms a hop. Where the tree
-/// turns out to be slower, the timeout follows it, up to one interval: then
-/// the next repair would bring it anyway.
+/// Minimum time to wait for an announced write to arrive through the tree before requesting it.
+///
+/// Together with [`ANNOUNCE_AFTER`], it is meant to cover the deepest tree of ten thousand nodes at 10 ms per
+/// hop. If the tree is slower, the timeout adapts, up to one gossip interval. After that, anti-entropy repair
+/// would deliver the write anyway.
 pub const GRAFT_AFTER: Duration = Duration::from_millis(150);
 
-/// How long to wait before the next one that announced it is asked: a round
-/// trip (the paper's second, shorter timeout; §3.6). A guess.
+/// How long to wait after a graft before requesting the write from the next peer that announced it. It allows
+/// for one round trip (the paper's second, shorter timeout; §3.6).
 pub const GRAFT_AGAIN: Duration = Duration::from_millis(100);
 
-/// Most announcements of things not seen yet that are remembered. Beyond it
-/// the oldest is dropped, and states are compared with whoever made it. A guess.
+/// Maximum number of stored announcements of missing writes. On overflow, the oldest is dropped and the node
+/// runs anti-entropy repair with its sender.
 pub const ANNOUNCED_MAX: usize = 256;
 
-/// Most news that is kept for those who ask for it. A guess: more than is new
-/// between an announcement and the answer to it.
+/// Maximum number of recent updates that are cached to serve graft requests. It should exceed the number of
+/// updates between an announcement and the resulting request.
 const NEWS_KEPT_MAX: usize = 1_024;
 
-/// Most members that are passed over at one time because they could not be
-/// reached. A guess: with four fifths of a cluster gone, a node meets about
-/// thirty of those before each of its neighbours is one that answers.
+/// Maximum number of members that are excluded from the overlay as unreachable. If four fifths of a cluster
+/// have failed, a node excludes about thirty members before all of its neighbours are reachable.
 const UNREACHABLE_MAX: usize = 256;
 
-/// After so many rounds those who could not be reached get another chance. A
-/// guess: longer than most suspicions take to be decided.
+/// Number of rounds between retries of unreachable members. Most suspicions are resolved within this time.
 const UNREACHABLE_ROUNDS: u64 = 16;
 
-/// What an engine keeps for Plumtree.
+/// The Plumtree state of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct Plumtree<S: State> {
-    /// None while another strategy is in force.
+    /// `None` unless the strategy is Plumtree.
     overlay: Option<Overlay>,
-    /// Members that should be neighbours and could not be reached: whoever
-    /// comes after them in a circle is the neighbour for now.
+    /// Members that are excluded from the overlay because they were unreachable. The next member on each
+    /// cycle replaces them.
     unreachable: Set<NodeId>,
-    /// Neighbours on whose links news is only announced.
+    /// Neighbours that receive only announcements.
     lazy: Set<NodeId>,
-    /// What is still to be announced, to whom, and when.
+    /// Pending announcements for each neighbour. They are sent at `announce_at`.
     untold: Map<NodeId, Vec<WriteId>>,
     announce_at: Option<Instant>,
-    /// The latest news, for those who ask for what was announced to them.
+    /// Recent updates and their arrival times, cached to serve graft requests.
     news: VecDeque<(Instant, Part<S::Delta>)>,
-    /// What was announced and not heard of then, oldest first.
+    /// Announcements of writes that had not arrived yet, oldest first.
     announced: VecDeque<Announced>,
     graft_at: Option<Instant>,
-    /// When what was asked for last had been announced, and by whom.
+    /// The time and the sender of the announcement that caused the most recent graft.
     grafted: Option<(Instant, NodeId)>,
     lateness: Lateness,
 }
 
-/// How far the tree is behind the announcements, estimated as TCP estimates
-/// its round trips (RFC 6298, §2): a graft too early makes a detour a part of
-/// the tree.
+/// Estimates the delay between an announcement and delivery through the tree, in the way that TCP estimates
+/// round-trip times (RFC 6298, §2). Grafting too early would add a slower path to the tree.
 #[derive(Debug, Clone, Default)]
 struct Lateness {
     mean_us: u64,
@@ -92,7 +91,7 @@ impl Lateness {
         self.mean_us = (self.mean_us * 7 + late) / 8;
     }
 
-    /// How long to wait for the tree.
+    /// Returns the graft timeout: the estimated delay, capped at `most` but never less than `GRAFT_AFTER`.
     fn patience(&self, most: Duration) -> Duration {
         let expected = Duration::from_micros(self.mean_us + 4 * self.spread_us);
         expected.min(most).max(GRAFT_AFTER)
@@ -124,14 +123,14 @@ impl<S: State> Default for Plumtree<S> {
 }
 
 impl<S: State> Plumtree<S> {
-    /// A node's place among the members; all links are eager.
+    /// Creates the state for `own`. All links start as eager.
     pub(crate) fn new(own: &NodeId, members: &Members) -> Self {
         let mut plumtree = Self::default();
         plumtree.rebuild(own, members);
         plumtree
     }
 
-    /// Is Plumtree in force?
+    /// Returns `true` if Plumtree is the active strategy.
     pub(crate) fn is_on(&self) -> bool {
         self.overlay.is_some()
     }
@@ -144,29 +143,29 @@ impl<S: State> Plumtree<S> {
         self.overlay.as_ref().is_some_and(|overlay| overlay.is_neighbour(id))
     }
 
-    /// Is the link to a neighbour in the tree?
+    /// Returns `true` if `id` is a neighbour whose link is part of the tree.
     pub(crate) fn is_eager(&self, id: &NodeId) -> bool {
         self.is_neighbour(id) && !self.lazy.contains(id)
     }
 
-    /// A new link is in the tree until it turns out that it need not be (§3.6).
+    /// Resets the link to `id`, because a new link is eager until it is pruned (§3.6).
     pub(crate) fn on_link_down(&mut self, id: &NodeId) {
         self.lazy.remove(id);
     }
 
-    /// What was announced and has come need not be remembered.
+    /// Discards announcements whose writes have all arrived.
     fn forget_announced(&mut self, recent: &RecentWrites) {
         self.announced.retain(|announced| !recent.contains(&announced.writes));
     }
 
-    /// A neighbour has these: it need not be told of them.
+    /// Cancels pending announcements of `writes` to the neighbour `by`, which already has them.
     pub(crate) fn on_told(&mut self, by: &NodeId, writes: &[WriteId]) {
         if let Some(untold) = self.untold.get_mut(by) {
             untold.retain(|write| !writes.contains(write));
         }
     }
 
-    /// Puts the overlay together anew, from whoever can be reached.
+    /// Rebuilds the overlay from the reachable members.
     fn rebuild(&mut self, own: &NodeId, members: &Members) {
         let reachable = members.iter().filter(|member| member.is_in_tree()).map(|member| &member.id);
         let reachable = reachable.filter(|id| !self.unreachable.contains(*id));
@@ -175,12 +174,12 @@ impl<S: State> Plumtree<S> {
         self.overlay = Some(overlay);
     }
 
-    /// When something of this is due.
+    /// Returns the time at which the next announcement or graft is due.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.announce_at.into_iter().chain(self.graft_at).min()
     }
 
-    /// A member came into the overlay, or went.
+    /// Adds `id` to the overlay if `takes_part` is `true`, and removes it otherwise.
     pub(crate) fn on_member(&mut self, own: &NodeId, members: &Members, id: &NodeId, takes_part: bool) {
         let Some(overlay) = &mut self.overlay else { return };
         self.unreachable.remove(id);
@@ -196,10 +195,11 @@ impl<S: State> Plumtree<S> {
         self.announced.retain(|announced| announced.by != *id);
     }
 
-    /// A neighbour cannot be reached: whoever comes after it takes its place at
-    /// once. Those who are neighbours now and were not. (As HyParView replaces a
-    /// failed neighbour; Leitão, Pereira and Rodrigues, 2007, §4.3.) None if this
-    /// changes nothing.
+    /// Replaces an unreachable neighbour with the next member on each cycle, in the way that HyParView
+    /// replaces a failed neighbour (Leitão, Pereira and Rodrigues, 2007, §4.3).
+    ///
+    /// Returns the newly added neighbours, or `None` if `id` is not a neighbour or too many members are
+    /// already excluded.
     pub(crate) fn pass_over(&mut self, own: &NodeId, members: &Members, id: &NodeId) -> Option<Vec<NodeId>> {
         if !self.is_neighbour(id) || self.unreachable.len() >= UNREACHABLE_MAX {
             return None;
@@ -212,7 +212,8 @@ impl<S: State> Plumtree<S> {
         Some(now)
     }
 
-    /// There is a link to someone who may have been passed over.
+    /// Readmits `id` to the overlay if it was excluded as unreachable. Called when a link to it is
+    /// established.
     pub(crate) fn on_reached(&mut self, own: &NodeId, members: &Members, id: &NodeId) {
         if self.unreachable.contains(id)
             && let Some(member) = members.member(id)
@@ -221,7 +222,7 @@ impl<S: State> Plumtree<S> {
         }
     }
 
-    /// Gives those who were passed over another chance, now and then.
+    /// Readmits all unreachable members every `UNREACHABLE_ROUNDS` rounds.
     pub(crate) fn on_round(&mut self, own: &NodeId, members: &Members, round: u64) {
         if round.is_multiple_of(UNREACHABLE_ROUNDS) && !self.unreachable.is_empty() {
             self.unreachable.clear();
@@ -229,14 +230,14 @@ impl<S: State> Plumtree<S> {
         }
     }
 
-    /// The neighbours whose links are in the tree, but not whoever brought the news.
+    /// Returns the eager neighbours, excluding the sender `from`.
     pub(crate) fn eager_neighbours(&self, from: Option<&NodeId>) -> Vec<NodeId> {
         let mut neighbours = self.neighbours();
         neighbours.retain(|id| Some(id) != from && self.is_eager(id));
         neighbours
     }
 
-    /// Announces news, a little later, on the links that are not in the tree.
+    /// Caches an update and schedules its announcement to all lazy neighbours except `from`.
     pub(crate) fn on_news(&mut self, news: &Part<S::Delta>, from: Option<&NodeId>, now: Instant) {
         self.news.push_back((now, news.clone()));
         if self.news.len() > NEWS_KEPT_MAX {
@@ -250,8 +251,8 @@ impl<S: State> Plumtree<S> {
         }
     }
 
-    /// A rumor came that was news, or that was not. The link on which it comes
-    /// first belongs to the tree; one on which it is known does not.
+    /// Updates the tree after a rumor has arrived. The link becomes eager if the rumor was new, and lazy if
+    /// it was a duplicate.
     pub(crate) fn on_rumor(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
         self.note_lateness(from, is_new, recent, now);
         if is_new {
@@ -261,7 +262,7 @@ impl<S: State> Plumtree<S> {
         }
     }
 
-    /// The tree brought what had been announced before, or asked for already.
+    /// Samples the tree's delay if the rumor delivers a write that was previously announced or grafted.
     fn note_lateness(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
         let announced_at = if is_new {
             let came = self.announced.iter().find(|announced| recent.contains(&announced.writes));
@@ -274,16 +275,18 @@ impl<S: State> Plumtree<S> {
         self.forget_announced(recent);
     }
 
-    /// The other end of the link says that it is not in the tree.
+    /// Makes the link to `from` lazy.
     pub(crate) fn on_prune(&mut self, from: &NodeId) {
         if self.is_neighbour(from) {
             self.lazy.insert(from.clone());
         }
     }
 
-    /// Writes were announced that have not come: the tree may still bring them,
-    /// and has up to `patience_max`. Where there are too many, with whom states are
-    /// to be compared.
+    /// Records an announcement of missing writes and starts the graft timer, which is capped at
+    /// `patience_max`.
+    ///
+    /// If the queue is full, drops the oldest announcement and returns its sender. The caller must then run
+    /// anti-entropy repair with that peer.
     pub(crate) fn on_announce(
         &mut self,
         from: &NodeId,
@@ -299,9 +302,10 @@ impl<S: State> Plumtree<S> {
         dropped.map(|dropped| dropped.by)
     }
 
-    /// A peer lacks what it was told of: its link is in the tree from now on. The
-    /// news to send it, and whether that is all it asked for: what is not at hand
-    /// any more a repair must bring.
+    /// Handles a graft request, which makes the link to `from` eager.
+    ///
+    /// Returns the cached updates that contain the requested writes, and whether they cover the whole
+    /// request. Writes that are no longer cached must be delivered by anti-entropy repair.
     pub(crate) fn on_graft(
         &mut self,
         from: &NodeId,
@@ -321,7 +325,7 @@ impl<S: State> Plumtree<S> {
         (asked, is_all)
     }
 
-    /// What is to be announced by now, and to whom.
+    /// Removes and returns the announcements that are due, grouped by neighbour.
     pub(crate) fn due_announcements(&mut self, now: Instant) -> Vec<(NodeId, Vec<WriteId>)> {
         if self.announce_at.take_if(|at| now >= *at).is_none() {
             return Vec::new();
@@ -330,8 +334,10 @@ impl<S: State> Plumtree<S> {
         untold.filter(|(_, writes)| !writes.is_empty()).collect()
     }
 
-    /// What did not come in time, and who was first to announce it: it is asked now.
-    /// The others who did have their turn if that does not help.
+    /// If the oldest announcement has timed out, returns its sender and the missing writes to request from
+    /// it.
+    ///
+    /// Other peers that announced missing writes are tried in turn, at intervals of `GRAFT_AGAIN`.
     pub(crate) fn due_graft(
         &mut self,
         recent: &RecentWrites,

@@ -1,42 +1,67 @@
-//! Whom a member tells, where each message says up to which member its receiver has to tell others. All know the member
-//! list, which is read as a ring. Whoever has to tell a range of it gives each member there with whom it has a link the part
-//! up to the next such member, and the first one always its part. So the parts never overlap: each member is told once,
-//! and with the links of [`distances`] after at most ⌈log_k n⌉ messages in a row. (El-Ansary, Alima, Brand and Haridi,
-//! "Efficient Broadcast in Structured P2P Networks", 2003, do so along Chord's fingers.)
+//! Range broadcast, which the hybrid strategy uses to deliver a write to each member once.
 //!
-//! Limits are names and not positions, so lists that differ hardly matter.
+//! Every node treats the sorted member list as a ring. Each message carries the exclusive end of a ring
+//! range, and its receiver is responsible for all members between itself and that end. The writer is
+//! responsible for the whole ring.
+//!
+//! A node covers its range by splitting it at the members to which it has links, and sending each of them the
+//! subrange up to the next one. The first subrange always goes to the node's successor, even if that link
+//! must be dialled first. Subranges do not overlap, so no member receives a duplicate. With finger links at
+//! the offsets given by [`distances`], a broadcast takes at most ⌈log_k n⌉ hops. (El-Ansary, Alima, Brand and
+//! Haridi, "Efficient Broadcast in Structured P2P Networks", 2003, apply this scheme to Chord's fingers.)
+//!
+//! # Example
+//!
+//! With 25 members and k = 10, each node has links at offsets 1 to 9, 10 and 20. Node 0 writes:
+//!
+//! ```text
+//! hop  sender  receiver  range end  receiver forwards to
+//! 1    0       1 to 9    2 to 10    (none)
+//! 1    0       10        20         11 to 19
+//! 1    0       20        0          21 to 24
+//! 2    10      11 to 19  12 to 20   (none)
+//! 2    20      21 to 24  22 to 0    (none)
+//! ```
+//!
+//! The broadcast takes 24 messages and two hops. If node 0 had no link to node 10, it would send node 9 the
+//! range end 20, and node 9 would cover nodes 10 to 19.
+//!
+//! A range end is a member name, not a position. It therefore denotes the same point on the ring even if the
+//! sender and the receiver have slightly different member lists.
 
 use crate::id::NodeId;
 use crate::membership::Members;
 use alloc::vec::Vec;
 
-/// The k above: with ten a thousand members are told in three hops, for 27 links each.
+/// The base k of the finger offsets. With 10, a broadcast reaches a thousand members in three hops, and each
+/// node keeps 27 links.
 const PARTS: u32 = 10;
 
-/// The same for a member that has room for so many links: two hops, for 62 links each.
+/// The base for a node that can keep at least `MANY_LINKS` finger links. With 32, a broadcast reaches a
+/// thousand members in two hops, and each node keeps 62 links.
 const MANY_PARTS: u32 = 32;
 const MANY_LINKS: u32 = 128;
 
-/// Most members in a row that are told and cannot tell others. A guess: as many as a cluster of thousands needs while a
-/// tenth of it is gone.
+/// Maximum number of consecutive members that are skipped in search of one that can forward. It is sized for
+/// a cluster of thousands in which a tenth of the members have failed.
 const RECEIVERS_MAX: u32 = 16;
 
-/// Members by name, where the first comes after the last.
+/// Members sorted by name, wrapping around from the last to the first.
 pub(crate) trait Ring {
-    /// How many there are.
+    /// Returns the number of members.
     fn count(&self) -> u32;
-    /// Who stands at a position.
+    /// Returns the member at `position`.
     fn at(&self, position: u32) -> Option<&NodeId>;
-    /// How many have a name that sorts before this one, and is this one among them?
+    /// Returns the number of members that sort before `id`, and whether `id` is a member.
     fn place(&self, id: &NodeId) -> (u32, bool);
 
-    /// Where a member stands, if it is among them.
+    /// Returns the position of `id`, if it is a member.
     fn position(&self, id: &NodeId) -> Option<u32> {
         let (before, is_there) = self.place(id);
         is_there.then_some(before)
     }
 
-    /// How far a member is behind another one, if both are among them.
+    /// Returns the clockwise offset from `from` to `to`, if both are members.
     fn distance(&self, from: &NodeId, to: &NodeId) -> Option<u32> {
         Some((self.position(to)? + self.count() - self.position(from)?) % self.count())
     }
@@ -73,7 +98,8 @@ impl Ring for Vec<NodeId> {
     }
 }
 
-/// How far behind a member those are with whom it keeps links, if there are so many members and it has room for `most`.
+/// Returns the finger offsets for a ring of `count` members: 1 to k − 1 times each power of k, thinned to at
+/// most `most` offsets.
 pub(crate) fn distances(count: u32, most: u32) -> Vec<u32> {
     let parts = if most < MANY_LINKS { PARTS } else { MANY_PARTS };
     let mut distances = Vec::new();
@@ -86,7 +112,8 @@ pub(crate) fn distances(count: u32, most: u32) -> Vec<u32> {
     distances
 }
 
-/// Leaves `most` of these distances, the first one among them, spread over the whole way.
+/// Reduces the sorted `distances` to at most `most` offsets, spread evenly over `0..far`. Keeps the first
+/// one.
 fn thin(distances: &mut Vec<u32>, far: u32, most: u32) {
     if distances.len() as u32 <= most {
         return;
@@ -98,8 +125,12 @@ fn thin(distances: &mut Vec<u32>, far: u32, most: u32) {
     *distances = left;
 }
 
-/// Who tells a member that stands so far behind the writer, if all have the links that they keep: how far behind the writer
-/// that one stands.
+/// Returns the ring offset of the parent of the node at offset `distance` in a range broadcast. Both offsets
+/// are relative to the writer.
+///
+/// Assumes that all nodes have their base-10 finger links. The result is `distance` with its lowest non-zero
+/// digit cleared, so the parent of 23 is 20 and the parent of 20 is 0.
+#[doc(alias = "parent offset")]
 pub fn sender(distance: u32) -> u32 {
     let mut step = 1;
     while distance / step > 0 && (distance / step).is_multiple_of(PARTS) {
@@ -108,24 +139,28 @@ pub fn sender(distance: u32) -> u32 {
     distance - distance / step % PARTS * step
 }
 
-/// How far from where it should be a member may be to whom there is a link already: an eighth of the distance. A guess: else
-/// each that comes or goes would move nearly all links of all others.
+/// An existing link serves as a finger if it is within 1/`LEEWAY` of the ideal offset. Without this
+/// tolerance, each membership change would move almost every link in the cluster.
 const LEEWAY: u32 = 8;
 
-/// With whom a member keeps links, if it has these: with whoever is at these distances behind it, or near enough.
+/// Returns the members to which `of` should keep finger links. For each offset, this is the nearest member of
+/// `linked` if it is within the tolerance, and otherwise the member at the exact offset.
 pub(crate) fn kept(of: &NodeId, ring: &dyn Ring, linked: &[NodeId], distances: &[u32]) -> Vec<NodeId> {
     choose(of, ring, linked, distances, |wanted, nearest| {
         nearest.filter(|distance| distance.abs_diff(wanted) <= wanted / LEEWAY).or(Some(wanted))
     })
 }
 
-/// Along which of its links a member tells others: for each of these distances the nearest. They are the same for every write
-/// and every range. So writes that wait for the limiter share messages, and have the same limit there.
+/// Returns the members of `linked` to which `of` forwards: the nearest one to each finger offset.
+///
+/// The choice does not depend on the write or the range. Writes that wait for the rate limiter therefore have
+/// the same targets and range ends, and can share messages.
 pub(crate) fn used(of: &NodeId, ring: &dyn Ring, linked: &[NodeId], distances: &[u32]) -> Vec<NodeId> {
     choose(of, ring, linked, distances, |_, nearest| nearest)
 }
 
-/// The member at the distance that `pick` makes of each wanted one and the nearest at which there is a link.
+/// Returns one member for each offset in `distances`. `pick` chooses its offset from the ideal offset and
+/// that of the nearest existing link.
 fn choose(
     of: &NodeId,
     ring: &dyn Ring,
@@ -141,33 +176,40 @@ fn choose(
     chosen.filter_map(|distance| ring.at((at + distance) % ring.count())).cloned().collect()
 }
 
-/// May a member keep a link with this one?
+/// Returns `true` if `with` is within the tolerance of one of the finger offsets of `by`.
 pub(crate) fn is_kept(by: &NodeId, with: &NodeId, ring: &dyn Ring, distances: &[u32]) -> bool {
     let is_near =
         |distance: u32| distances.iter().any(|wanted| distance.abs_diff(*wanted) <= wanted / LEEWAY);
     ring.distance(by, with).is_some_and(is_near)
 }
 
-/// Is it this one's turn to make a link that both may want? Two that dial each other at once end with one link as well, and
-/// have greeted twice.
+/// Returns `true` if `by` should dial `to`.
+///
+/// If each is a finger of the other, the node with the smaller offset dials, and names break ties.
+/// Simultaneous dials would also result in one link, but would waste a handshake.
 pub(crate) fn dials(by: &NodeId, to: &NodeId, ring: &dyn Ring, distances: &[u32]) -> bool {
     let ways = ring.distance(by, to).zip(ring.distance(to, by));
     ways.is_none_or(|(there, back)| !distances.contains(&back) || (there, by) < (back, to))
 }
 
-/// What a member can do for others.
+/// The role of a member in one broadcast.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It is told, and tells others.
+    /// Receives the message and forwards it within a range.
     Forwards,
-    /// It is told, and may tell nobody: it may be gone, or does not know how.
+    /// Receives the message but is given an empty range, for example because it is suspected or does not
+    /// support range broadcast.
     Receives,
-    /// It knows.
+    /// Already has the message.
     Informed,
 }
 
-/// Whom to tell of those behind `after` and up to `until`, which is not among them, and up to where each of them tells
-/// others: at most `most` that do.
+/// Splits the ring range between `after` and `until`, both exclusive. If they are equal, the range contains
+/// all other members.
+///
+/// Returns each target together with the end of its subrange. At most `most` targets are forwarders. In
+/// addition, members at the start of the range that cannot forward are addressed directly, with empty
+/// subranges.
 pub(crate) fn divide(
     after: &NodeId,
     until: &NodeId,
@@ -211,7 +253,8 @@ pub(crate) fn divide(
     told
 }
 
-/// Which of two limits for a member lies further on from it.
+/// Returns the range end, `a` or `b`, that is further clockwise from `of`. An end equal to `of` is a full
+/// turn.
 pub(crate) fn further(of: &NodeId, a: NodeId, b: &NodeId) -> NodeId {
     let way = |limit: &NodeId| limit <= of;
     if (way(&a), &a) < (way(b), b) { b.clone() } else { a }
@@ -234,8 +277,11 @@ mod tests {
         of.map(|at| Member::new(name(at), Generation(1), Status::Alive, address.clone())).collect()
     }
 
-    /// After how many messages in a row each has it that `origin` tells, and how many messages there were. Everybody has the
-    /// links that its own list wants; the gone receive nothing, and whoever finds that out takes over.
+    /// Simulates a broadcast from `origin`. Returns the hop count of each member reached, and the total
+    /// number of messages.
+    ///
+    /// Each node has the finger links for its own member list. If a target has failed, the sender covers its
+    /// range.
     fn tell(
         origin: u32,
         lists: &BTreeMap<NodeId, &Members>,
@@ -277,7 +323,7 @@ mod tests {
         }
     }
 
-    /// Half the members know of some that joined, or of some that died, and half do not yet.
+    /// Half of the members have learned of some joins or failures, and the other half have not.
     #[test]
     fn lists_that_differ_cost_few_members_the_news_and_few_messages() {
         let count = 1_000;

@@ -1,10 +1,12 @@
-//! Which writes this node has heard of lately, and those that only a repair
-//! brought. Their rumors may still come and go on; where none does, those
-//! further on lack them too, and are told which they are.
+//! Tracks recently received writes and detects lost rumors.
 //!
-//! A rumor that has still not come a round later was lost. Whatever swallowed it (a frozen member, a link that works one
-//! way) may swallow the next one too. So for a while the node and its peers announce every write to a few others, as
-//! GossipSub always does.
+//! If anti-entropy repair delivers a write before its rumor, the rumor may still arrive and be forwarded as
+//! usual. If it does not, downstream nodes are probably missing the write too, so this node announces the
+//! write's ID to its peers.
+//!
+//! A rumor that has not arrived one round later is considered lost. The cause, such as a frozen member or a
+//! one-way link, may also drop later rumors. The node and its peers therefore announce every write to a few
+//! other members for a limited time, as GossipSub does permanently.
 
 use super::plumtree::ANNOUNCE_AFTER;
 use crate::state::WriteId;
@@ -12,28 +14,29 @@ use crate::time::{Duration, Instant};
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
-/// Most writes that are remembered. A guess: what a busy cluster writes within
-/// some seconds.
+/// Maximum number of write IDs to remember, which covers a few seconds in a busy cluster.
 const RECENT_MAX: usize = 16_384;
 
-/// Most writes that are told of by name after a repair. A guess: with more, to compare states costs less.
+/// Maximum number of writes in one announcement. For more writes, anti-entropy repair is cheaper.
 const NAMED_MAX: usize = 64;
 
-/// For how long all writes are announced after a rumor was lost. A guess: until a frozen member is known to be down.
+/// How long all writes are announced after a rumor was lost. It allows time for a frozen member to be
+/// declared down.
 const ANNOUNCE_ALL_FOR: Duration = Duration::from_secs(10);
 
-/// The writes of late.
+/// The IDs of recently received writes, and the announcements pending for them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RecentWrites {
     writes: BTreeSet<WriteId>,
-    /// The same, oldest first.
+    /// The contents of `writes`, oldest first.
     order: VecDeque<WriteId>,
-    /// What repairs brought and no rumor has since; while rumors get lost, what they brought as well.
+    /// Writes to announce at `tell_at`: those delivered only by repair and, while rumors are being lost, all
+    /// new writes.
     unannounced: Vec<WriteId>,
     tell_at: Option<Instant>,
-    /// A repaired write whose rumor is late, and since when.
+    /// A write whose rumor is still expected, and the time at which repair delivered it.
     late: Option<(WriteId, Instant)>,
-    /// When a rumor was last known to be lost, here or at a peer.
+    /// The last time that this node or a peer detected a lost rumor.
     lost_at: Option<Instant>,
 }
 
@@ -42,7 +45,7 @@ impl RecentWrites {
         writes.iter().all(|write| self.writes.contains(write))
     }
 
-    /// What of these was not heard of.
+    /// Returns the elements of `writes` that were not received recently.
     pub(crate) fn missing(&self, writes: &[WriteId]) -> Vec<WriteId> {
         writes.iter().filter(|write| !self.writes.contains(write)).copied().collect()
     }
@@ -60,14 +63,14 @@ impl RecentWrites {
         }
     }
 
-    /// A rumor came, or a write was made here.
+    /// Records writes that arrived in a rumor or were made locally, and cancels their announcement.
     pub(crate) fn on_rumor(&mut self, writes: &[WriteId]) {
         self.add(writes);
         self.unannounced.retain(|write| !writes.contains(write));
         self.late.take_if(|(write, _)| writes.contains(write));
     }
 
-    /// Was a rumor lost lately?
+    /// Returns `true` if a rumor was lost within the last `ANNOUNCE_ALL_FOR`.
     pub(crate) fn is_lossy(&self, now: Instant) -> bool {
         self.has_lost_within(ANNOUNCE_ALL_FOR, now)
     }
@@ -76,17 +79,18 @@ impl RecentWrites {
         self.lost_at.is_some_and(|at| now.since(at) < span)
     }
 
-    /// The rumor of a write that a repair has brought should follow.
+    /// Starts waiting for the rumor of a repaired write, unless another rumor is already awaited.
     pub(crate) fn expect_rumor(&mut self, write: WriteId, now: Instant) {
         self.late.get_or_insert((write, now));
     }
 
-    /// A peer has lost a rumor.
+    /// Records that a rumor was lost.
     pub(crate) fn on_loss(&mut self, now: Instant) {
         self.lost_at = Some(now);
     }
 
-    /// Is a rumor later than `patience`, and have the peers not heard of such a loss lately?
+    /// Returns `true` if a loss should be reported to peers: the awaited rumor is at least `patience` late,
+    /// and no loss was recorded recently.
     pub(crate) fn take_loss(&mut self, patience: Duration, now: Instant) -> bool {
         let is_lost = self.late.take_if(|(_, since)| now.since(*since) >= patience).is_some();
         let is_news = is_lost && !self.has_lost_within(ANNOUNCE_ALL_FOR / 2, now);
@@ -96,15 +100,16 @@ impl RecentWrites {
         is_news
     }
 
-    /// A repair has brought writes. False if they are too many to be named one by
-    /// one; most members have them then.
+    /// Records writes delivered by repair and schedules their announcement. Returns `false` if there are too
+    /// many to announce, in which case most members probably have them already.
     #[must_use]
     pub(crate) fn on_repaired(&mut self, writes: &[WriteId], now: Instant) -> bool {
         self.add(writes);
         self.announce(writes, now)
     }
 
-    /// Others are to be told of these writes soon. False if they are too many.
+    /// Schedules an announcement of `writes`. If more than `NAMED_MAX` writes would be pending, discards all
+    /// of them and returns `false`.
     pub(crate) fn announce(&mut self, writes: &[WriteId], now: Instant) -> bool {
         self.unannounced.extend(writes);
         self.tell_at.get_or_insert(now + ANNOUNCE_AFTER);
@@ -115,7 +120,7 @@ impl RecentWrites {
         are_few
     }
 
-    /// What others are to be told of now.
+    /// Removes and returns the writes whose announcement is due.
     pub(crate) fn due(&mut self, now: Instant) -> Vec<WriteId> {
         let is_due = self.tell_at.take_if(|at| now >= *at).is_some();
         if is_due { core::mem::take(&mut self.unannounced) } else { Vec::new() }

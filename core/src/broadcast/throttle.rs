@@ -1,79 +1,76 @@
-//! The topology throttle: how soon links, and whole member lists, follow members
-//! that come and go. At a bounded pace, because each that comes may move
-//! everyone's place in the tree. Who the neighbours are is decided elsewhere.
+//! The topology throttle, which limits the work caused by membership changes.
+//!
+//! A single join can shift every member's position in the tree. The throttle bounds how often a node dials
+//! new neighbours, sends its full member list and forwards member records. It does not choose the neighbours.
 
 use crate::id::NodeId;
 use crate::ordered::Set;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
-/// How often in a round a node may dial its neighbours because members came or
-/// went. Each that comes may move everyone's place in the tree: in a cluster
-/// that forms at once, a link to all who were children for a moment would be
-/// one to nearly everyone. A guess: the first is dialled at once, the others of
-/// a burst together.
+/// Maximum number of times per round that membership changes cause a node to dial its neighbours.
+///
+/// The first change dials immediately, and the rest of a burst is batched. Without a limit, a node in a
+/// rapidly forming cluster would dial every transient child, which is almost every member.
 const DIALS_A_ROUND: u64 = 2;
 
-/// How long a member list may be that is followed at once while it changes. On a
-/// longer one a node makes links for the tree only once in a while: after a round
-/// for each as many members. A guess: in a thousand that join at once, every change
-/// is news to everyone, and moves the tree. A link costs as much as fifty messages,
-/// and most that are made meanwhile are of no use a moment later.
+/// Number of members per round of dial delay. A smaller cluster has no delay beyond that of `DIALS_A_ROUND`.
+///
+/// When a thousand nodes join together, every change reaches every node and reshapes the tree. A new link
+/// costs as much as fifty messages, and most links made during that time would be obsolete almost
+/// immediately.
 const FOLLOWED_AT_ONCE: usize = 128;
 
-/// How often in that time a node compares its list with others' although it still
-/// changes. A guess: that takes a few bytes for each member, and a link a handshake.
+/// Number of times per dial delay (or per round, if that is longer) that a node may send its member list
+/// while the list is changing. A list costs only a few bytes per member, whereas a link costs a handshake.
 const COMPARISONS: u64 = 16;
 
-/// How often in that time, or in four rounds if that is shorter, a node passes on
-/// member records with which nothing else goes. A guess: the first of a burst goes
-/// at once, and those that come in the twentieth of a second after it share a
-/// message.
+/// Number of times per dial delay (or per four rounds, if that is shorter) that a node may send a message
+/// that contains only member records. The first record of a burst is sent immediately. At the default
+/// interval, later records are batched for up to 50 ms.
 const TELLINGS: u64 = 80;
 
-/// How large a share of the members joins in a round while a cluster forms. A guess.
+/// A cluster is considered to be forming if it grows by more than 1/`FORMING_SHARE` within a round.
 const FORMING_SHARE: usize = 8;
 
-/// What the pace depends on.
+/// The inputs that determine the throttle's delays.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
-    /// How long a round is.
+    /// The gossip interval.
     pub(crate) interval: Duration,
-    /// How many members are known.
+    /// The number of known members.
     pub(crate) members: usize,
 }
 
 impl Pace {
-    /// How long this node lets a long list change before it makes links for it.
+    /// Returns the dial delay: one round for every `FOLLOWED_AT_ONCE` members, rounded down.
     fn pause(self) -> Duration {
         self.interval * (self.members / FOLLOWED_AT_ONCE) as u64
     }
 
-    /// How long member records gather.
+    /// Returns the time for which member records are batched.
     fn telling(self) -> Duration {
         self.pause().min(self.interval * 4) / TELLINGS
     }
 }
 
-/// What the pace is kept by.
+/// The state of the topology throttle.
 #[derive(Debug, Clone)]
 pub(crate) struct Throttle {
-    /// Are there to be links to the neighbours?
+    /// Whether the neighbours need to be dialled.
     wanted: bool,
-    /// Peers with a link to whom only member records are owed that wait for more,
-    /// and when such records were last passed on.
+    /// Linked peers whose only pending data is a batch of member records. The previous batch was sent at
+    /// `told_at`.
     gathering: Set<NodeId>,
     told_at: Option<Instant>,
-    /// When the neighbours were last dialled because of that, and who were this
-    /// node's children then.
+    /// The last time that a membership change caused the neighbours to be dialled.
     dialed_at: Option<Instant>,
     children: Vec<NodeId>,
-    /// Peers that greeted and were not in the member list.
+    /// Peers that were not in the member list when they completed the handshake.
     newcomers: Set<NodeId>,
-    /// How many members were known when the last round began.
+    /// The number of known members at the start of the current round.
     known: usize,
-    /// When the member list changed last, and from when on it may be sent while
-    /// it does.
+    /// The last time that the member list changed. While it keeps changing, it is not sent before `list_due`.
     changed_at: Instant,
     list_due: Instant,
 }
@@ -93,27 +90,27 @@ impl Throttle {
         }
     }
 
-    /// The member list changed.
+    /// Records a change to the member list.
     pub(crate) fn on_change(&mut self, now: Instant) {
         self.changed_at = now;
     }
 
-    /// Has the member list not changed for a round?
+    /// Returns `true` if the member list has not changed for a full interval.
     pub(crate) fn is_quiet(&self, pace: Pace, now: Instant) -> bool {
         now.since(self.changed_at) >= pace.interval
     }
 
-    /// A round begins.
+    /// Records the cluster size at the start of a round.
     pub(crate) fn on_round(&mut self, pace: Pace) {
         self.known = pace.members;
     }
 
-    /// Do so many join that links made now would soon be of no use?
+    /// Returns `true` if the cluster is growing so fast that new links would soon be obsolete.
     pub(crate) fn is_forming(&self, pace: Pace) -> bool {
         pace.members > self.known + self.known / FORMING_SHARE
     }
 
-    /// There is a link to a peer; it was not in the member list if it is new.
+    /// Records a new link to `peer`. `is_new` means that the peer was not in the member list.
     pub(crate) fn on_link(&mut self, peer: &NodeId, is_new: bool) {
         self.wanted = true;
         if is_new {
@@ -121,20 +118,21 @@ impl Throttle {
         }
     }
 
-    /// Remembers only those newcomers for whom this is true.
+    /// Retains only the newly joined peers for which `keeps` returns `true`.
     pub(crate) fn retain_newcomers(&mut self, keeps: impl FnMut(&NodeId) -> bool) {
         self.newcomers.retain(keeps);
     }
 
-    /// There is no link to a peer that would be told of members.
+    /// Schedules a dial, because member records could not be sent to a peer that has no link.
     pub(crate) fn on_untold(&mut self) {
         self.wanted = true;
     }
 
-    /// Is the member list owed to a peer whose own differs? Always to one that
-    /// is new, and always when the list has not changed for a round. While it
-    /// changes, difference is the rule and the tree is at work on it: then a
-    /// long list goes out now and then.
+    /// Returns `true` if the full member list should be sent to `to`, whose list differs.
+    ///
+    /// The list is always sent to a newly joined peer, and whenever it has been stable for a round. While the
+    /// list is changing, differences are expected and the broadcast is resolving them, so it is sent only
+    /// periodically.
     pub(crate) fn owes_list(&mut self, to: &NodeId, pace: Pace, now: Instant) -> bool {
         let is_due = self.newcomers.remove(to) || self.is_quiet(pace, now) || now >= self.list_due;
         if is_due {
@@ -143,8 +141,10 @@ impl Throttle {
         is_due
     }
 
-    /// May member records go to a peer with which nothing else goes? If not, it is
-    /// named when it is time. All peers are told at the same moment.
+    /// Returns `true` if a message that contains only member records may be sent to `peer` now.
+    ///
+    /// Otherwise the peer is deferred until `take_gathered` returns it. Batches for all peers are sent at the
+    /// same time.
     pub(crate) fn may_tell(&mut self, peer: &NodeId, pace: Pace, now: Instant) -> bool {
         let is_due = self.told_at.is_none_or(|at| now == at || now >= at + pace.telling());
         if is_due {
@@ -155,39 +155,39 @@ impl Throttle {
         is_due
     }
 
-    /// When the records that gather may go out.
+    /// Returns the time at which the batched member records may be sent.
     pub(crate) fn tell_deadline(&self, pace: Pace) -> Option<Instant> {
         let told_at = self.told_at.filter(|_| !self.gathering.is_empty());
         told_at.map(|at| at + pace.telling())
     }
 
-    /// Who may be told by now of what has gathered.
+    /// Removes and returns the deferred peers if their batch is due.
     pub(crate) fn take_gathered(&mut self, pace: Pace, now: Instant) -> Set<NodeId> {
         let is_due = self.tell_deadline(pace).is_some_and(|at| now >= at);
         if is_due { core::mem::take(&mut self.gathering) } else { Set::new() }
     }
 
-    /// When to dial the neighbours, if links are wanted.
+    /// Returns the time at which to dial the neighbours, or `None` if no dial is pending.
     pub(crate) fn dial_deadline(&self, pace: Pace, now: Instant) -> Option<Instant> {
         self.wanted.then(|| self.next_dial(pace, now))
     }
 
-    /// When the neighbours may be dialled again while members come and go.
+    /// Returns the earliest time at which the neighbours may be dialled again.
     pub(crate) fn next_dial(&self, pace: Pace, now: Instant) -> Instant {
         let least = pace.interval / DIALS_A_ROUND;
         self.dialed_at.map_or(now, |at| at + pace.pause().max(least))
     }
 
-    /// The neighbours are dialled now, and these are this node's children.
+    /// Records that the neighbours are being dialled, together with the node's current children.
     pub(crate) fn on_dial(&mut self, children: Vec<NodeId>, now: Instant) {
-        // A round in which nothing had changed does not make the next change wait.
+        // A routine dial with no pending change must not delay the dial for the next change.
         if core::mem::take(&mut self.wanted) {
             self.dialed_at = Some(now);
         }
         self.children = children;
     }
 
-    /// This node's children when the neighbours were last dialled.
+    /// Returns the node's children at the time of the last dial.
     pub(crate) fn children(&self) -> &[NodeId] {
         &self.children
     }

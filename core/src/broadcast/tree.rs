@@ -1,17 +1,18 @@
-//! The k-ary tree of recursive gossip, as arithmetic over positions in the
-//! sorted list of active members. No tree is ever built: a node finds its own
-//! children in a handful of steps. (Riak Core, `riak_core_util:build_tree`.)
+//! The k-ary tree of recursive gossip (Riak Core, `riak_core_util:build_tree`).
+//!
+//! The tree is never materialised. A node computes its children from its position in the sorted list of
+//! active members.
 
 use crate::config::Tuning;
 use alloc::vec::Vec;
 
-/// The tree's shape. Every node must use the same one.
+/// The shape of the tree. All nodes must use the same shape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tree {
-    /// How many children a node has; 0 gives a tree without edges.
+    /// Number of children of each node. A value of 0 gives a tree without edges.
     pub arity: u32,
-    /// Do the leaves point back to the start of the list? Then every node
-    /// reaches every other: with arity 2 within ceil(log2 n) hops.
+    /// Whether the leaves wrap around to the start of the list. Every node can then reach every other node,
+    /// within ceil(log2 n) hops if the arity is 2.
     pub cycles: bool,
 }
 
@@ -22,9 +23,10 @@ impl From<Tuning> for Tree {
 }
 
 impl Tree {
-    /// Positions of the children of `position` among `count` members, in the
-    /// reference's order and with its repetitions (the last positions of a
-    /// cyclic tree may list themselves). Empty if there is no such position.
+    /// Returns the positions of the children of `position` in a list of `count` members, or an empty list if
+    /// `position` is out of range.
+    ///
+    /// The order and any duplicates match Riak Core. In a cyclic tree, a position can be its own child.
     pub fn children(self, position: u32, count: u32) -> Vec<u32> {
         if position >= count {
             return Vec::new();
@@ -36,7 +38,8 @@ impl Tree {
             .collect()
     }
 
-    /// The children to send to: without oneself and without repetition.
+    /// Returns the positions to which `position` sends: its children, sorted, without duplicates and without
+    /// `position` itself.
     pub fn targets(self, position: u32, count: u32) -> Vec<u32> {
         let mut targets = self.children(position, count);
         targets.retain(|&child| child != position);
@@ -45,17 +48,15 @@ impl Tree {
         targets
     }
 
-    /// Everyone who has `position` as a target: the other ends of the links
-    /// on which it is sent to.
+    /// Returns the positions that send to `position`. This is the inverse of [`targets`](Self::targets).
     pub fn parents(self, position: u32, count: u32) -> Vec<u32> {
         let (position, count64, arity) = (u64::from(position), u64::from(count), u64::from(self.arity));
         let mut parents = Vec::new();
         if arity == 0 || position >= count64 {
             return parents;
         }
-        // A child number c = k·arity + 1 + i stands for position c mod count.
-        // The largest child number is count·arity, so there are at most
-        // `arity` + 1 turns of the cycle to look at.
+        // Child number c = k·arity + 1 + i of parent k maps to position c mod count. The largest child number
+        // is count·arity, so the loop runs at most `arity` + 1 times.
         let mut child = position;
         while child <= count64 * arity {
             if child > 0 {

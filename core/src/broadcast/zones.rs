@@ -1,5 +1,8 @@
-//! Members by zone, where a tag says in which each of them is: what is new crosses once to each other zone, and spreads there
-//! among its own. Those without the tag are one zone.
+//! Zone-aware broadcast.
+//!
+//! A member tag assigns each member to a zone, and each zone forms its own ring. The writer sends a write
+//! once to a gateway in every other zone, which then broadcasts it within that zone. Members without the tag
+//! form one zone.
 
 use super::ranges::Ring;
 use crate::hash::StateHash;
@@ -9,24 +12,24 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The zones of a member list. None while all are in one.
+/// The members grouped by zone. There are no groups if all members are in the same zone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Zones {
-    /// The name of the tag; empty if there are to be no zones.
+    /// The name of the zone tag. An empty name disables zones.
     tag: String,
-    /// Of which member list the rings are.
+    /// The hash of the member list from which `rings` was built.
     of: Option<StateHash>,
-    /// The members of the tree's list in each zone, by name.
+    /// The broadcast members of each zone, sorted by name.
     rings: BTreeMap<String, Vec<NodeId>>,
 }
 
 impl Zones {
-    /// Goes by another tag from now on.
+    /// Sets the name of the zone tag. It takes effect on the next call to `follow`.
     pub(crate) fn set_tag(&mut self, tag: &str) {
         (self.tag, self.of) = (tag.into(), None);
     }
 
-    /// Follows the member list.
+    /// Rebuilds the rings if the member list or the tag has changed.
     pub(crate) fn follow(&mut self, members: &Members) {
         if self.of.replace(members.hash()) == Some(members.hash()) {
             return;
@@ -47,19 +50,21 @@ impl Zones {
         }
     }
 
-    /// Where a member is. Until a new run of it has said its tags, those of the last one count.
+    /// Returns the zone of `member`. After a restart, its previous tags apply until it publishes new ones.
     fn zone<'a>(&self, member: &'a Member) -> &'a str {
         member.metadata.tags.get(&self.tag).map_or("", String::as_str)
     }
 
-    /// Those in one zone with a member, itself among them.
+    /// Returns the ring of the zone that contains `of`, or the ring of all members if there are no zones.
     pub(crate) fn ring<'a>(&'a self, of: &NodeId, members: &'a Members) -> &'a dyn Ring {
         let ring = members.member(of).and_then(|member| self.rings.get(self.zone(member)));
         ring.map_or(members, |ring| ring)
     }
 
-    /// For each other zone the one with whom a member of this name keeps a link: whoever has one already, or who stands there
-    /// where it stands in its own zone, so that different members have different ones.
+    /// Returns the gateway that `of` uses in each other zone.
+    ///
+    /// A member that is already linked is preferred. Otherwise the gateway is the member at the same relative
+    /// position in its zone as `of`, which spreads the load across gateways.
     pub(crate) fn abroad(
         &self,
         of: &NodeId,
@@ -88,7 +93,7 @@ mod tests {
     use crate::membership::{Metadata, Status, Tags};
     use alloc::sync::Arc;
 
-    /// Members with names of one letter, each in the zone that is named behind it, if any is.
+    /// Builds a member list from pairs of a one-letter name and an optional zone.
     fn list(members: &[(&str, Option<&str>)]) -> Members {
         let address = Some(Address::new("ws://somewhere/gossip").expect("valid"));
         let member = |(name, zone): &(&str, Option<&str>)| {
