@@ -226,13 +226,13 @@ impl LimiterConfig {
     pub fn invalid(&self) -> Option<&'static str> {
         match *self {
             Self::Bucket { capacity, reserve, .. } if capacity > 0 && reserve >= capacity => {
-                Some("the limiter's reserve must be below its capacity")
+                Some("rate limiter reserve must be less than its capacity")
             }
             Self::Window { tokens, reserve, .. } if tokens > 0 && reserve >= tokens => {
-                Some("the limiter's reserve must be below its tokens")
+                Some("rate limiter reserve must be less than its tokens")
             }
             Self::Window { period_us, .. } if period_us.is_zero() => {
-                Some("the limiter's window must not be 0 long")
+                Some("rate limiter period must be greater than 0")
             }
             _ => None,
         }
@@ -284,7 +284,7 @@ impl Tuning {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// The cluster name is empty or too long.
-    #[error("the cluster's name must be 1 to {CLUSTER_BYTES_MAX} bytes long")]
+    #[error("cluster name must be 1 to {CLUSTER_BYTES_MAX} bytes long")]
     Cluster,
     /// `fanout` exceeds [`FANOUT_MAX`].
     #[error("fanout must be 0 to {FANOUT_MAX}")]
@@ -299,23 +299,23 @@ pub enum ConfigError {
     #[error("jitter must be 0 to 100 percent")]
     Jitter,
     /// `probe_us` is below [`INTERVAL_MIN`] or above [`INTERVAL_MAX`].
-    #[error("the time to answer a probe must be 10 ms to 1 hour")]
+    #[error("probe timeout must be 10 ms to 1 hour")]
     Probe,
     /// `indirect_probes` exceeds [`INDIRECT_PROBES_MAX`].
     #[error("indirect probes must be 0 to {INDIRECT_PROBES_MAX}")]
     IndirectProbes,
     /// `suspicion_mult` or `suspicion_max_mult` is 0 or exceeds 100.
-    #[error("the multiples of a suspicion's time must be 1 to 100")]
+    #[error("suspicion multipliers must be 1 to 100")]
     Suspicion,
     /// `local_health_max` exceeds 100.
-    #[error("the local health's limit must be 0 to 100")]
+    #[error("local health limit must be 0 to 100")]
     LocalHealth,
     /// `forget_us` is less than ten times `probe_us`, so a member could be removed before the cluster learns
     /// that it is down.
-    #[error("members that are gone must be remembered for ten times the time to answer a probe, or longer")]
+    #[error("forget time must be at least 10 times the probe timeout")]
     Forget,
     /// `links_max` is less than 4, which is too few for both the broadcast and the gossip round.
-    #[error("links must be at least 4")]
+    #[error("link limit must be at least 4")]
     Links,
     /// The rate limiter configuration is invalid, for the given reason.
     #[error("{0}")]

@@ -24,7 +24,7 @@ pub enum InvalidName {
     #[error("is longer than {0} bytes")]
     TooLong(usize),
     /// A node name contains a character other than `A-Z a-z 0-9 - _ .`.
-    #[error("may only hold English letters, digits, '-', '_' and '.'")]
+    #[error("may only contain ASCII letters, digits, '-', '_' and '.'")]
     Character,
     /// An address does not start with `ws://` or `wss://`, or contains whitespace or a control character.
     #[error("must be a URL that starts with ws:// or wss://")]
@@ -82,7 +82,7 @@ impl Address {
 
     /// Returns the host name or IP address. An IPv6 address is returned without brackets.
     pub fn host(&self) -> &str {
-        let (_, rest) = self.0.split_once("://").expect("it was checked");
+        let (_, rest) = self.0.split_once("://").expect("validated in `new`");
         let place = rest.split(['/', '?', '#']).next().unwrap_or_default();
         match place.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
             Some((number, _)) => number,

@@ -167,7 +167,7 @@ impl<K: Ord, V> Index<&K> for Map<K, V> {
     ///
     /// Panics if the map does not contain `key`.
     fn index(&self, key: &K) -> &V {
-        self.get(key).expect("the caller knows that there is a value for the key")
+        self.get(key).expect("key is not in the map")
     }
 }
 

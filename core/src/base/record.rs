@@ -154,7 +154,7 @@ where
 }
 
 /// The error message for a list that exceeds its limit.
-const TOO_MUCH: &str = "more than any node says at one time";
+const TOO_MUCH: &str = "list exceeds the size limit";
 
 /// Maximum number of entries to preallocate, so that a forged length prefix cannot cause a large allocation.
 const AT_FIRST: usize = 1_024;
@@ -263,11 +263,10 @@ mod tests {
         let new: New = (1, "a".into(), 7, Some("b".into()), Vec::from([1]));
         let records = (Record(new.clone()), Record(new));
         let bytes = encode(&records);
-        let read: (Record<Old>, Record<Old>) =
-            postcard::from_bytes(&bytes).expect("the old fields are there");
+        let read: (Record<Old>, Record<Old>) = postcard::from_bytes(&bytes).expect("known fields decode");
         assert_eq!(read, (Record((1, "a".into())), Record((1, "a".into()))));
         let back: (Record<New>, Record<New>) =
-            postcard::from_bytes(&encode(&read)).expect("the rest is empty");
+            postcard::from_bytes(&encode(&read)).expect("missing fields decode as empty");
         assert_eq!(back.1, Record((1, "a".into(), 0, None, Vec::new())));
     }
 
@@ -291,7 +290,7 @@ mod tests {
         #[derive(Serialize, Deserialize)]
         struct Records(#[serde(with = "list")] Vec<New>);
         let encoded = |count| encode(&Records(alloc::vec![New::default(); count]));
-        assert_eq!(encoded(LIST_MAX).len(), 2 + LIST_MAX - usize::from(UNSENT_MAX), "a byte each");
+        assert_eq!(encoded(LIST_MAX).len(), 2 + LIST_MAX - usize::from(UNSENT_MAX), "one byte per record");
         assert!(decode::<Records>(&encoded(LIST_MAX)).is_ok());
         assert!(decode::<Records>(&encoded(LIST_MAX + 1)).is_err());
     }

@@ -39,7 +39,7 @@ mod tests {
         one.push(1);
         let before = one.as_ptr();
         let other = one.clone();
-        assert_eq!(other.as_ptr(), before, "shared until then");
+        assert_eq!(other.as_ptr(), before, "clones share storage until one is mutated");
         one.push(2);
         assert_eq!((&*one, &*other), (&Vec::from([1, 2]), &Vec::from([1])));
     }

@@ -164,7 +164,7 @@ mod tests {
         let names = names(400);
         let mut graph = graph(&names);
         graph.retain(|id, _| hash::part(id.as_str(), &[99]).is_multiple_of(2));
-        let start = graph.keys().next().expect("not all are gone").clone();
+        let start = graph.keys().next().expect("some members survive").clone();
         let (reached, _) = reach(&graph, &start);
         assert!(reached * 100 >= graph.len() * 95, "{reached} of {}", graph.len());
     }

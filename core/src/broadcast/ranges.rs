@@ -336,7 +336,7 @@ mod tests {
                 let (joined, messages) = tell(origin, &lists, |_| false);
                 assert!(
                     joined.len() as u32 >= count - differing,
-                    "{differing} joined: {} have it",
+                    "{differing} joined: {} reached",
                     joined.len()
                 );
                 assert!(messages < count + count / 10, "{differing} joined: {messages} messages");
@@ -419,8 +419,8 @@ mod tests {
     #[test]
     fn the_further_of_two_limits_lies_behind_the_member() {
         let [a, b, c] = [1, 5, 9].map(name);
-        assert_eq!(further(&b, c.clone(), &a), a, "the ring goes on at its begin");
+        assert_eq!(further(&b, c.clone(), &a), a, "the ring wraps around");
         assert_eq!(further(&a, c.clone(), &b), c);
-        assert_eq!(further(&b, b.clone(), &c), b, "a whole round");
+        assert_eq!(further(&b, b.clone(), &c), b, "a full turn");
     }
 }

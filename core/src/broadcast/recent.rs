@@ -140,11 +140,11 @@ mod tests {
         let mut recent = RecentWrites::default();
         assert!(recent.on_repaired(&[WriteId(1), WriteId(2)], Instant::ZERO));
         recent.on_rumor(&[WriteId(2)]);
-        let due = recent.deadline().expect("something waits");
+        let due = recent.deadline().expect("an announcement is pending");
         assert_eq!(recent.due(Instant::ZERO), []);
         assert_eq!(recent.due(due), [WriteId(1)]);
         assert_eq!((recent.due(due + Duration::from_secs(9)), recent.deadline()), (Vec::new(), None));
         let many: Vec<WriteId> = (0..=NAMED_MAX as u64).map(WriteId).collect();
-        assert!(!recent.on_repaired(&many, due), "they are not named one by one");
+        assert!(!recent.on_repaired(&many, due), "too many writes to announce");
     }
 }

@@ -204,18 +204,18 @@ mod tests {
         let (a, b) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));
         let mut throttle = Throttle::new(at(0));
         throttle.on_link(&a, true);
-        assert_eq!(throttle.dial_deadline(pace, at(5)), Some(at(5)), "the first is dialled at once");
+        assert_eq!(throttle.dial_deadline(pace, at(5)), Some(at(5)), "the first dial is immediate");
         throttle.on_dial(Vec::new(), at(5));
         assert_eq!(throttle.dial_deadline(pace, at(6)), None);
         throttle.on_untold();
         assert_eq!(throttle.dial_deadline(pace, at(6)), Some(at(10_005)));
         throttle.on_change(at(100));
-        assert!(throttle.owes_list(&a, pace, at(100)), "it is new");
+        assert!(throttle.owes_list(&a, pace, at(100)), "a joining peer always gets the list");
         assert!(!throttle.owes_list(&a, pace, at(200)));
         assert!(throttle.owes_list(&b, pace, at(1_100)), "nothing has changed for a round");
         assert!(throttle.may_tell(&a, pace, at(2_000)) && throttle.may_tell(&b, pace, at(2_000)));
-        assert!(!throttle.may_tell(&a, pace, at(2_010)), "more may come");
-        let due = throttle.tell_deadline(pace).expect("something waits");
+        assert!(!throttle.may_tell(&a, pace, at(2_010)), "later records are batched");
+        let due = throttle.tell_deadline(pace).expect("a batch is pending");
         assert_eq!((due, throttle.take_gathered(pace, at(2_049)).len()), (at(2_050), 0));
         assert_eq!(throttle.take_gathered(pace, due).len(), 1);
     }

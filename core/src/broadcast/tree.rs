@@ -101,8 +101,8 @@ mod tests {
         let tree = Tree { arity: 2, cycles: true };
         assert!(tree.children(0, 0).is_empty());
         assert!(tree.children(5, 5).is_empty(), "not in the list");
-        assert!(tree.targets(0, 1).is_empty(), "alone");
+        assert!(tree.targets(0, 1).is_empty(), "single member");
         assert!(Tree { arity: 0, cycles: true }.children(0, 9).is_empty());
-        assert_eq!(tree.children(0, 1), [0, 0], "as the reference lists itself");
+        assert_eq!(tree.children(0, 1), [0, 0], "Riak Core lists a single node as its own child");
     }
 }

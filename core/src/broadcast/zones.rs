@@ -125,7 +125,7 @@ mod tests {
         zones.follow(&members);
         assert_eq!(["a", "b", "c", "d"].map(|of| ring(&zones, of, &members)), ["ae", "bd", "c", "bd"]);
         assert_eq!(["a", "b", "c", "d"].map(|of| abroad(&zones, of, &members, "")), ["bc", "ac", "ba", "ec"]);
-        assert_eq!(abroad(&zones, "a", &members, "d"), "dc", "a link that is there will do");
+        assert_eq!(abroad(&zones, "a", &members, "d"), "dc", "an existing link is preferred");
         zones.set_tag("");
         zones.follow(&members);
         assert_eq!(
