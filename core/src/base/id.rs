@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_tells_its_host() {
+    fn host_is_extracted_from_address() {
         let host = |url: &str| Address::new(url).map(|address| String::from(address.host()));
         assert_eq!(host("ws://10.0.0.1:7700/gossip"), Ok("10.0.0.1".into()));
         assert_eq!(host("wss://gossip.example/a:b"), Ok("gossip.example".into()));

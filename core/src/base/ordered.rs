@@ -336,7 +336,7 @@ mod tests {
     use alloc::collections::{BTreeMap, BTreeSet};
 
     #[test]
-    fn many_at_once_are_taken_in_as_b_trees_do_it_and_without_a_step_for_each_pair() {
+    fn bulk_insert_matches_btree_map_and_is_not_quadratic() {
         let mut rng = Rng::new(4);
         let (mut ours, mut theirs) = (Map::new(), BTreeMap::new());
         for turn in 0..300 {
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn they_do_what_b_trees_do() {
+    fn random_operations_match_btree_collections() {
         let mut rng = Rng::new(3);
         let (mut ours, mut theirs) = (Map::new(), BTreeMap::new());
         let (mut our_set, mut their_set) = (Set::new(), BTreeSet::new());

@@ -141,10 +141,12 @@ where
         }
         fn visit_seq<A: SeqAccess<'de>>(self, mut entries: A) -> Result<Vec<T>, A::Error> {
             let Self(mut room, weight, _) = self;
-            let mut list = Vec::with_capacity(entries.size_hint().unwrap_or(0).min(AT_FIRST));
+            let mut list = Vec::with_capacity(entries.size_hint().unwrap_or(0).min(PREALLOCATED_MAX));
             while let Some(entry) = entries.next_element()? {
                 // Empty entries also use memory, so each entry weighs at least 1.
-                room = room.checked_sub(weight(&entry).max(1)).ok_or_else(|| de::Error::custom(TOO_MUCH))?;
+                room = room
+                    .checked_sub(weight(&entry).max(1))
+                    .ok_or_else(|| de::Error::custom(LIST_TOO_LONG))?;
                 list.push(entry);
             }
             Ok(list)
@@ -154,19 +156,19 @@ where
 }
 
 /// The error message for a list that exceeds its limit.
-const TOO_MUCH: &str = "list exceeds the size limit";
+const LIST_TOO_LONG: &str = "list exceeds the size limit";
 
 /// Maximum number of entries to preallocate, so that a forged length prefix cannot cause a large allocation.
-const AT_FIRST: usize = 1_024;
+const PREALLOCATED_MAX: usize = 1_024;
 
 /// Encodes `value` as a record body, without the length prefix.
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
-    let room = Trimmed { bytes: Vec::with_capacity(ROOM), zeros: 0 };
+    let room = Trimmed { bytes: Vec::with_capacity(INITIAL_CAPACITY), zeros: 0 };
     postcard::serialize_with_flavor(value, room).expect("these types always encode")
 }
 
 /// Initial capacity of the encoding buffer, in bytes.
-const ROOM: usize = 64;
+const INITIAL_CAPACITY: usize = 64;
 
 /// A postcard output that omits trailing zeros. It trims only zeros that were written as single bytes
 /// (numbers, tags and lengths), and not those at the end of a longer string.
@@ -259,7 +261,7 @@ mod tests {
     type New = (u32, String, u64, Option<String>, Vec<u8>);
 
     #[test]
-    fn what_is_new_is_skipped_and_what_is_not_there_is_empty() {
+    fn unknown_fields_are_skipped_and_missing_fields_are_empty() {
         let new: New = (1, "a".into(), 7, Some("b".into()), Vec::from([1]));
         let records = (Record(new.clone()), Record(new));
         let bytes = encode(&records);
@@ -271,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn zeros_at_the_end_are_not_sent_and_are_there_again() {
+    fn trailing_zeros_are_omitted_and_restored() {
         let check = |value: (u32, Vec<u8>, Option<String>), len| {
             let bytes = encode(&value);
             assert_eq!(bytes.len(), len, "{bytes:?}");
@@ -286,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_many_empty_records_is_not_read_to_its_end() {
+    fn oversized_list_of_empty_records_is_rejected() {
         #[derive(Serialize, Deserialize)]
         struct Records(#[serde(with = "list")] Vec<New>);
         let encoded = |count| encode(&Records(alloc::vec![New::default(); count]));
@@ -296,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_bytes_cannot_claim_to_be_much() {
+    fn length_prefix_beyond_input_is_rejected() {
         assert!(decode::<Vec<u64>>(&[255, 255, 255, 255, 7]).is_err());
         assert!(decode::<String>(&[5, b'a']).is_err());
     }

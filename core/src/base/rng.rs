@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn jitter_stays_within_its_share() {
+    fn jitter_stays_within_percentage() {
         let mut rng = Rng::new(3);
         for _ in 0..1_000 {
             let span = rng.jitter(Duration::from_millis(1_000), 10).as_millis();

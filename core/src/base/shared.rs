@@ -34,7 +34,7 @@ mod tests {
     use alloc::vec::Vec;
 
     #[test]
-    fn a_change_shows_in_one_copy_only() {
+    fn mutation_does_not_affect_clones() {
         let mut one: Shared<Vec<u32>> = Shared::default();
         one.push(1);
         let before = one.as_ptr();

@@ -56,7 +56,7 @@ mod tests {
     use crate::rng::Rng;
 
     #[test]
-    fn it_sorts_as_the_standard_library_does_and_keeps_the_order_of_equals() {
+    fn sort_is_stable_and_matches_std() {
         let mut rng = Rng::new(5);
         for count in (0..40).chain([200, 3_000]) {
             let items: Vec<(u64, usize)> =

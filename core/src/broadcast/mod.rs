@@ -124,7 +124,7 @@ impl<S: State> Broadcast<S> {
 
 /// Maximum number of targets that `children` checks for suspicion, which bounds the extra fanout. It is sized
 /// for a cluster of thousands in which a tenth of the members have failed.
-const TOLD_MAX: usize = 16;
+const CHECKED_TARGETS_MAX: usize = 16;
 
 /// Returns the members to which `of` forwards along the tree, or an empty list if `of` is not in the tree.
 ///
@@ -135,7 +135,7 @@ pub(crate) fn children(of: &NodeId, members: &Members, tree: Tree) -> Vec<NodeId
     let count = members.tree_count();
     let mut told = tree.targets(position, count);
     let mut seen = 0;
-    while seen < told.len().min(TOLD_MAX) {
+    while seen < told.len().min(CHECKED_TARGETS_MAX) {
         let child = told[seen];
         seen += 1;
         if members.tree_at(child).is_some_and(|member| member.status == Status::Suspect) {

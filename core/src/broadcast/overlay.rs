@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn everyone_is_reached_and_neighbours_are_mutual() {
+    fn overlay_is_connected_and_symmetric() {
         for count in [1, 2, 3, 4, 7, 8, 50, 400] {
             let names = names(count);
             let graph = graph(&names);
@@ -147,20 +147,20 @@ mod tests {
     }
 
     #[test]
-    fn members_that_come_and_go_leave_the_graph_that_the_rest_would_make() {
+    fn neighbours_depend_only_on_current_members() {
         let names = names(60);
         let mut overlay = Overlay::new(&names[7], names[..20].iter());
         names[20..].iter().for_each(|id| overlay.add(id));
         names.iter().for_each(|id| overlay.add(id));
         assert_eq!(overlay.neighbours(), Overlay::new(&names[7], names.iter()).neighbours());
-        let strangers = names.iter().filter(|id| !overlay.is_neighbour(id));
+        let non_neighbours = names.iter().filter(|id| !overlay.is_neighbour(id));
         let fewer = names.iter().filter(|id| overlay.is_neighbour(id) || **id == names[7]);
         assert_eq!(Overlay::new(&names[7], fewer).neighbours(), overlay.neighbours());
-        assert_eq!(strangers.count(), 60 - overlay.neighbours().len());
+        assert_eq!(non_neighbours.count(), 60 - overlay.neighbours().len());
     }
 
     #[test]
-    fn the_living_stay_connected_when_half_of_the_members_are_gone() {
+    fn most_survivors_stay_connected_when_half_of_the_members_fail() {
         let names = names(400);
         let mut graph = graph(&names);
         graph.retain(|id, _| hash::part(id.as_str(), &[99]).is_multiple_of(2));

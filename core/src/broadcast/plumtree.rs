@@ -60,7 +60,7 @@ pub(crate) struct Plumtree<S: State> {
     /// Neighbours that receive only announcements.
     lazy: Set<NodeId>,
     /// Pending announcements for each neighbour. They are sent at `announce_at`.
-    untold: Map<NodeId, Vec<WriteId>>,
+    unannounced: Map<NodeId, Vec<WriteId>>,
     announce_at: Option<Instant>,
     /// Recent updates and their arrival times, cached to serve graft requests.
     news: VecDeque<(Instant, Part<S::Delta>)>,
@@ -92,7 +92,7 @@ impl Lateness {
     }
 
     /// Returns the graft timeout: the estimated delay, capped at `most` but never less than `GRAFT_AFTER`.
-    fn patience(&self, most: Duration) -> Duration {
+    fn graft_timeout(&self, most: Duration) -> Duration {
         let expected = Duration::from_micros(self.mean_us + 4 * self.spread_us);
         expected.min(most).max(GRAFT_AFTER)
     }
@@ -111,7 +111,7 @@ impl<S: State> Default for Plumtree<S> {
             overlay: None,
             unreachable: Set::new(),
             lazy: Set::new(),
-            untold: Map::new(),
+            unannounced: Map::new(),
             announce_at: None,
             news: VecDeque::new(),
             announced: VecDeque::new(),
@@ -160,8 +160,8 @@ impl<S: State> Plumtree<S> {
 
     /// Cancels pending announcements of `writes` to the neighbour `by`, which already has them.
     pub(crate) fn on_told(&mut self, by: &NodeId, writes: &[WriteId]) {
-        if let Some(untold) = self.untold.get_mut(by) {
-            untold.retain(|write| !writes.contains(write));
+        if let Some(unannounced) = self.unannounced.get_mut(by) {
+            unannounced.retain(|write| !writes.contains(write));
         }
     }
 
@@ -179,11 +179,11 @@ impl<S: State> Plumtree<S> {
         self.announce_at.into_iter().chain(self.graft_at).min()
     }
 
-    /// Adds `id` to the overlay if `takes_part` is `true`, and removes it otherwise.
-    pub(crate) fn on_member(&mut self, own: &NodeId, members: &Members, id: &NodeId, takes_part: bool) {
+    /// Adds `id` to the overlay if `is_active` is `true`, and removes it otherwise.
+    pub(crate) fn on_member(&mut self, own: &NodeId, members: &Members, id: &NodeId, is_active: bool) {
         let Some(overlay) = &mut self.overlay else { return };
         self.unreachable.remove(id);
-        if takes_part {
+        if is_active {
             overlay.add(id);
             self.lazy.retain(|id| overlay.is_neighbour(id));
             return;
@@ -191,7 +191,7 @@ impl<S: State> Plumtree<S> {
         if overlay.is_neighbour(id) {
             self.rebuild(own, members);
         }
-        self.untold.remove(id);
+        self.unannounced.remove(id);
         self.announced.retain(|announced| announced.by != *id);
     }
 
@@ -245,7 +245,7 @@ impl<S: State> Plumtree<S> {
         }
         for id in self.neighbours() {
             if Some(&id) != from && !self.is_eager(&id) {
-                self.untold.or_default(id).extend(&news.writes);
+                self.unannounced.or_default(id).extend(&news.writes);
                 self.announce_at.get_or_insert(now + ANNOUNCE_AFTER);
             }
         }
@@ -283,7 +283,7 @@ impl<S: State> Plumtree<S> {
     }
 
     /// Records an announcement of missing writes and starts the graft timer, which is capped at
-    /// `patience_max`.
+    /// `timeout_max`.
     ///
     /// If the queue is full, drops the oldest announcement and returns its sender. The caller must then run
     /// anti-entropy repair with that peer.
@@ -291,14 +291,14 @@ impl<S: State> Plumtree<S> {
         &mut self,
         from: &NodeId,
         writes: &[WriteId],
-        patience_max: Duration,
+        timeout_max: Duration,
         now: Instant,
     ) -> Option<NodeId> {
         self.on_told(from, writes);
         let is_full = self.announced.len() >= ANNOUNCED_MAX;
         let dropped = if is_full { self.announced.pop_front() } else { None };
         self.announced.push_back(Announced { by: from.clone(), writes: writes.to_vec(), at: now });
-        self.graft_at.get_or_insert(now + self.lateness.patience(patience_max));
+        self.graft_at.get_or_insert(now + self.lateness.graft_timeout(timeout_max));
         dropped.map(|dropped| dropped.by)
     }
 
@@ -330,8 +330,8 @@ impl<S: State> Plumtree<S> {
         if self.announce_at.take_if(|at| now >= *at).is_none() {
             return Vec::new();
         }
-        let untold = core::mem::take(&mut self.untold).into_iter();
-        untold.filter(|(_, writes)| !writes.is_empty()).collect()
+        let unannounced = core::mem::take(&mut self.unannounced).into_iter();
+        unannounced.filter(|(_, writes)| !writes.is_empty()).collect()
     }
 
     /// If the oldest announcement has timed out, returns its sender and the missing writes to request from
@@ -341,13 +341,13 @@ impl<S: State> Plumtree<S> {
     pub(crate) fn due_graft(
         &mut self,
         recent: &RecentWrites,
-        patience_max: Duration,
+        timeout_max: Duration,
         now: Instant,
     ) -> Option<(NodeId, Vec<WriteId>)> {
         self.graft_at.take_if(|at| now >= *at)?;
         self.forget_announced(recent);
         let first = self.announced.front()?;
-        let due = first.at + self.lateness.patience(patience_max);
+        let due = first.at + self.lateness.graft_timeout(timeout_max);
         if due > now {
             self.graft_at = Some(due);
             return None;

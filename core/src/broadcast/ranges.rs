@@ -226,7 +226,7 @@ pub(crate) fn divide(
     let at = (before + u32::from(is_there) + count - 1) % count;
     let name = |distance: u32| ring.at((at + distance) % count);
     let far = if after == until { count } else { (ring.place(until).0 + count - at) % count };
-    let mut told = Vec::new();
+    let mut targets = Vec::new();
     let mut first = 1;
     while first < far
         && first <= RECEIVERS_MAX
@@ -234,7 +234,7 @@ pub(crate) fn divide(
     {
         match role(id) {
             Role::Forwards => break,
-            Role::Receives => told.push((id.clone(), next.clone())),
+            Role::Receives => targets.push((id.clone(), next.clone())),
             Role::Informed => {}
         }
         first += 1;
@@ -248,9 +248,9 @@ pub(crate) fn divide(
     thin(&mut reach, far, most);
     for (turn, distance) in reach.iter().enumerate() {
         let end = reach.get(turn + 1).and_then(|next| name(*next)).unwrap_or(until);
-        told.extend(name(*distance).map(|id| (id.clone(), end.clone())));
+        targets.extend(name(*distance).map(|id| (id.clone(), end.clone())));
     }
-    told
+    targets
 }
 
 /// Returns the range end, `a` or `b`, that is further clockwise from `of`. An end equal to `of` is a full
@@ -282,7 +282,7 @@ mod tests {
     ///
     /// Each node has the finger links for its own member list. If a target has failed, the sender covers its
     /// range.
-    fn tell(
+    fn broadcast(
         origin: u32,
         lists: &BTreeMap<NodeId, &Members>,
         is_gone: impl Fn(&NodeId) -> bool,
@@ -310,13 +310,13 @@ mod tests {
     }
 
     #[test]
-    fn each_is_told_once_after_as_few_messages_in_a_row_as_can_be() {
+    fn broadcast_reaches_each_member_once_in_minimal_hops() {
         for (count, hops_max) in [(1, 0), (2, 1), (11, 1), (12, 2), (100, 2), (111, 2), (112, 3), (1_000, 3)]
         {
             let members = list(0..count);
             let lists = (0..count).map(|at| (name(at), &members)).collect();
             for origin in [0, count / 3, count - 1] {
-                let (hops, messages) = tell(origin, &lists, |_| false);
+                let (hops, messages) = broadcast(origin, &lists, |_| false);
                 assert_eq!((hops.len() as u32, messages), (count, count - 1), "{count} members");
                 assert_eq!(hops.iter().max(), Some(&hops_max), "{count} members");
             }
@@ -325,7 +325,7 @@ mod tests {
 
     /// Half of the members have learned of some joins or failures, and the other half have not.
     #[test]
-    fn lists_that_differ_cost_few_members_the_news_and_few_messages() {
+    fn differing_member_lists_cause_few_misses_and_few_extra_messages() {
         let count = 1_000;
         let all = list(0..count);
         for differing in [1, 5, 100] {
@@ -333,7 +333,7 @@ mod tests {
             let fewer = list((0..count).filter(|at| !is_odd(*at)));
             let lists = (0..count).map(|at| (name(at), if at % 2 == 0 { &all } else { &fewer })).collect();
             for origin in [0, 1, 500] {
-                let (joined, messages) = tell(origin, &lists, |_| false);
+                let (joined, messages) = broadcast(origin, &lists, |_| false);
                 assert!(
                     joined.len() as u32 >= count - differing,
                     "{differing} joined: {} reached",
@@ -341,7 +341,7 @@ mod tests {
                 );
                 assert!(messages < count + count / 10, "{differing} joined: {messages} messages");
                 let gone: Vec<NodeId> = (0..count).filter(|at| is_odd(*at)).map(name).collect();
-                let (living, messages) = tell(origin, &lists, |id| gone.contains(id));
+                let (living, messages) = broadcast(origin, &lists, |id| gone.contains(id));
                 assert_eq!(living.len() as u32, count - differing, "{differing} died");
                 assert!(messages < count + count / 10, "{differing} died: {messages} messages");
             }
@@ -349,15 +349,16 @@ mod tests {
     }
 
     #[test]
-    fn the_teller_of_each_follows_from_how_far_it_is() {
+    fn sender_returns_the_parent_offset() {
         assert_eq!([0, 7, 20, 23, 100, 405, 999].map(sender), [0, 0, 0, 20, 0, 400, 990]);
         let members = list(0..300);
         for at in [0, 20, 200] {
             let until = if at == 0 { 0 } else { at + if at == 20 { 10 } else { 100 } };
             let linked = kept(&name(at), &members, &[], &distances(300, 32));
-            let told = divide(&name(at), &name(until % 300), &members, &linked, |_| Role::Forwards, u32::MAX);
-            assert!(!told.is_empty());
-            for (to, _) in told {
+            let targets =
+                divide(&name(at), &name(until % 300), &members, &linked, |_| Role::Forwards, u32::MAX);
+            assert!(!targets.is_empty());
+            for (to, _) in targets {
                 let distance = members.tree_position(&to).expect("a member");
                 assert_eq!(sender(distance), at, "{to:?}");
             }
@@ -365,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_others_keep_are_used_only_in_place_of_missing_ones() {
+    fn other_links_are_used_only_to_replace_missing_fingers() {
         let members = list(0..100);
         let used = |linked: [u32; 4]| used(&name(0), &members, &linked.map(name), &[1, 10, 20]);
         assert_eq!(used([1, 10, 13, 20]), [1, 10, 20].map(name));
@@ -373,38 +374,38 @@ mod tests {
     }
 
     #[test]
-    fn who_may_say_little_tells_few_and_they_tell_the_others() {
+    fn limited_fanout_still_covers_the_whole_ring() {
         let members = list(0..1_000);
         let linked: Vec<NodeId> = distances(1_000, 32).into_iter().map(name).collect();
         let role = |id: &NodeId| if *id == name(0) { Role::Informed } else { Role::Forwards };
-        let told = divide(&name(0), &name(0), &members, &linked, role, 2);
-        assert_eq!(told, [(name(1), name(500)), (name(500), name(0))]);
+        let targets = divide(&name(0), &name(0), &members, &linked, role, 2);
+        assert_eq!(targets, [(name(1), name(500)), (name(500), name(0))]);
     }
 
     #[test]
-    fn those_who_may_be_gone_are_told_and_tell_nobody() {
+    fn receive_only_members_get_empty_ranges() {
         let members = list(0..10);
         let role = |id: &NodeId| match id {
             id if *id == name(0) => Role::Informed,
             id if *id <= name(2) => Role::Receives,
             _ => Role::Forwards,
         };
-        let told = divide(&name(0), &name(0), &members, &[name(1), name(6)], role, u32::MAX);
+        let targets = divide(&name(0), &name(0), &members, &[name(1), name(6)], role, u32::MAX);
         let expected = [(1, 2), (2, 3), (3, 6), (6, 0)].map(|(to, until)| (name(to), name(until)));
-        assert_eq!(told, expected);
+        assert_eq!(targets, expected);
     }
 
     #[test]
-    fn nobody_is_left_where_the_limit_is_gone_and_the_next_was_told() {
+    fn range_ending_at_removed_predecessor_is_empty() {
         let members = list((0..10).filter(|at| *at != 4));
-        let told = divide(&name(5), &name(4), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
-        assert_eq!(told, []);
-        let told = divide(&name(5), &name(5), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
-        assert_eq!(told, [(name(6), name(8)), (name(8), name(5))]);
+        let targets = divide(&name(5), &name(4), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
+        assert_eq!(targets, []);
+        let targets = divide(&name(5), &name(5), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
+        assert_eq!(targets, [(name(6), name(8)), (name(8), name(5))]);
     }
 
     #[test]
-    fn a_member_that_comes_moves_few_links() {
+    fn joining_member_moves_few_links() {
         let (before, after) = (list((0..1_000).filter(|at| *at != 500)), list(0..1_000));
         let mut moved = 0;
         for at in (0..1_000).filter(|at| *at != 500) {
@@ -417,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn the_further_of_two_limits_lies_behind_the_member() {
+    fn further_compares_range_ends_clockwise() {
         let [a, b, c] = [1, 5, 9].map(name);
         assert_eq!(further(&b, c.clone(), &a), a, "the ring wraps around");
         assert_eq!(further(&a, c.clone(), &b), c);

@@ -30,10 +30,10 @@ pub(crate) struct RecentWrites {
     writes: BTreeSet<WriteId>,
     /// The contents of `writes`, oldest first.
     order: VecDeque<WriteId>,
-    /// Writes to announce at `tell_at`: those delivered only by repair and, while rumors are being lost, all
+    /// Writes to announce at `announce_at`: those delivered only by repair and, while rumors are being lost, all
     /// new writes.
     unannounced: Vec<WriteId>,
-    tell_at: Option<Instant>,
+    announce_at: Option<Instant>,
     /// A write whose rumor is still expected, and the time at which repair delivered it.
     late: Option<(WriteId, Instant)>,
     /// The last time that this node or a peer detected a lost rumor.
@@ -89,10 +89,10 @@ impl RecentWrites {
         self.lost_at = Some(now);
     }
 
-    /// Returns `true` if a loss should be reported to peers: the awaited rumor is at least `patience` late,
+    /// Returns `true` if a loss should be reported to peers: the awaited rumor is at least `timeout` late,
     /// and no loss was recorded recently.
-    pub(crate) fn take_loss(&mut self, patience: Duration, now: Instant) -> bool {
-        let is_lost = self.late.take_if(|(_, since)| now.since(*since) >= patience).is_some();
+    pub(crate) fn take_loss(&mut self, timeout: Duration, now: Instant) -> bool {
+        let is_lost = self.late.take_if(|(_, since)| now.since(*since) >= timeout).is_some();
         let is_news = is_lost && !self.has_lost_within(ANNOUNCE_ALL_FOR / 2, now);
         if is_news {
             self.on_loss(now);
@@ -112,7 +112,7 @@ impl RecentWrites {
     /// of them and returns `false`.
     pub(crate) fn announce(&mut self, writes: &[WriteId], now: Instant) -> bool {
         self.unannounced.extend(writes);
-        self.tell_at.get_or_insert(now + ANNOUNCE_AFTER);
+        self.announce_at.get_or_insert(now + ANNOUNCE_AFTER);
         let are_few = self.unannounced.len() <= NAMED_MAX;
         if !are_few {
             self.unannounced.clear();
@@ -122,12 +122,12 @@ impl RecentWrites {
 
     /// Removes and returns the writes whose announcement is due.
     pub(crate) fn due(&mut self, now: Instant) -> Vec<WriteId> {
-        let is_due = self.tell_at.take_if(|at| now >= *at).is_some();
+        let is_due = self.announce_at.take_if(|at| now >= *at).is_some();
         if is_due { core::mem::take(&mut self.unannounced) } else { Vec::new() }
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.tell_at
+        self.announce_at
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_repair_brought_is_told_of_unless_its_rumor_comes() {
+    fn repaired_write_is_announced_unless_its_rumor_arrives() {
         let mut recent = RecentWrites::default();
         assert!(recent.on_repaired(&[WriteId(1), WriteId(2)], Instant::ZERO));
         recent.on_rumor(&[WriteId(2)]);

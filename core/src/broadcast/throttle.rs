@@ -28,7 +28,7 @@ const COMPARISONS: u64 = 16;
 /// Number of times per dial delay (or per four rounds, if that is shorter) that a node may send a message
 /// that contains only member records. The first record of a burst is sent immediately. At the default
 /// interval, later records are batched for up to 50 ms.
-const TELLINGS: u64 = 80;
+const RECORD_BATCHES: u64 = 80;
 
 /// A cluster is considered to be forming if it grows by more than 1/`FORMING_SHARE` within a round.
 const FORMING_SHARE: usize = 8;
@@ -49,8 +49,8 @@ impl Pace {
     }
 
     /// Returns the time for which member records are batched.
-    fn telling(self) -> Duration {
-        self.pause().min(self.interval * 4) / TELLINGS
+    fn batch_window(self) -> Duration {
+        self.pause().min(self.interval * 4) / RECORD_BATCHES
     }
 }
 
@@ -60,9 +60,9 @@ pub(crate) struct Throttle {
     /// Whether the neighbours need to be dialled.
     wanted: bool,
     /// Linked peers whose only pending data is a batch of member records. The previous batch was sent at
-    /// `told_at`.
+    /// `batch_sent_at`.
     gathering: Set<NodeId>,
-    told_at: Option<Instant>,
+    batch_sent_at: Option<Instant>,
     /// The last time that a membership change caused the neighbours to be dialled.
     dialed_at: Option<Instant>,
     children: Vec<NodeId>,
@@ -80,7 +80,7 @@ impl Throttle {
         Self {
             wanted: false,
             gathering: Set::new(),
-            told_at: None,
+            batch_sent_at: None,
             dialed_at: None,
             children: Vec::new(),
             newcomers: Set::new(),
@@ -146,9 +146,9 @@ impl Throttle {
     /// Otherwise the peer is deferred until `take_gathered` returns it. Batches for all peers are sent at the
     /// same time.
     pub(crate) fn may_tell(&mut self, peer: &NodeId, pace: Pace, now: Instant) -> bool {
-        let is_due = self.told_at.is_none_or(|at| now == at || now >= at + pace.telling());
+        let is_due = self.batch_sent_at.is_none_or(|at| now == at || now >= at + pace.batch_window());
         if is_due {
-            self.told_at = Some(now);
+            self.batch_sent_at = Some(now);
         } else {
             self.gathering.insert(peer.clone());
         }
@@ -157,8 +157,8 @@ impl Throttle {
 
     /// Returns the time at which the batched member records may be sent.
     pub(crate) fn tell_deadline(&self, pace: Pace) -> Option<Instant> {
-        let told_at = self.told_at.filter(|_| !self.gathering.is_empty());
-        told_at.map(|at| at + pace.telling())
+        let batch_sent_at = self.batch_sent_at.filter(|_| !self.gathering.is_empty());
+        batch_sent_at.map(|at| at + pace.batch_window())
     }
 
     /// Removes and returns the deferred peers if their batch is due.
@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_list_that_changes_is_followed_slowly_and_newcomers_never_wait() {
+    fn large_changing_cluster_is_throttled_except_for_joining_peers() {
         let at = |ms| Instant::ZERO + Duration::from_millis(ms);
         let pace = Pace { interval: Duration::from_secs(1), members: 1_280 };
         let (a, b) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));

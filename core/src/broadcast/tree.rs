@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn edges_of_the_definition_give_no_children() {
+    fn degenerate_trees_have_no_targets() {
         let tree = Tree { arity: 2, cycles: true };
         assert!(tree.children(0, 0).is_empty());
         assert!(tree.children(5, 5).is_empty(), "not in the list");

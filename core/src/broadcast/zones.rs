@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn those_without_the_tag_are_one_zone() {
+    fn untagged_members_form_one_zone() {
         let members =
             list(&[("a", Some("eu")), ("b", None), ("c", Some("us")), ("d", None), ("e", Some("eu"))]);
         let mut zones = Zones::default();
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn where_all_are_in_one_zone_there_are_none() {
+    fn single_zone_uses_one_ring_and_no_gateways() {
         for zone in [None, Some("eu")] {
             let members = list(&[("a", zone), ("b", zone), ("c", zone)]);
             let mut zones = Zones::default();
