@@ -8,6 +8,7 @@
 
 pub mod http;
 pub mod cluster;
+mod extension;
 pub mod incidents;
 pub mod observe;
 pub mod role;
@@ -16,6 +17,7 @@ pub mod text;
 pub mod values;
 
 pub use cluster::{ClusterView, DnsView, OwnerList};
+pub use extension::{Extended, ExtendedStatus, StatusExtension};
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,

@@ -10,7 +10,7 @@ use crate::trust::{Bond, Proofs};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use rumormill_api::Protection;
-use rumormill_core::engine::{Readiness, Stats, Watchdog};
+use rumormill_core::engine::{Notice, Readiness, Stats, Watchdog};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
     Address, CloseCode, Codec, Engine, Event, Input, Instant, LinkId, NodeId, Output, State,
@@ -45,6 +45,9 @@ const BATCH: usize = 32;
 pub(crate) trait Listener<S: State>: Send + 'static {
     /// Something happened. Called in order, before the next input.
     fn on_event(&mut self, event: Event, engine: &Engine<S>, now: Instant);
+
+    /// Handles a notice. Called after the events that preceded it.
+    fn on_notice(&mut self, _notice: Notice, _engine: &Engine<S>, _now: Instant) {}
 
     /// All events so far were told. Some changes, such as those of tags, have none.
     fn on_drained(&mut self, _engine: &Engine<S>) {}
@@ -434,6 +437,11 @@ where
                     self.listener.on_event(event, &self.engine, now);
                 }
             }
+        }
+        while let Some(notice) = self.engine.poll_notice() {
+            log::notice(self.engine.id(), &notice);
+            let now = self.now();
+            self.listener.on_notice(notice, &self.engine, now);
         }
         self.listener.on_drained(&self.engine);
     }

@@ -8,8 +8,8 @@ use crate::discovery;
 use crate::disk::{DiskWatch, FlushError};
 use crate::driver::ExitReason;
 use crate::log::LogControl;
-use crate::store_driver::{StoreCaller, StoreDriver, status};
-use rumormill_api::{EntryView, MemberView, StatusView};
+use crate::store_driver::{StoreCaller, StoreDriver, extended_status, status};
+use rumormill_api::{EntryView, ExtendedStatus, MemberView, StatusView};
 use rumormill_core::engine::LEAVE_GRACE;
 use rumormill_core::store::Key;
 use rumormill_core::{Address, ConfigError, ForgetError, NodeId, TraceRecord, Tuning};
@@ -172,6 +172,14 @@ impl NodeHandle {
     /// When it has stopped.
     pub async fn status(&self) -> Result<StatusView, Stopped> {
         self.call(|driver| status(driver)).await
+    }
+
+    /// Returns [`NodeHandle::status`] together with the fields that were added after version 0.1.1.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn extended_status(&self) -> Result<ExtendedStatus, Stopped> {
+        self.call(|driver| extended_status(driver)).await
     }
 
     /// All members that the node knows, itself included, by name.

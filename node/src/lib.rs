@@ -74,7 +74,9 @@ pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};
 
 /// What the handle gives and tells: the same types that the HTTP API speaks.
-pub use rumormill_api::{ClusterView, EntryView, MemberEvent, MemberView, StatusView, WatchEvent};
+pub use rumormill_api::{
+    ClusterView, EntryView, ExtendedStatus, MemberEvent, MemberView, StatusView, WatchEvent,
+};
 /// What a node is tuned with, and what it publishes.
 pub use rumormill_core::{
     Duration, Health, Kind, LimiterConfig, Mode, NodeId, Service, Status, Strategy, Tuning,

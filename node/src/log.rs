@@ -2,7 +2,7 @@
 //! went, who was refused and why), at `debug` every exchange. What goes on and on
 //! is a warning once, and `debug` after that. It only words things.
 
-use rumormill_core::engine::Due;
+use rumormill_core::engine::{Due, Notice};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Address, CloseCode, Engine, Event, Health, LinkId, NodeId, State};
 use std::collections::HashMap;
@@ -44,6 +44,11 @@ static TROUBLES: LazyLock<Mutex<HashMap<String, Trouble>>> = LazyLock::new(Mutex
 struct Trouble {
     since: Instant,
     said: Option<Instant>,
+}
+
+/// Logs an engine notice.
+pub(crate) fn notice(node: &NodeId, notice: &Notice) {
+    debug!(%node, ?notice, "engine notice");
 }
 
 /// Has this gone on for so long, and is there something new in saying it?

@@ -5,7 +5,7 @@ use crate::convert::{VERSION, hash};
 use crate::disk::DiskWatch;
 use crate::driver::{Caller, Driver};
 use crate::events::Events;
-use rumormill_api::{RepairView, StatusView, StoreView, Totals};
+use rumormill_api::{ExtendedStatus, RepairView, StatusExtension, StatusView, StoreView, Totals};
 use rumormill_core::{Duration, State, Status, Store};
 use std::collections::BTreeMap;
 
@@ -21,6 +21,12 @@ impl StoreDriver {
         let uptime = self.clock.uptime().as_micros().try_into().unwrap_or(u64::MAX);
         self.readiness.check(&self.engine, Duration::from_micros(uptime))
     }
+}
+
+/// Returns the node's status, including the fields that were added after 0.1.1.
+pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
+    let extension = StatusExtension::default();
+    ExtendedStatus::new(status(driver), extension)
 }
 
 /// The node, as it sees itself.

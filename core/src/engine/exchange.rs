@@ -16,7 +16,9 @@ use crate::state::{Comparison, InvalidDelta, Merged, State};
 use crate::sync::lists::{self, List, RECORDS_MAX};
 use crate::sync::{PendingDelta, PendingSummary};
 use crate::time::Instant;
-use crate::wire::{Cause, CloseCode, Compare, Delivery, Frame, MemberUpdate, Message, MessageKind, Refusal};
+use crate::wire::{
+    Cause, CloseCode, Compare, Extensions, Frame, MemberUpdate, Message, MessageKind, Refusal,
+};
 use alloc::vec::Vec;
 
 const TOO_MUCH: InvalidDelta = InvalidDelta("more than any node says at one time");
@@ -39,7 +41,7 @@ impl<S: State> Engine<S> {
     pub(super) fn on_frame(
         &mut self,
         from: &NodeId,
-        (frame, delivery): (Frame<S::Digest, S::Delta>, Delivery),
+        (frame, extensions): (Frame<S::Digest, S::Delta>, Extensions),
         bytes: usize,
         now: Instant,
     ) -> Result<(), Refusal> {
@@ -51,8 +53,8 @@ impl<S: State> Engine<S> {
             self.heard_from(from, incarnation);
         }
         let before = self.outputs.len();
-        self.broadcast.on_tree(delivery.tree_s, now);
-        let news = self.on_message(from, frame.message, delivery.until.as_ref(), now)?;
+        self.broadcast.on_tree(extensions.tree_s, now);
+        let news = self.on_message(from, frame.message, extensions.until.as_ref(), now)?;
         if self.config.tracing {
             // Reported before what it led to: causes come first in a trace.
             let event = Event::Received { from: from.clone(), number, kind, bytes: bytes as u32, news };

@@ -23,6 +23,7 @@ mod introspection;
 mod links;
 mod members;
 mod newcomers;
+mod notice;
 mod readiness;
 mod rounds;
 mod save;
@@ -36,6 +37,7 @@ pub use due::{Due, Watchdog};
 pub use introspection::{Backlog, PendingProbe};
 pub use links::PASSING_LINKS;
 pub use members::ForgetError;
+pub use notice::Notice;
 pub use readiness::{ALONE_MIN, Readiness};
 pub use stats::{Stats, Tally};
 
@@ -218,6 +220,7 @@ pub struct Engine<S: State> {
     /// Has something happened since what is owed was last sent?
     must_flush: bool,
     outputs: VecDeque<Output>,
+    notices: VecDeque<Notice>,
     stats: Stats,
 }
 
@@ -274,6 +277,7 @@ impl<S: State> Engine<S> {
             left_behind: 0,
             must_flush: false,
             outputs: VecDeque::new(),
+            notices: VecDeque::new(),
             stats: Stats::default(),
             rng,
             config,

@@ -12,7 +12,7 @@ use crate::sync::{Outbox, PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::transport::limiter::Purpose;
 use crate::transport::links::Target;
-use crate::wire::{self, Cause, Codec, Delivery, Frame, Message, MessageKind};
+use crate::wire::{self, Cause, Codec, Extensions, Frame, Message, MessageKind};
 
 /// A message that is to be sent.
 pub(super) struct Outgoing<S: State> {
@@ -204,16 +204,16 @@ impl<S: State> Engine<S> {
 
     pub(super) fn send_message(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>) {
         let Outgoing { message, cause, writes, until } = next;
-        let delivery = Delivery { until, tree_s: self.broadcast.tree_s(self.now) };
+        let extensions = Extensions { until, tree_s: self.broadcast.tree_s(self.now) };
         let Some(codec) = self.links.get(link).map(|link| link.codec) else { return };
         let kind = message.kind();
         self.last_number += 1;
         let frame = Frame { number: self.last_number, message };
         let is_preview = self.config.preview && codec == Codec::Postcard;
         let frame = if is_preview {
-            wire::preview(&frame, &delivery)
+            wire::preview(&frame, &extensions)
         } else {
-            wire::encode_with(&frame, &delivery, codec)
+            wire::encode_with(&frame, &extensions, codec)
         };
         if frame.len() > wire::FRAME_BYTES_MAX {
             return match kind {

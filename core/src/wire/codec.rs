@@ -6,7 +6,7 @@
 use super::close::{CloseCode, Refusal};
 #[cfg(feature = "json")]
 use super::message::Message;
-use super::message::{Delivery, Frame, Hello, MessageKind, VERSION, VERSION_OLDEST};
+use super::message::{Extensions, Frame, Hello, MessageKind, VERSION, VERSION_OLDEST};
 use crate::base::record;
 use alloc::string::String;
 use bytes::Bytes;
@@ -62,21 +62,21 @@ pub fn encode_hello(hello: &Hello, codec: Codec) -> Bytes {
 
 /// Encodes a frame: the number, and the message's type, length and body.
 pub fn encode<D: Serialize, X: Serialize>(frame: &Frame<D, X>, codec: Codec) -> Bytes {
-    encode_with(frame, &Delivery::default(), codec)
+    encode_with(frame, &Extensions::default(), codec)
 }
 
 /// Encodes a frame, and how far what is new in it is to go.
 pub(crate) fn encode_with<D: Serialize, X: Serialize>(
     frame: &Frame<D, X>,
-    delivery: &Delivery,
+    extensions: &Extensions,
     codec: Codec,
 ) -> Bytes {
     match codec {
-        Codec::Postcard => compact(frame.number, &(&frame.message, delivery)),
+        Codec::Postcard => compact(frame.number, &(&frame.message, extensions)),
         #[cfg(feature = "json")]
-        Codec::Json if *delivery == Delivery::default() => json(frame),
+        Codec::Json if *extensions == Extensions::default() => json(frame),
         #[cfg(feature = "json")]
-        Codec::Json => json(&Whole { number: frame.number, message: &frame.message, delivery }),
+        Codec::Json => json(&Whole { number: frame.number, message: &frame.message, extensions }),
     }
 }
 
@@ -86,8 +86,9 @@ pub(crate) fn encode_with<D: Serialize, X: Serialize>(
 struct Whole<M, T> {
     number: u64,
     message: M,
-    #[serde(default)]
-    delivery: T,
+    /// Version 0.1.1 released this field under the name `delivery`.
+    #[serde(default, rename = "delivery")]
+    extensions: T,
 }
 
 #[cfg(feature = "json")]
@@ -97,8 +98,8 @@ fn json(value: &impl Serialize) -> Bytes {
 
 /// A frame in the compact format with one more field than is known here, as a
 /// later version may send it.
-pub(crate) fn preview<D: Serialize, X: Serialize>(frame: &Frame<D, X>, delivery: &Delivery) -> Bytes {
-    compact(frame.number, &(&frame.message, delivery, "new"))
+pub(crate) fn preview<D: Serialize, X: Serialize>(frame: &Frame<D, X>, extensions: &Extensions) -> Bytes {
+    compact(frame.number, &(&frame.message, extensions, "new"))
 }
 
 /// A frame in the compact format with a message of a type that is not known here.
@@ -175,10 +176,10 @@ where
 }
 
 /// A frame, and how far what is new in it is to go.
-pub(crate) type Delivered<D, X> = (Frame<D, X>, Delivery);
+pub(crate) type Extended<D, X> = (Frame<D, X>, Extensions);
 
 /// The same, with how far what is new in it is to go.
-pub(crate) fn decode_with<D, X>(bytes: &[u8], codec: Codec) -> Result<Option<Delivered<D, X>>, Refusal>
+pub(crate) fn decode_with<D, X>(bytes: &[u8], codec: Codec) -> Result<Option<Extended<D, X>>, Refusal>
 where
     D: DeserializeOwned,
     X: DeserializeOwned,
@@ -199,13 +200,13 @@ where
             if usize::from(kind) >= MessageKind::ALL.len() - 1 {
                 return Ok(None);
             }
-            let (message, delivery) = record::decode_with(&[&[kind], rest].concat())
+            let (message, extensions) = record::decode_with(&[&[kind], rest].concat())
                 .map_err(|error| malformed(alloc::format!("a message that does not decode: {error}")))?;
-            Ok(Some((Frame { number, message }, delivery)))
+            Ok(Some((Frame { number, message }, extensions)))
         }
         #[cfg(feature = "json")]
-        Codec::Json => match serde_json::from_slice::<Whole<Message<D, X>, Delivery>>(bytes) {
-            Ok(Whole { number, message, delivery }) => Ok(Some((Frame { number, message }, delivery))),
+        Codec::Json => match serde_json::from_slice::<Whole<Message<D, X>, Extensions>>(bytes) {
+            Ok(Whole { number, message, extensions }) => Ok(Some((Frame { number, message }, extensions))),
             Err(_) if is_unknown(bytes) => Ok(None),
             Err(error) => Err(malformed(alloc::format!("not a frame: {error}"))),
         },

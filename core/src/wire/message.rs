@@ -66,9 +66,15 @@ pub struct Frame<D, X> {
     pub message: Message<D, X>,
 }
 
-/// What a frame says besides its message: how far what is new in it is to go. Version 0.1.0 skips it.
+/// Optional fields that follow the message in a frame. All additions to the protocol go here, because
+/// [`Message`] is released and cannot gain variants or fields.
+///
+/// A receiver skips the fields that it does not know, and version 0.1.0 skips them all. Append new fields
+/// at the end, and make their default (zero, `None` or empty) mean "absent": the compact encoding omits
+/// trailing zeros. A new exchange attaches its field to [`Message::Deferred`], and is sent only to peers
+/// whose [`Hello`] has the matching feature bit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Delivery {
+pub(crate) struct Extensions {
     /// Up to which member, going round the list, the receiver tells others. None if that is its own business.
     #[serde(default)]
     pub(crate) until: Option<NodeId>,

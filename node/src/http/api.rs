@@ -22,8 +22,8 @@ use axum::response::sse::Event;
 use axum::{Extension, Json};
 use futures_util::{StreamExt, stream};
 use rumormill_api::{
-    CodeBody, CodeView, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem, RevokeBody,
-    ServiceBody, ServiceList, StatusView, WatchEvent, exact,
+    CodeBody, CodeView, ExtendedStatus, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem,
+    RevokeBody, ServiceBody, ServiceList, StatusView, WatchEvent, exact,
 };
 use rumormill_core::{NodeId, Service, TraceRecord};
 use serde::Deserialize;
@@ -68,8 +68,8 @@ pub(crate) async fn readyz(State(node): State<NodeHandle>) -> Result<&'static st
 #[utoipa::path(get, path = "/status", tag = "cluster", responses(
     (status = 200, description = "The node", body = StatusView),
 ))]
-async fn status(State(node): State<NodeHandle>) -> Result<Json<StatusView>, Failure> {
-    Ok(Json(node.status().await?))
+async fn status(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
+    Ok(Json(node.extended_status().await?))
 }
 
 /// Lists all members that the node knows, itself included.
@@ -270,7 +270,7 @@ async fn join(
 #[utoipa::path(post, path = "/leave", tag = "cluster", responses(
     (status = 200, description = "The node, after it has left", body = StatusView),
 ))]
-async fn leave(State(node): State<NodeHandle>) -> Result<Json<StatusView>, Failure> {
+async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
     node.leave().await?;
     status(State(node)).await
 }

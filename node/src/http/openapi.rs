@@ -17,7 +17,7 @@ use super::config::{self, Configuration};
 use crate::handle::NodeHandle;
 use axum::routing::get;
 use axum::{Json, Router};
-use rumormill_api::Problem;
+use rumormill_api::{Problem, StatusExtension, StatusView};
 use serde_json::{Value, json};
 use utoipa::{OpenApi, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -36,7 +36,7 @@ const BASE: &str = "/api/v1";
         (name = "cluster", description = "The node, its members, and what may change while it runs"),
         (name = "access", description = "Who may ask, where the cluster has a key"),
     ),
-    components(schemas(Problem)),
+    components(schemas(Problem, StatusExtension)),
 )]
 struct Document;
 
@@ -55,6 +55,7 @@ pub(crate) fn described(routes: fn() -> OpenApiRouter<NodeHandle>) -> Router<Nod
 
 /// What is true of every route, which the routes do not repeat.
 fn complete(document: &mut Value) {
+    extend::<StatusView, StatusExtension>(&mut document["components"]["schemas"]);
     document["components"]["schemas"][Configuration::name().as_ref()] = config::described();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
     document["security"] = json!([{}, { "token": [] }]);
@@ -89,5 +90,14 @@ fn complete(document: &mut Value) {
                 }
             }
         }
+    }
+}
+
+/// Moves the properties of the extension `E` into the schema of `B`, which keeps its released name.
+fn extend<B: ToSchema, E: ToSchema>(schemas: &mut Value) {
+    let extension = schemas.as_object_mut().and_then(|schemas| schemas.remove(E::name().as_ref()));
+    let extension = extension.expect("the extension is listed in `Document`");
+    for (name, property) in extension["properties"].as_object().into_iter().flatten() {
+        schemas[B::name().as_ref()]["properties"][name] = property.clone();
     }
 }

@@ -10,8 +10,8 @@ use anyhow::anyhow;
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
 use rumormill_api::{
-    CounterBody, CounterView, DeleteView, DiskView, DnsView, JoinBody, JoiningView, MemberList, MemberView,
-    Protection, RevokeBody, SetKind, StatusView, StoreView,
+    CounterBody, CounterView, DeleteView, DiskView, DnsView, ExtendedStatus, JoinBody, JoiningView,
+    MemberList, MemberView, Protection, RevokeBody, SetKind, StatusView, StoreView,
 };
 use rumormill_core::{Generation, Kind};
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
@@ -67,17 +67,18 @@ async fn status(target: &Target) -> anyhow::Result<()> {
     #[derive(Serialize)]
     struct Whole {
         #[serde(flatten)]
-        status: StatusView,
+        status: ExtendedStatus,
         #[serde(skip_serializing_if = "Option::is_none")]
         dns: Option<DnsView>,
     }
     let client = client(target)?;
-    let status: StatusView = client.get("status").await.map_err(explain)?;
+    let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
     // Nodes without a name server, older ones among them, do not answer this.
     let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
         return print_json(&Whole { status, dns });
     }
+    let ExtendedStatus { base: status, .. } = status;
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
     let (store, done) = (&status.store, &status.totals);
