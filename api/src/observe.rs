@@ -291,8 +291,7 @@ pub enum PeerQuery {
     Arrival {
         /// The key to look up.
         key: String,
-        /// Start time on the clock of the node that handles the request, in microseconds since the Unix
-        /// epoch.
+        /// Start time on the observed node's clock, in microseconds since the Unix epoch.
         after_us: u64,
     },
     /// Returns the recorded incidents, like `GET incidents`.

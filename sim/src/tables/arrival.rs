@@ -1,4 +1,4 @@
-//! Does every one of many updates arrive everywhere?
+//! Checks that every write of a long sequence reaches every node.
 
 use super::{Row, Table, caused, or_never, since, until, yes};
 use crate::scenario::{Act, Network, Scenario};
@@ -8,20 +8,18 @@ use rumormill_core::rng::Rng;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Strategy, Tuning, hash};
 
-/// What one run measured.
+/// Results of one run.
 #[derive(Debug, Clone, Copy)]
 pub struct Arrival {
-    /// How many updates are missing somewhere in the end, once for each node that lacks one.
+    /// Number of writes that are missing at the end, summed over all nodes.
     pub missing: u64,
-    /// From the last update until all nodes were equal; none if that took more
-    /// than two minutes.
+    /// Time from the last write until convergence. `None` if it exceeded two minutes.
     pub took: Option<Duration>,
-    /// Messages that the updates caused.
+    /// Number of messages that the writes caused.
     pub messages: u64,
 }
 
-/// Makes so many updates, each of a key of its own at a random node, one a
-/// millisecond.
+/// Writes `updates` distinct keys at random nodes, one per millisecond, and waits for convergence.
 pub fn run(nodes: u32, updates: u32, strategy: Strategy, loss_ppm: u32, seed: u64) -> Arrival {
     let tuning = Tuning { strategy, ..Tuning::default() };
     let network = Network { loss_ppm, ..Network::default() };

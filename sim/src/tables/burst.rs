@@ -1,4 +1,4 @@
-//! All nodes write within a few seconds: when has each write reached each node?
+//! Delivery latency when all nodes write within a few seconds.
 
 use super::{Row, Table};
 use crate::scenario::{Act, Scenario};
@@ -6,13 +6,13 @@ use crate::sim::Sim;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, Strategy, Tuning};
 
-/// Within which time all write.
+/// Period over which the writes are spread.
 const SPAN: Duration = Duration::from_secs(4);
 
-/// How often it is looked who has what.
+/// Interval at which deliveries are sampled.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// How long each write took to each other node, shortest first.
+/// Returns the latency of each write to each other node, in ascending order.
 fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     let tuning = Tuning { strategy, ..Tuning::default() };
     let mut sim = Sim::new(Scenario { name: "burst".into(), nodes, tuning, ..Scenario::default() })
@@ -22,7 +22,7 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     sim.run_until(sim.now() + Duration::from_secs(30), u32::MAX);
     let start = sim.now();
     let mut written: Vec<(Key, Instant)> = Vec::new();
-    // Of which writes a node has not been seen to have them.
+    // For each node, the writes that have not been observed there yet.
     let mut lacking: Vec<Vec<u32>> = vec![Vec::new(); nodes as usize];
     let mut took = Vec::new();
     while (written.len() < nodes as usize || lacking.iter().any(|lacks| !lacks.is_empty()))

@@ -1,5 +1,5 @@
-//! How soon each node knows of a process that was killed, or of a machine that fell
-//! silent, in the setting for which other libraries have figures.
+//! Time to detect a killed process or an unresponsive machine, under the network conditions for which other
+//! libraries have published figures.
 
 use super::detection::notice;
 use super::{Row, Table};
@@ -12,7 +12,7 @@ const NODES: u32 = 100;
 
 const RUNS: u64 = 30;
 
-/// The times of all nodes in all runs, in order.
+/// Returns the detection times of all nodes in all runs, in ascending order.
 fn times(act: Act) -> Vec<Duration> {
     let ms = Duration::from_millis;
     let latency = Latency::Uniform { min_us: ms(1), max_us: ms(3) };

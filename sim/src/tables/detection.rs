@@ -1,4 +1,4 @@
-//! How soon the dead are noticed, and how often the living are taken for dead.
+//! Failure detection time and false positives, with and without Lifeguard.
 
 use super::{Row, Table};
 use crate::latency::Latency;
@@ -8,61 +8,60 @@ use rumormill_core::event::{Event, TraceEvent};
 use rumormill_core::{Duration, NodeId, Status, Tuning};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Members in every run.
+/// Cluster size of every run.
 const NODES: u32 = 50;
 
-/// Runs of which the figures are the sums and means.
+/// Number of runs per row.
 const SEEDS: u64 = 3;
 
-/// How long the living are watched.
+/// Duration of the observation period, in which no member fails.
 const WATCHED: Duration = Duration::from_secs(120);
 
-/// What several runs measured together.
+/// Combined results of several runs. Each combination of member and incarnation is counted once per run.
 #[derive(Debug, Clone, Default)]
 pub struct Detection {
-    /// From a crash until the first member suspected the dead one.
+    /// For each run, the time from the crash until the first member suspected the crashed node.
     pub suspected: Vec<Duration>,
-    /// From a crash until the first member held the dead one to be down.
+    /// For each run, the time from the crash until the first member marked the node as down.
     pub first: Vec<Duration>,
-    /// From a crash until all did.
+    /// For each run, the time from the crash until all members had marked the node as down.
     pub all: Vec<Duration>,
-    /// How often a member that was up and running was suspected, each life once.
+    /// Number of times a healthy member was suspected.
     pub suspicions: u64,
-    /// How often one was held to be down by anybody, each life once.
+    /// Number of times a healthy member was marked as down by any node.
     pub deaths: u64,
-    /// How often one that is slow, far or hard to reach was suspected, each life once.
+    /// Number of times an impaired member was suspected.
     pub doubted: u64,
-    /// Messages sent while the living were watched.
+    /// Number of messages sent during the observation period.
     pub messages: u64,
 }
 
-/// What the members' processes do while the living are watched.
+/// How some members are impaired during the observation period. Impaired members are excluded from the false
+/// positives, but their suspicions of healthy members are included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Processes {
-    /// They run.
+    /// No member is impaired.
     Steady,
-    /// The first few stop for so long again and again, and run for two seconds
-    /// between: those that are blocked are not counted, only whom they accuse.
+    /// The first `count` members pause repeatedly and run for two seconds between pauses.
     Blocked {
-        /// How many.
+        /// Number of impaired members.
         count: u32,
-        /// For how long each time.
+        /// Duration of each pause.
         pause: Duration,
     },
-    /// They run, but all frames between the first few and the others take so
-    /// long, either way: those far away are not counted, only whom they accuse.
+    /// The first `count` members have a high latency to and from all other members.
     Far {
-        /// How many.
+        /// Number of impaired members.
         count: u32,
-        /// How long a frame takes.
+        /// One-way latency.
         latency: Duration,
     },
-    /// They run, but the first has a link with the last only.
+    /// The first member can reach only the last member.
     HalfCut,
 }
 
 impl Processes {
-    /// How many are not counted.
+    /// Returns the number of impaired members.
     fn excused(self) -> u32 {
         match self {
             Self::Steady => 0,
@@ -72,13 +71,14 @@ impl Processes {
     }
 }
 
-/// SWIM as it was published: one fixed time for a suspicion, and no doubt of
-/// oneself.
+/// Returns `tuning` with the Lifeguard extensions disabled: the suspicion timeout is fixed and local health
+/// is ignored, as in the original SWIM.
 pub fn plain(tuning: Tuning) -> Tuning {
     Tuning { local_health_max: 0, suspicion_max_mult: 1, ..tuning }
 }
 
-/// Watches a cluster in which nobody dies; then kills one member.
+/// Counts false positives over two minutes, once per seed. If no member is impaired, each run then crashes
+/// one member and measures the detection time.
 pub fn run(tuning: Tuning, loss_ppm: u32, processes: Processes, seeds: u64) -> Detection {
     let mut all = Detection::default();
     for seed in 1..=seeds {
@@ -126,7 +126,8 @@ fn watch_the_living(sim: &mut Sim, processes: Processes, found: &mut Detection) 
     found.doubted += wronged.doubted.len() as u64;
 }
 
-/// The lives of members that were believed to be what they were not: of healthy ones, and of those in trouble.
+/// The incarnations of running members that were suspected or marked as down. `suspected` and `dead` cover
+/// healthy members, and `doubted` and `given_up` cover impaired ones.
 #[derive(Default)]
 pub(super) struct Wronged {
     pub(super) suspected: BTreeSet<(NodeId, u64)>,
@@ -161,8 +162,8 @@ fn watch_one_die(sim: &mut Sim, found: &mut Detection) {
     }
 }
 
-/// Does something to a member that ends it: after how long it was first suspected, and held to be down by each of the
-/// others that did so within two minutes.
+/// Applies an action that makes `victim` fail and runs for two minutes. Returns the time until the first
+/// suspicion, and the time at which each node marked the victim as down, if it did.
 pub(super) fn notice(sim: &mut Sim, act: Act, victim: u32) -> (Option<Duration>, Vec<Duration>) {
     let id = sim.node(victim).id.clone();
     sim.take_trace();
@@ -270,7 +271,7 @@ fn row(loss_percent: u32, processes: Processes, lifeguard: bool) -> Row {
     })
 }
 
-/// In seconds.
+/// Formats the mean in seconds.
 fn mean(times: &[Duration]) -> String {
     if times.is_empty() {
         return "–".into();

@@ -1,5 +1,4 @@
-//! Several nodes change the same key at once: how many messages until nothing
-//! moves any more?
+//! The number of messages needed to converge after concurrent writes to one key.
 
 use super::{Row, Table, caused, or_never, since, until};
 use crate::scenario::{Act, Scenario};
@@ -7,17 +6,17 @@ use crate::sim::Sim;
 use crate::steady::settle;
 use rumormill_core::{Duration, Strategy, Tuning};
 
-/// What one run measured.
+/// Results of one run.
 #[derive(Debug, Clone, Copy)]
 pub struct Settled {
-    /// Messages that the edits caused, of every kind, until it was quiet.
+    /// Number of messages that the writes caused until the cluster was quiescent.
     pub messages: u64,
-    /// Until all nodes were equal and nothing was owed or under way; none if
-    /// that took longer than 300 s.
+    /// Time until the cluster had converged and no payload message was pending or in flight. `None` if it
+    /// exceeded 300 s.
     pub took: Option<Duration>,
 }
 
-/// Lets the first `edits` nodes write one key at the same moment.
+/// Makes the first `edits` nodes write the same key simultaneously, and waits for convergence.
 pub fn run(nodes: u32, edits: u32, strategy: Strategy, seed: u64) -> Settled {
     let tuning = Tuning { strategy, ..Tuning::default() };
     let scenario = Scenario { name: "edits".into(), seed, nodes, tuning, ..Scenario::default() };
@@ -31,7 +30,7 @@ pub fn run(nodes: u32, edits: u32, strategy: Strategy, seed: u64) -> Settled {
         sim.apply(edit).expect("every node is up, and any store takes this value");
     }
     let took = until(&mut sim, Duration::from_secs(300), |sim| sim.is_converged() && !sim.owes_payload());
-    // What a round that began before had still to say.
+    // Include the remaining messages of rounds that started before convergence.
     sim.run_until(sim.now() + Duration::from_secs(5), u32::MAX);
     Settled { messages: since(caused(&sim), before).messages, took }
 }

@@ -1,10 +1,10 @@
-//! Whom broadcasts reach right after many nodes fail at once.
+//! Broadcast reliability after many nodes fail simultaneously.
 
 use super::{Row, Table};
 use crate::failures::{self, FailuresConfig};
 use rumormill_core::Duration;
 
-/// Not ten thousand as in the papers: every survivor hears of every death.
+/// The papers use 10,000 nodes. That is too expensive here, because every survivor learns of every failure.
 const NODES: u32 = 300;
 
 pub(super) fn table() -> Table {

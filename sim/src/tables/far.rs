@@ -1,4 +1,4 @@
-//! How soon a write is everywhere where nodes are far from each other, and how often it crosses between zones.
+//! Delivery latency and cross-zone traffic in wide-area topologies.
 
 use super::{Row, Table};
 use crate::latency::Latency;
@@ -8,19 +8,19 @@ use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, Strategy, Tuning, hash};
 
-/// What was measured, over all writes.
+/// Results over all writes of a run.
 #[derive(Debug, Clone)]
 pub struct Far {
-    /// How long it took to each other node, shortest first.
+    /// Latency of each write to each other node, in ascending order.
     pub took: Vec<Duration>,
-    /// Messages with writes, for each delivery.
+    /// Payload messages per delivery.
     pub payloads: f64,
-    /// The most messages with writes that crossed from one part of the nodes to the other, for one write.
+    /// Maximum number of payload messages that one write caused between the two groups of nodes.
     pub crossed_most: usize,
 }
 
-/// Makes so many writes, one a second, each at one of five nodes, where the nodes stand as an act has it. What crosses is
-/// counted between the first `part` nodes and the others.
+/// Applies the topology `stand`, and then makes one write per second, rotating among five nodes. Cross
+/// traffic is counted between the first `part` nodes and the rest.
 pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Far {
     let mut sim = Sim::new(Scenario { name: "far".into(), nodes, tuning, ..Scenario::default() })
         .expect("a valid scenario");
@@ -55,7 +55,7 @@ pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Fa
     far
 }
 
-/// Who sent a message with writes to whom, if this is about one.
+/// Returns the sender and receiver if the record describes the sending of a payload message.
 fn payload(record: &TraceRecord) -> Option<(&rumormill_core::NodeId, &rumormill_core::NodeId)> {
     match (&record.node, &record.event) {
         (Some(from), TraceEvent::Node(Event::Sent { to: Some(to), kind, .. })) if kind.is_payload() => {

@@ -1,32 +1,32 @@
-//! What it takes until all know each other who join through one node at once.
+//! The time and traffic needed to form a cluster when all nodes join through one seed simultaneously.
 
 use super::{Row, Table, or_never, until};
 use crate::scenario::{Scenario, Start};
 use crate::sim::Sim;
 use rumormill_core::{Duration, Instant, MessageKind};
 
-/// What one run measured.
+/// Results of one run.
 #[derive(Debug, Clone, Copy)]
 pub struct Formation {
-    /// Until every node's list had all nodes as active; none if that took more than two minutes.
+    /// Time until every node listed all nodes as active. `None` if it exceeded two minutes.
     pub took: Option<Duration>,
-    /// Links that a node dialled by then, on average.
+    /// Mean number of links that a node dialled.
     pub dials: f64,
-    /// The most links that any node had at one time.
+    /// Highest number of links observed at any node.
     pub links_max: u32,
-    /// Links that a node had at most, on average.
+    /// Mean over all nodes of the highest number of links observed at that node.
     pub links: f64,
-    /// Messages with records of members that a node sent, on average.
+    /// Mean number of membership messages that a node sent.
     pub lists: f64,
-    /// Bytes that a node sent, on average.
+    /// Mean number of bytes that a node sent.
     pub bytes: f64,
 }
 
-/// How often the links of all nodes are counted, and progress is told.
+/// Interval at which links are counted and progress is reported.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// Starts one node, and so many others at once that know only the first. `progress` is told the time and how many members
-/// a node knows, on average.
+/// Starts `nodes` nodes simultaneously, with the first as the only seed. Calls `progress` periodically with
+/// the simulated time and the mean number of active members that a node knows.
 pub fn run(nodes: u32, seed: u64, mut progress: impl FnMut(Instant, u64)) -> Formation {
     let scenario =
         Scenario { name: "formation".into(), seed, nodes, start: Start::Join, ..Scenario::default() };

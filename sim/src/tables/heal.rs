@@ -1,5 +1,5 @@
-//! Who is taken for dead when a cut heals, though it never stopped, by somebody who
-//! could reach it all the time.
+//! False positives when a partition heals: a running member is marked as down by a node that could always
+//! reach it.
 
 use super::{Row, Table};
 use crate::checkers::bounds::suspicion_longest;
@@ -10,13 +10,13 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, NodeId, Status, Tuning};
 use std::collections::BTreeSet;
 
-/// Runs of each size.
+/// Number of runs per cluster size.
 const SEEDS: u64 = 1_000;
 
-/// How long a cut lasts: from half the longest suspicion to so much more than all of it.
+/// A partition lasts between half the maximum suspicion timeout and the full timeout plus this margin.
 const BEYOND: Duration = Duration::from_secs(15);
 
-/// One run: was anybody on one side of the cut taken for dead on the same side?
+/// Runs one seed. Returns `true` if a node marked a member on its own side of the partition as down.
 fn is_anybody_wronged(nodes: u32, longest: Duration, seed: u64) -> bool {
     let mut rng = Rng::new(seed);
     let network = Network { loss_ppm: rng.below(10_001) as u32, ..Network::default() };

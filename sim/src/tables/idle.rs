@@ -1,23 +1,23 @@
-//! What a cluster costs in which nothing changes.
+//! The traffic of an idle cluster.
 
 use super::{Row, Table, yes};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
 use rumormill_core::{Duration, MessageKind, Strategy, Tuning};
 
-/// What one run measured, per node and second.
+/// Results of one run, per node and second.
 #[derive(Debug, Clone, Copy)]
 pub struct Idle {
-    /// Bytes of all frames.
+    /// Bytes sent.
     pub bytes: f64,
-    /// Frames.
+    /// Messages sent.
     pub messages: f64,
-    /// Bytes of greetings among them: links opened to random partners.
+    /// The part of `bytes` that is spent on handshakes for new links to random peers.
     pub greeting_bytes: f64,
 }
 
-/// Lets every node write once, the cluster settle for a minute, and then
-/// measures for so long.
+/// Makes one write on each of up to 100 nodes, waits for a minute, and then measures the traffic during
+/// `span`.
 pub fn run(nodes: u32, strategy: Strategy, span: Duration, seed: u64) -> Idle {
     let tuning = Tuning { strategy, ..Tuning::default() };
     let scenario = Scenario { name: "idle".into(), seed, nodes, tuning, ..Scenario::default() };

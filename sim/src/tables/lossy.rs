@@ -1,4 +1,4 @@
-//! How soon a write is everywhere where some messages get lost, and what the cluster sends all the time for that.
+//! Propagation time and idle traffic on a network with 1% message loss.
 
 use super::{Row, Table};
 use crate::latency::Latency;

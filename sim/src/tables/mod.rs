@@ -1,7 +1,8 @@
-//! What the simulator measures for the record: one room per table, each with
-//! what is measured, with which parameters and seeds, and the published figure
-//! beside ours. A row is measured by itself, so whoever prints the tables may
-//! measure several at once; nothing here starts a thread or writes a file.
+//! The experiments behind the tables of `docs/simulations.md`.
+//!
+//! Each submodule defines one table: its method, parameters and seeds, and any external figures for
+//! comparison. Rows are independent, so the caller can compute them in parallel. This module starts no
+//! threads and writes no files.
 
 pub mod arrival;
 mod burst;
@@ -26,24 +27,24 @@ use rumormill_core::Duration;
 use rumormill_core::engine::Tally;
 use std::fmt::Write;
 
-/// Measures one row: its cells, one for each column.
+/// A function that runs the simulations of one row and returns one cell per column.
 pub type Row = Box<dyn Fn() -> Vec<String> + Send + Sync>;
 
-/// One table, not measured yet.
+/// The definition of a table. Its rows are computed on demand.
 pub struct Table {
-    /// One word for it, to ask for it alone.
+    /// One-word name that selects the table on the command line.
     pub name: &'static str,
-    /// Its heading.
+    /// Section heading.
     pub title: &'static str,
-    /// What is measured and how, and what was published: Markdown paragraphs.
+    /// Markdown paragraphs that describe the method and any external figures.
     pub about: &'static str,
-    /// What its columns are called.
+    /// Column headings.
     pub columns: &'static [&'static str],
-    /// Its rows, in order.
+    /// The rows, in display order.
     pub rows: Vec<Row>,
 }
 
-/// All tables, in the order of the page.
+/// Returns all tables in the order in which they appear in the document.
 pub fn all() -> Vec<Table> {
     vec![
         rounds::table(),
@@ -65,7 +66,7 @@ pub fn all() -> Vec<Table> {
     ]
 }
 
-/// The page that holds the tables, each with its measured rows.
+/// Renders the Markdown document from tables and their computed rows.
 pub fn page(measured: &[(&Table, Vec<Vec<String>>)]) -> String {
     let mut page = String::from(
         "# What the simulator measures\n\n\
@@ -90,7 +91,7 @@ fn line<'a>(page: &mut String, cells: impl Iterator<Item = &'a str>) {
     writeln!(page, "| {} |", cells.join(" | ")).expect("a string takes any text");
 }
 
-/// All messages that changes cause.
+/// Returns the total traffic of the message kinds that writes cause.
 fn caused(sim: &Sim) -> Tally {
     CAUSED.into_iter().map(|kind| sim.sent_of_kind(kind)).fold(Tally::default(), |sum, tally| Tally {
         messages: sum.messages + tally.messages,
@@ -102,8 +103,8 @@ fn since(now: Tally, before: Tally) -> Tally {
     Tally { messages: now.messages - before.messages, bytes: now.bytes - before.bytes }
 }
 
-/// Runs until something is so, and says how long that took; none if it took
-/// longer than allowed.
+/// Runs the simulation until `holds` returns `true`, checking every 2 ms. Returns the elapsed simulated time,
+/// or `None` if the condition does not hold within `allowed`.
 fn until(sim: &mut Sim, allowed: Duration, mut holds: impl FnMut(&Sim) -> bool) -> Option<Duration> {
     let start = sim.now();
     while !holds(sim) {

@@ -1,33 +1,33 @@
-//! What it costs a cluster that some of its nodes restart or crash while others write.
+//! Write delivery and membership traffic while nodes join, restart or crash.
 
 use super::{Row, Table};
 use crate::scenario::{Act, Scenario, Start};
 use crate::sim::Sim;
 use rumormill_core::{Duration, MessageKind};
 
-/// What happens meanwhile.
+/// The membership changes during the run.
 #[derive(Debug, Clone, Copy)]
 enum Trouble {
-    /// All join through one at once.
+    /// All nodes join through one seed simultaneously.
     Forms,
-    /// Every tenth node restarts, one after the other.
+    /// Every tenth node restarts, one at a time.
     Rolling,
-    /// Nodes crash and come back, each tenth one about every 10 s.
+    /// Every tenth node crashes and restarts about every 10 s.
     Churn,
-    /// Every tenth node crashes at once.
+    /// Every tenth node crashes at the same time.
     Crash,
 }
 
-/// What was measured.
+/// Results of one run.
 #[derive(Debug, Clone, Copy, Default)]
 struct Cost {
-    /// Messages with records of members, and their bytes.
+    /// Number of membership messages. `record_bytes` is their total size.
     records: u64,
     record_bytes: u64,
-    /// Deliveries of writes to nodes that stay up, and those that a comparison of states brought.
+    /// Number of deliveries to nodes that keep running. `repaired` counts those made by anti-entropy repair.
     delivered: u64,
     repaired: u64,
-    /// The longest of them.
+    /// Highest delivery latency.
     longest: Duration,
 }
 

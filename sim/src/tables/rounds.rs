@@ -1,12 +1,11 @@
-//! Rounds of random gossip until everyone has a change, against the size of
-//! the cluster.
+//! The number of rounds that random gossip needs to reach all nodes, by cluster size.
 
 use super::{Row, Table};
 use crate::spread::{self, SpreadConfig};
 use crate::theory;
 use rumormill_core::{Mode, Strategy};
 
-/// How many nodes, and how many seeds each.
+/// Pairs of cluster size and number of seeds.
 const SIZES: [(u32, u32); 4] = [(10, 40), (100, 20), (1_000, 4), (10_000, 1)];
 
 pub(super) fn table() -> Table {

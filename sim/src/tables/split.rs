@@ -1,5 +1,4 @@
-//! Two halves write apart and meet again: how long until all nodes are equal,
-//! and for how many bytes?
+//! The time and traffic needed to converge after a partition during which both sides wrote.
 
 use super::{Row, Table, caused, or_never, since, until, yes};
 use crate::scenario::{Act, Scenario};
@@ -7,16 +6,17 @@ use crate::sim::Sim;
 use crate::steady::settle;
 use rumormill_core::{Duration, Strategy, Tuning};
 
-/// What one run measured.
+/// Results of one run.
 #[derive(Debug, Clone, Copy)]
 pub struct Healed {
-    /// From the heal until all nodes were equal; none if that took more than a minute.
+    /// Time from healing the partition until convergence. `None` if it exceeded a minute.
     pub took: Option<Duration>,
-    /// Bytes that the writes caused from the heal until then.
+    /// Bytes that the writes caused during that time.
     pub bytes: u64,
 }
 
-/// Cuts a cluster in two for so long, lets each half write that much, and heals.
+/// Partitions a cluster into halves for the duration `apart`, makes `writes` writes on each side, and heals
+/// the partition.
 pub fn run(nodes: u32, writes: u32, apart: Duration, strategy: Strategy, seed: u64) -> Healed {
     let tuning = Tuning { strategy, ..Tuning::default() };
     let scenario = Scenario { name: "split".into(), seed, nodes, tuning, ..Scenario::default() };

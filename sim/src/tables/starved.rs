@@ -1,5 +1,5 @@
-//! Who is taken for dead where some processes get too little of their machines: they
-//! read late what others say, while their timers run on time.
+//! False positives when some processes are starved of CPU time: they read incoming frames late, while their
+//! timers fire on time.
 
 use super::detection::{Wronged, plain};
 use super::{Row, Table};
@@ -10,7 +10,7 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, NodeId, Tuning};
 use std::collections::BTreeSet;
 
-/// Who was taken for what it is not in one run.
+/// Runs one seed and returns the members that were wrongly suspected or marked as down.
 fn watch(nodes: u32, tuning: Tuning, seed: u64) -> Wronged {
     let mut rng = Rng::new(seed);
     let ms = Duration::from_millis;

@@ -1,4 +1,4 @@
-//! What a broadcast costs when the tree has grown, and how far it travels.
+//! The cost and hop count of a broadcast once the broadcast tree has formed.
 
 use super::{Row, Table};
 use crate::steady::{self, Senders, SteadyConfig};
