@@ -53,18 +53,21 @@ pub(super) fn table() -> Table {
     }
     Table {
         name: "arrival",
-        title: "10,000 updates, and none lost",
-        about: "10,000 updates of as many keys, one a millisecond at random nodes, latency and limiter as by default, seed 1; \
-                at that pace the limiter makes the nodes send several updates in one message. In \
-                the end every node is asked for every key. Measured side by side, without any fault: foca missed 21 \
-                of 200 updates at 10 nodes, memberlist (Rust) 2 of 200 at 50.",
+        title: "Delivery of 10,000 writes",
+        about: "Random nodes write 10,000 distinct keys, one per millisecond, with the default latency \
+                and rate limiter (seed 1). At this rate, the rate limiter causes nodes to batch several \
+                writes into one message. At the end, every key is read on every node.\n\n\
+                **Comparison (measured outside this simulator).** Without any injected fault, foca \
+                missed 21 of 200 updates at 10 nodes, and memberlist (Rust) missed 2 of 200 at 50 \
+                nodes. Those runs used a different workload, and the Rumormill figures below are \
+                simulated, so they are not directly comparable.",
         columns: &[
             "strategy",
             "nodes",
-            "missing",
-            "none lost",
-            "ms from the last to all",
-            "messages per update and other node",
+            "missing writes",
+            "all delivered",
+            "time from last write to convergence (ms)",
+            "messages per write and receiving node",
         ],
         rows,
     }

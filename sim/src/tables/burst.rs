@@ -56,11 +56,14 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
 pub(super) fn table() -> Table {
     Table {
         name: "burst",
-        title: "All nodes write within four seconds",
-        about: "Each node writes 48 bytes under a key of its own, evenly spread over 4 s, with default settings and seed 1; it is \
-                looked every 20 ms who has what. Published for 100 nodes, half, 99 % and the last of all deliveries: 0.40, 0.76 \
-                and 1.26 s; for 1,000: 1.5, 14.6 and 34 s (bytevader/kinship, `docs/results/digest.md`).",
-        columns: &["strategy", "nodes", "s until half have arrived", "99 %", "all"],
+        title: "A burst of writes from all nodes",
+        about: "Each node writes a 48-byte value to its own key. The writes are spread evenly over 4 s, \
+                with default settings (seed 1). Deliveries are sampled every 20 ms, and the table shows \
+                percentiles of their latency.\n\n\
+                **Comparison (published, from kinship's simulator).** For kinship, the p50, p99 and \
+                maximum are 0.40, 0.76 and 1.26 s at 100 nodes, and 1.5, 14.6 and 34 s at 1,000 nodes \
+                (bytevader/kinship, `docs/results/digest.md`).",
+        columns: &["strategy", "nodes", "p50 latency (s)", "p99 latency (s)", "max latency (s)"],
         rows: vec![
             row(Strategy::Hybrid, 100),
             row(Strategy::Plumtree, 100),

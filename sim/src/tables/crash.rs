@@ -49,20 +49,24 @@ pub(super) fn table() -> Table {
     let node = NODES / 2;
     Table {
         name: "crash",
-        title: "How soon all know of a process that was killed",
-        about: "100 nodes, frames take 1 to 3 ms, 1 % of them are lost, 30 runs; the times are those of all nodes in all \
-                runs. The machine of a killed process refuses connections; one that fails answers nothing. Published for \
-                a killed process, half of all and 99 %: kinship 9.5 and 12.5 s, memberlist 9.9 and 12.0 s (bytevader/kinship, \
-                `docs/results/detection.md`); both speak UDP, where nothing refuses.",
+        title: "Time to detect a killed process",
+        about: "The cluster has 100 nodes, a latency of 1 to 3 ms and 1 % frame loss. The percentiles \
+                cover the times at which each node marked the failed member as down, over 30 runs. The \
+                machine of a killed process refuses connections, whereas an unresponsive machine sends \
+                no reply at all.\n\n\
+                **Comparison (published, measured on real sockets).** For a killed process, the p50 and \
+                p99 are 9.5 and 12.5 s for kinship, and 9.9 and 12.0 s for memberlist \
+                (bytevader/kinship, `docs/results/detection.md`). Both probe over UDP, where there is \
+                no connection to refuse. The Rumormill figures below are simulated.",
         columns: &[
-            "what happens",
-            "s until half of all know",
-            "s until 99 % know",
-            "who knew it within two minutes",
+            "failure",
+            "p50 detection time (s)",
+            "p99 detection time (s)",
+            "detections within two minutes",
         ],
         rows: vec![
-            row("a process is killed", Act::Crash { node }),
-            row("a machine falls silent", Act::Pause { node }),
+            row("killed process", Act::Crash { node }),
+            row("unresponsive machine", Act::Pause { node }),
         ],
     }
 }

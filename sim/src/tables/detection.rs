@@ -213,28 +213,36 @@ pub(super) fn table() -> Table {
     }
     Table {
         name: "detection",
-        title: "How soon the dead are noticed, and how often the living are taken for dead",
-        about: "50 members, a probe each second, 3 seeds. Nobody dies for two minutes, and suspicions and deaths of \
-                healthy members are counted, each life once; then one member crashes, and the means of three times are \
-                given. *SWIM* is our own engine with Lifeguard's parts switched off (local health, and suspicions that \
-                start long and shrink with confirmations); what stays in both is that a node whose timer comes late by \
-                half a probe gives everyone as much more time, which is what keeps stopped members from accusing \
-                others when they go on. In the last rows some members' processes stop for seconds, \
-                run for two, and stop again, or all frames between them and the others take so long, either way, or one \
-                has a link with a single other member; how often such are suspected has a column of its own. Published: SWIM detects a failure after e/(e − 1) = 1.58 periods on average, at first \
-                anywhere (Das et al. 2002, §3.1); Lifeguard makes false positives 50 times rarer where some members \
-                are slow, and detects as soon as before (Dadgar et al. 2018, §5). A crash breaks the links of the \
-                dead node here, so others ask at once and do not wait for their turn.",
+        title: "Failure detection time and false positives",
+        about: "The cluster has 50 members and a probe interval of 1 s, and each row covers 3 seeds. \
+                For two minutes no member fails, and the table counts how often healthy members are \
+                suspected or marked as down. These counts are totals over the seeds, with each \
+                incarnation of a member counted once. In the rows without impaired members, one member \
+                then crashes, and the table shows the mean detection times. A crash breaks the node's \
+                connections, so its peers probe it immediately instead of waiting for its turn.\n\n\
+                *SWIM* is the Rumormill engine with the Lifeguard extensions disabled: local health, \
+                and suspicion timeouts that start long and shrink with each confirmation. In both \
+                variants, a node whose timer fires late by half a probe timeout extends its deadlines \
+                for all members by that delay. This prevents a paused member from suspecting others \
+                when it resumes.\n\n\
+                The last rows impair some members in one of three ways: their processes pause \
+                repeatedly and run for 2 s in between, they have a high latency to and from all other \
+                members, or one member can reach only a single peer. Suspicions of impaired members \
+                have their own column.\n\n\
+                **Comparison (published).** In SWIM, the expected time until the first member detects a \
+                failure is e/(e − 1) = 1.58 protocol periods (Das et al. 2002, §3.1). Lifeguard reduces \
+                false positives by a factor of 50 when some members are slow, without delaying \
+                detection (Dadgar et al. 2018, §5).",
         columns: &[
-            "frames lost",
-            "troubled members",
+            "frame loss",
+            "impaired members",
             "detector",
-            "s to the first suspicion",
-            "s to the first to hold it down",
-            "s to the last",
-            "healthy ones suspected",
-            "healthy ones held down",
-            "troubled ones suspected, a minute",
+            "first suspicion (s)",
+            "first node marks down (s)",
+            "last node marks down (s)",
+            "healthy members suspected",
+            "healthy members marked down",
+            "impaired members suspected per minute",
             "messages/s per node",
         ],
         rows,
@@ -248,10 +256,12 @@ fn row(loss_percent: u32, processes: Processes, lifeguard: bool) -> Row {
         let stopped = match processes {
             Processes::Steady => "none".into(),
             Processes::Blocked { count, pause } => {
-                format!("{count} stopped for {} s", pause.as_millis() / 1_000)
+                format!("{count} paused for {} s", pause.as_millis() / 1_000)
             }
-            Processes::Far { count, latency } => format!("{count} far away, {} ms", latency.as_millis()),
-            Processes::HalfCut => "1 reached by one other only".into(),
+            Processes::Far { count, latency } => {
+                format!("{count} with a latency of {} ms", latency.as_millis())
+            }
+            Processes::HalfCut => "1 with a single reachable peer".into(),
         };
         vec![
             format!("{loss_percent} %"),

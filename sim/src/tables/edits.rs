@@ -44,21 +44,23 @@ pub(super) fn table() -> Table {
     }
     Table {
         name: "edits",
-        title: "Concurrent edits of one key",
-        about: "That many nodes write the same key in the same microsecond; counted is every message that this \
-                causes (rumors, digests, deltas, announcements, grafts, prunes) until all nodes are equal and \
-                nothing is under way, and 5 s on. Plumtree's tree has not grown \
-                before: these are its first writes. Mean over seeds 1 to 3; the time is the longest. The reference \
-                (Riak Core's gossip, measured): 16 nodes with 16 edits take 95,794 messages; 32 nodes with 8 edits \
-                do not settle in 300 s. Linear means that the last column does not grow.",
+        title: "Concurrent writes to one key",
+        about: "Several nodes write the same key in the same microsecond. The table counts all messages \
+                that these writes cause (rumors, digests, deltas, announcements, grafts and prunes) \
+                until 5 s after the cluster has converged and no payload is in flight. These are the \
+                first writes of the run, so Plumtree has not built its tree yet. The results cover \
+                seeds 1 to 3. The cost is linear in nodes and writes if the last column does not grow.\n\n\
+                **Comparison (measured outside this simulator).** Riak Core's gossip protocol needed \
+                95,794 messages for 16 writes on 16 nodes, and did not converge within 300 s for 8 \
+                writes on 32 nodes.",
         columns: &[
             "strategy",
             "nodes",
-            "edits",
-            "messages, mean",
-            "most",
-            "settled after ms",
-            "messages per node and edit",
+            "writes",
+            "mean messages",
+            "max messages",
+            "max time to converge (ms)",
+            "messages per node and write",
         ],
         rows,
     }

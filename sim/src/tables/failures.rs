@@ -11,14 +11,23 @@ pub(super) fn table() -> Table {
     let rows = [10, 20, 30, 40, 50, 60, 70, 80].map(row);
     Table {
         name: "failures",
-        title: "Plumtree after 10 % to 80 % of the nodes fail at once",
-        about: "300 nodes, 10 ms a hop, repair as by default, seed 1. Right after the failure, and again 40 s later, \
-                five broadcasts at random survivors, one a second; a node counts as reached if it has a broadcast \
-                before the next. Published, for 10,000 nodes: HyParView (Leitão, Pereira and Rodrigues, DSN 2007) and \
-                Plumtree on top of it (SRDS 2007) plot reliability against the part that failed; no number is \
-                quoted from a plot here. As HyParView does, a node replaces a neighbour as soon as its link breaks; \
-                unlike there it knows all members, so it always finds another.",
-        columns: &["failed", "right after: first", "right after: mean", "healed: least", "healed: last ms"],
+        title: "Plumtree after a simultaneous failure of 10 % to 80 % of the nodes",
+        about: "The cluster has 300 nodes, a latency of 10 ms and default anti-entropy repair (seed 1). \
+                Random survivors send five broadcasts, one per second, immediately after the failure \
+                and again 40 s later, when the cluster has recovered. *Reach* is the fraction of \
+                survivors that receive a broadcast before the next one starts.\n\n\
+                **Comparison (published).** The papers on HyParView (Leitão, Pereira and Rodrigues, DSN \
+                2007) and on Plumtree, which builds on it (SRDS 2007), plot reliability against the \
+                fraction of failed nodes for 10,000 nodes. No values were read off their plots. As in \
+                HyParView, a Rumormill node replaces a neighbour as soon as the connection to it \
+                breaks. Unlike in HyParView, it knows all members, so it always finds a replacement.",
+        columns: &[
+            "failed nodes",
+            "reach of first broadcast",
+            "mean reach after failure",
+            "min reach after recovery",
+            "time to last node after recovery (ms)",
+        ],
         rows: rows.into(),
     }
 }

@@ -70,30 +70,35 @@ pub(super) fn table() -> Table {
     let apart = Act::Distances { min_us: ms(10), max_us: ms(150) };
     let zones = Act::Zones { sizes: vec![40], latency: Latency::Fixed(ms(80)) };
     let rows = [
-        ("10 to 150 ms between each two", &apart, Strategy::Hybrid, 64),
-        ("10 to 150 ms between each two", &apart, Strategy::Hybrid, 256),
-        ("10 to 150 ms between each two", &apart, Strategy::Plumtree, 64),
-        ("40 and 960, 80 ms apart", &zones, Strategy::Hybrid, 64),
-        ("40 and 960, 80 ms apart", &zones, Strategy::Plumtree, 64),
+        ("10 to 150 ms per pair", &apart, Strategy::Hybrid, 64),
+        ("10 to 150 ms per pair", &apart, Strategy::Hybrid, 256),
+        ("10 to 150 ms per pair", &apart, Strategy::Plumtree, 64),
+        ("zones of 40 and 960, 80 ms apart", &zones, Strategy::Hybrid, 64),
+        ("zones of 40 and 960, 80 ms apart", &zones, Strategy::Plumtree, 64),
     ];
     Table {
         name: "far",
-        title: "Nodes that are far from each other",
-        about: "1,000 nodes; five of them make 60 writes, one a second, after a minute of quiet; seed 1. Either each two nodes \
-                are always the same time apart, evenly drawn, or there are two zones, named by tags, with 5 to 15 ms within each. \
-                *Crossed* counts messages with writes between the first 40 nodes and the others, for the write with the most. \
-                Published, for 10 to 150 ms: GossipSub 1.0 sends 6.3 payloads a delivery; 37 % arrive within 200 ms, 98 % within \
-                300 ms (vyzo/gerbil-simsub, 2022). For two zones: with random partners 2·n₁·n₂/(n₁+n₂) exchanges cross in each \
-                round, here 77 (Demers et al. 1987, §3.1).",
+        title: "Wide-area latency and zones",
+        about: "The cluster has 1,000 nodes. After an idle minute, five of them make a total of 60 \
+                writes, one per second (seed 1). In the first topology, each pair of nodes has a \
+                constant latency drawn from a uniform distribution. In the second, tags divide the \
+                nodes into two zones with an internal latency of 5 to 15 ms. The last column is the \
+                highest number of payload messages that one write caused between the zone of 40 nodes \
+                and the other zone.\n\n\
+                **Comparison (published).** With latencies of 10 to 150 ms, GossipSub 1.0 sends 6.3 \
+                payloads per delivery, and completes 37 % of the deliveries within 200 ms and 98 % \
+                within 300 ms (vyzo/gerbil-simsub, 2022). In theory, gossip with uniformly random peers \
+                makes 2·n₁·n₂/(n₁+n₂) exchanges between two zones per round (Demers et al. 1987, §3.1), \
+                which is 77 for these zones.",
         columns: &[
-            "where the nodes stand",
+            "topology",
             "strategy",
             "`links_max`",
-            "payloads a delivery",
-            "ms until half have it",
-            "98 %",
-            "all",
-            "crossed, most",
+            "payloads per delivery",
+            "p50 latency (ms)",
+            "p98 latency (ms)",
+            "max latency (ms)",
+            "max cross-zone messages",
         ],
         rows: rows.map(|(place, stand, strategy, links)| row(place, stand.clone(), strategy, links)).into(),
     }

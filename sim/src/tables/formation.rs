@@ -66,17 +66,19 @@ pub fn run(nodes: u32, seed: u64, mut progress: impl FnMut(Instant, u64)) -> For
 pub(super) fn table() -> Table {
     Table {
         name: "formation",
-        title: "All at once",
-        about: "One node is there, and all others join through it in the same moment, with default settings and seed 1. \
-                Counted until every node's list has all of them. What stands last is per node.",
+        title: "Cluster formation",
+        about: "All nodes join through one seed node simultaneously, with default settings (seed 1). \
+                The run ends when every node lists all members. The last four columns are means per \
+                node. Links are sampled every 100 ms, so a run that ends sooner shows only the initial \
+                number of links.",
         columns: &[
             "nodes",
-            "all know all after ms",
-            "most links of one",
-            "links",
+            "time to full membership (ms)",
+            "max links of any node",
+            "peak links",
             "dials",
-            "member messages",
-            "kB sent",
+            "membership messages",
+            "sent (kB)",
         ],
         rows: [10, 100, 1_000].map(row).into(),
     }

@@ -46,19 +46,23 @@ pub(super) fn table() -> Table {
     }
     Table {
         name: "idle",
-        title: "The cost of a quiet cluster",
-        about: "Default settings (an interval of 1 s); up to 100 nodes write once, a minute passes, and the next \
-                30 s are measured, seed 1. Target: under 150 bytes per second and node at 100 nodes, and no growth \
-                with the number of nodes beyond what opening links to ever new partners costs. With an interval of \
-                1 s and 100 nodes, measured side by side on loopback with the transport's headers: foca 141, \
-                memberlist (Rust) 208, chitchat 29,198.",
+        title: "Traffic of an idle cluster",
+        about: "The cluster uses the default settings, including a gossip interval of 1 s. Up to 100 \
+                nodes make one write each. After a minute, the traffic is measured for 30 s (seed 1). \
+                The target is less than 150 bytes per second and node at 100 nodes, with no growth in \
+                larger clusters apart from handshakes with new random peers.\n\n\
+                **Comparison (measured on real sockets).** With 100 nodes on loopback and an interval \
+                of 1 s, foca sent 141 bytes per second and node, memberlist (Rust) 208 and chitchat \
+                29,198. These figures include transport headers and the simulated figures below do not, \
+                so they are not directly comparable. [benchmarks.md](benchmarks.md) has figures for \
+                real Rumormill nodes, including headers.",
         columns: &[
             "strategy",
             "nodes",
             "bytes/s per node",
-            "of these greetings",
+            "of which handshakes",
             "messages/s per node",
-            "under 150",
+            "target met",
         ],
         rows,
     }

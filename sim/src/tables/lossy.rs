@@ -14,12 +14,19 @@ const WRITES: u32 = 50;
 pub(super) fn table() -> Table {
     Table {
         name: "lossy",
-        title: "Where one message in a hundred gets lost",
-        about: "100 nodes; half of the messages take less than 1.4 ms, one in a hundred more than 9.2 ms, as where times are spread \
-                exponentially around 2 ms; 1 % get lost. Each node asks three others every 300 ms. 50 writes at random nodes, one \
-                each 5 s, seed 1. Published for these figures: 3.2 s until all have a write, and 661 bytes a second and node \
-                (ScaleCube, its wiki).",
-        columns: &["strategy", "ms until all have it, mean", "most", "quiet, bytes/s per node"],
+        title: "Propagation with 1 % message loss",
+        about: "The cluster has 100 nodes and loses 1 % of its messages. The latency has a median of \
+                1.4 ms and a 99th percentile of 9.2 ms, which approximates an exponential distribution \
+                with a mean of 2 ms. Each node contacts three peers every 300 ms. Random nodes make 50 \
+                writes, one every 5 s (seed 1).\n\n\
+                **Comparison (published).** For the same parameters, the ScaleCube wiki gives 3.2 s \
+                until all nodes have a write, and 661 bytes per second and node.",
+        columns: &[
+            "strategy",
+            "mean time to all nodes (ms)",
+            "max time to all nodes (ms)",
+            "idle bytes/s per node",
+        ],
         rows: [Strategy::Random, Strategy::Hybrid, Strategy::Plumtree].map(row).into(),
     }
 }

@@ -69,10 +69,16 @@ pub fn all() -> Vec<Table> {
 /// Renders the Markdown document from tables and their computed rows.
 pub fn page(measured: &[(&Table, Vec<Vec<String>>)]) -> String {
     let mut page = String::from(
-        "# What the simulator measures\n\n\
-         Written by `cargo xtask tables`, whole, from nothing but the code and the seeds named here: the same code \
-         gives the same page. The full protocol runs in every row. Bytes are those of frames, without the \
-         transport's own.\n",
+        "# Simulation results\n\n\
+         **All Rumormill figures on this page are simulated.** The simulator runs the full protocol on \
+         a simulated network with a virtual clock, so times exclude CPU and operating system overhead. \
+         Byte counts cover protocol frames and exclude transport overhead. For measurements of real \
+         nodes, see [benchmarks.md](benchmarks.md).\n\n\
+         Paragraphs labelled **Comparison** quote theoretical, published or separately measured \
+         figures. They do not come from this simulator and were obtained under different conditions, so \
+         use them only as a rough reference.\n\n\
+         `cargo xtask tables` generates this page from the code and the seeds given below. The same \
+         code always produces the same page.\n",
     );
     for (table, rows) in measured {
         let Table { title, about, columns, .. } = table;

@@ -84,24 +84,29 @@ fn run(nodes: u32, trouble: Trouble) -> Cost {
 pub(super) fn table() -> Table {
     Table {
         name: "restarts",
-        title: "Writes while nodes come and go",
-        about: "A write each second for a minute, with default settings and seed 1, while so many nodes join at once, or every tenth \
-                restarts, one each 3 s, or goes down for 2 s about every 10 s, or crashes for good as the first write is made. \
-                Counted are deliveries within a second to nodes that stay up, and messages about members for each node.",
+        title: "Writes during membership changes",
+        about: "The cluster receives one write per second for a minute, with default settings (seed 1). \
+                Each row applies one kind of membership change during that minute:\n\n\
+                - All nodes join simultaneously.\n\
+                - Every tenth node restarts, one every 3 s.\n\
+                - Every tenth node is down for 2 s about every 10 s.\n\
+                - Every tenth node crashes permanently at the time of the first write.\n\n\
+                The percentages are fractions of the expected deliveries to nodes that keep running. \
+                Only deliveries within one second of the write are counted.",
         columns: &[
-            "what happens",
+            "scenario",
             "nodes",
             "delivered within 1 s",
-            "of these by repair",
-            "slowest ms",
-            "messages about members, a node",
-            "kB",
+            "delivered by repair",
+            "max latency (ms)",
+            "membership messages per node",
+            "membership traffic per node (kB)",
         ],
         rows: vec![
-            row("all join at once", 200, Trouble::Forms),
-            row("20 restart in turn", 200, Trouble::Rolling),
-            row("20 come and go", 200, Trouble::Churn),
-            row("100 crash at once", 1_000, Trouble::Crash),
+            row("all join simultaneously", 200, Trouble::Forms),
+            row("rolling restart of 20", 200, Trouble::Rolling),
+            row("20 crash and restart repeatedly", 200, Trouble::Churn),
+            row("100 crash simultaneously", 1_000, Trouble::Crash),
         ],
     }
 }

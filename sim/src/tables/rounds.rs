@@ -13,12 +13,24 @@ pub(super) fn table() -> Table {
     let rows = modes.into_iter().flat_map(|mode| SIZES.map(|(nodes, runs)| row(mode, nodes, runs)));
     Table {
         name: "rounds",
-        title: "Rounds of random gossip against the size of the cluster",
-        about: "Strategy `random`, fanout 1, rounds in step, 10 ms a hop, nothing lost; one change at a random \
-                node just before a round; mean over seeds 1 and up, and the most. Published: push takes \
-                log2 n + ln n + O(1) rounds (Pittel 1987), push-pull log3 n + O(ln ln n) (Karp, Schindelhauer, \
-                Shenker and Vöcking, FOCS 2000), shown without their constants. For pull alone none is quoted.",
-        columns: &["mode", "nodes", "seeds", "informed", "rounds, mean", "rounds, most", "published"],
+        title: "Rounds of random gossip by cluster size",
+        about: "The `random` strategy runs with a fanout of 1, synchronous rounds, a latency of 10 ms \
+                and no loss. A random node makes one write just before a round. The table shows the \
+                mean and maximum number of rounds until all nodes have the write, over consecutive \
+                seeds starting at 1.\n\n\
+                **Comparison (theory).** Push needs log2 n + ln n + O(1) rounds (Pittel 1987), and \
+                push-pull needs log3 n + O(ln ln n) (Karp, Schindelhauer, Shenker and Vöcking, FOCS \
+                2000). The last column evaluates these formulas without their constants. No formula is \
+                given for pull.",
+        columns: &[
+            "mode",
+            "nodes",
+            "seeds",
+            "nodes reached",
+            "mean rounds",
+            "max rounds",
+            "rounds in theory",
+        ],
         rows: rows.collect(),
     }
 }

@@ -51,20 +51,23 @@ pub(super) fn table() -> Table {
     }
     Table {
         name: "split",
-        title: "A cluster of 100 split in halves, with writes on each side",
-        about: "100 nodes, 50 and 50, that many writes of keys of their own on each side, spread over its nodes; then \
-                the cut ends. After 5 s apart most still know each other as suspects, after 60 s each side holds \
-                the other to be down. Time is until every node is equal, in intervals of 1 s; the longest of seeds 1 \
-                to 3. Target: two intervals. Bytes are those of digests, deltas, rumors and announcements from the \
-                heal until then, mean, over both sides' writes times the 50 nodes that lack each.",
+        title: "Convergence after a partition with writes on both sides",
+        about: "A cluster of 100 nodes is partitioned into two halves. The nodes of each half write \
+                distinct keys, and the partition then heals. After a partition of 5 s, most members of \
+                the other half are still suspects. After 60 s, they are marked as down.\n\n\
+                The time to converge is the maximum over seeds 1 to 3, in gossip intervals of 1 s. The \
+                target is two intervals. Traffic is the mean size of all rumors, digests, deltas, \
+                announcements, grafts and prunes between healing and convergence. The last column \
+                divides it by the number of writes on both sides and by the 50 nodes that were missing \
+                each write.",
         columns: &[
             "strategy",
-            "apart s",
-            "writes on each side",
-            "intervals",
-            "within two",
-            "kB after the heal",
-            "bytes per write and node that lacks it",
+            "partition (s)",
+            "writes per side",
+            "intervals to converge",
+            "target met",
+            "traffic after healing (kB)",
+            "bytes per write and receiving node",
         ],
         rows,
     }

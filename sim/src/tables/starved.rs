@@ -46,18 +46,21 @@ pub(super) fn table() -> Table {
     let usual = Tuning::default();
     Table {
         name: "starved",
-        title: "Who is taken for dead where some processes cannot keep up",
-        about: "1 to 10 % of all members read each frame 0.5 to 2.5 s late, while their timers run on time; 1 to 5 % of \
-                all frames are lost; 120 s. Counted is whom anybody held to be down or suspected, each life once. \
-                *SWIM* and *Lifeguard* are as above. Published for 50 members, false deaths a run: 0.9 to 4.5 for SWIM, \
-                0 to 0.18 for Lifeguard (bytevader/kinship, `docs/results/lifeguard.md`).",
+        title: "False positives with CPU-starved members",
+        about: "Between 1 and 10 % of the members read each frame 0.5 to 2.5 s late, while their timers \
+                fire on time. The network loses 1 to 5 % of all frames, and each run lasts 120 s. The \
+                table counts the members that any node suspected or marked as down, once per \
+                incarnation. *SWIM* and *Lifeguard* are defined in the previous section.\n\n\
+                **Comparison (published, from kinship's simulator).** At 50 members, kinship reports \
+                0.9 to 4.5 false deaths per run with SWIM, and 0 to 0.18 with Lifeguard \
+                (bytevader/kinship, `docs/results/lifeguard.md`).",
         columns: &[
             "nodes",
             "seeds",
             "detector",
-            "healthy ones held down, a run",
-            "starved ones held down, a run",
-            "starved ones suspected, a run",
+            "healthy members marked down per run",
+            "starved members marked down per run",
+            "starved members suspected per run",
         ],
         rows: vec![
             row(50, 200, "SWIM", plain(usual)),

@@ -16,22 +16,28 @@ pub(super) fn table() -> Table {
     Table {
         name: "steady",
         title: "Plumtree in the steady state: redundancy and last delivery hop",
-        about: "10 ms a hop, nothing lost, repair as by default (fanout 1); 10 broadcasts to grow the tree, then \
-                20 measured, one a second, seed 1. *Redundancy* (RMR) is m / (n − 1) − 1 for m payload messages, \
-                as in the paper, so 0 is best; repair that crosses a broadcast counts. *Last hop* (LDH) is the mean \
-                of the longest way. Published: Plumtree (Leitão, Pereira and Rodrigues, SRDS 2007, §4) reports \
-                figures for 10,000 nodes as plots, with a redundancy near 0 for one sender in the stable state; no \
-                number is quoted from a plot here. iroh-gossip's own simulator: one sender, 100 nodes: 0.09 and 5 \
-                hops; random senders, 100 nodes: 0.38 and 9.5; 1,000 nodes: 0.43 and 19.6.",
+        about: "The latency is 10 ms, there is no loss, and anti-entropy repair runs with the default \
+                fanout of 1. After 10 broadcasts that build the tree, 20 broadcasts are measured, one \
+                per second (seed 1). *Redundancy* is the relative message redundancy (RMR) of the \
+                Plumtree paper: m / (n − 1) − 1 for m payload messages and n nodes. The optimum is 0, \
+                and repair that overlaps a broadcast is included. *Last hop* is the last delivery hop \
+                (LDH): the length of the longest delivery path, averaged over the broadcasts. Message \
+                counts are per broadcast.\n\n\
+                **Comparison (published).** The Plumtree paper (Leitão, Pereira and Rodrigues, SRDS \
+                2007, §4) plots results for 10,000 nodes, with a redundancy near 0 for a single sender \
+                in the steady state. No values were read off its plots. The simulator of iroh-gossip \
+                reports a redundancy of 0.09 and 5 hops for a single sender at 100 nodes. For random \
+                senders it reports 0.38 and 9.5 hops at 100 nodes, and 0.43 and 19.6 hops at 1,000 \
+                nodes.",
         columns: &[
             "strategy",
             "nodes",
             "senders",
-            "reached, least",
+            "min reach",
             "redundancy",
             "last hop",
-            "longest",
-            "last ms",
+            "max hops",
+            "time to last node (ms)",
             "payload messages",
             "announcements",
             "grafts",
