@@ -1,24 +1,23 @@
-//! How many events of a whole simulated cluster are handled in a second: the
-//! full protocol with its default tuning, and a write ten times a second. Run by
-//! `cargo xtask bench`; by itself, `cargo bench -p rumormill-sim`.
+//! Measures the simulator's throughput in events per second, for a cluster with default settings and ten
+//! writes per simulated second. Run it with `cargo xtask bench` or `cargo bench -p rumormill-sim`.
 
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
 use rumormill_core::{Duration, Instant};
 use rumormill_sim::{Act, Scenario, Sim};
 
-/// How much simulated time is played.
+/// Simulated duration of one iteration.
 const SPAN: Duration = Duration::from_secs(5);
 
 fn start(nodes: u32) -> Sim {
     let mut sim = Sim::new(Scenario { nodes, ..Scenario::default() }).expect("a valid scenario");
     sim.keep_trace(0);
     sim.set_hashing(false);
-    // What follows from the start is not what is measured.
+    // Exclude the start-up traffic from the measurement.
     sim.run_until(Instant::ZERO + Duration::from_secs(3), u32::MAX);
     sim
 }
 
-/// Plays on and returns how many events that was.
+/// Runs one iteration and returns the number of events handled.
 fn play(mut sim: Sim) -> u64 {
     let (before, begun) = (sim.totals().events, sim.now());
     let nodes = sim.nodes();

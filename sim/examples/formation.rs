@@ -1,5 +1,7 @@
-//! Lets a cluster form all at once, as large as you like, and says each simulated second how far it is: `formation NODES
-//! [SEED]`. Ten thousand nodes take some gigabytes.
+//! Simulates the formation of a cluster in which all nodes join simultaneously, and prints the progress once
+//! per simulated second.
+//!
+//! Usage: `formation NODES [SEED]`. A cluster of 10,000 nodes needs several gigabytes of memory.
 
 use rumormill_core::{Duration, Instant};
 use rumormill_sim::tables::formation;

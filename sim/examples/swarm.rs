@@ -1,7 +1,9 @@
-//! Runs a range of the swarm's seeds on one thread, without the node's crate:
-//! `cargo run --release -p rumormill-sim --example swarm -- 0..1000 [--large | --cuts] [DIRECTORY]`.
-//! Each failure is a line and, if a directory is named, a file in it that
-//! `rumormill sim run` replays.
+//! Checks the generated scenarios for a range of seeds on one thread, without building the node crate.
+//!
+//! Usage: `cargo run --release -p rumormill-sim --example swarm -- 0..1000 [--large | --cuts] [DIRECTORY]`.
+//!
+//! Prints one line per failure. If a directory is given, each failing scenario is also shrunk and written to
+//! a file that `rumormill sim run` can replay.
 
 use rumormill_sim::{Scenario, check_until_settled, shrink, swarm};
 use std::process::ExitCode;
@@ -9,7 +11,7 @@ use std::time::Instant;
 
 const USAGE: &str = "usage: swarm A..B [--large | --cuts] [DIRECTORY]";
 
-/// Makes the scenario of a seed.
+/// Generates the scenario for a seed.
 type Draw = fn(u64) -> Scenario;
 
 fn main() -> ExitCode {

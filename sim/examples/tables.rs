@@ -1,6 +1,7 @@
-//! Measures the simulator's tables on all cores and writes them as one page of
-//! Markdown: `tables FILE [TABLE...]`. With names, only those tables; with `-`
-//! for the file, on standard output.
+//! Computes the simulation tables on all cores and writes them as a Markdown document.
+//!
+//! Usage: `tables FILE [TABLE...]`. If table names are given, only those tables are computed. If `FILE` is
+//! `-`, the document is written to standard output.
 
 use rumormill_sim::tables::{self, Table};
 use std::process::ExitCode;
@@ -36,8 +37,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Measures all rows, each on whatever core is free; the last of a table, which
-/// are the largest, first.
+/// Computes all rows in parallel. The last rows of a table are the most expensive, so they are started first.
 fn measure(chosen: &[Table]) -> String {
     let mut work: Vec<(usize, usize)> =
         (0..chosen.len()).flat_map(|at| (0..chosen[at].rows.len()).map(move |row| (at, row))).collect();

@@ -1,6 +1,7 @@
-//! No acknowledged write is lost. What a node has accepted or taken in, it
-//! keeps until it loses its data; in the end everyone has all that anyone kept,
-//! and a write that nobody has overwritten reads.
+//! Checks that no acknowledged write is lost.
+//!
+//! A node keeps every write that it has accepted or received, unless it loses its data. Eventually every node
+//! has all writes that any running node has kept. A write remains readable until it is overwritten.
 
 use super::expected::Mismatch;
 use super::{Checker, Property, View};

@@ -1,12 +1,12 @@
-//! What nodes that are up hold, for comparison: members, or entries as users
-//! read them (equal hashes alone would not show a merge that goes wrong).
+//! Compares the member lists and store contents of running nodes. Contents are compared as users read them,
+//! because equal hashes would not reveal an incorrect merge.
 
 use crate::sim::Sim;
 use rumormill_core::Status;
 use rumormill_core::store::Reading;
 
-/// Do all nodes hold the same member list, with exactly the nodes that are up
-/// alive in it?
+/// Returns `true` if all running nodes have the same member list, and it contains as many alive members as
+/// there are running nodes.
 pub fn members_agree(sim: &Sim) -> bool {
     let up = sim.up();
     let mut engines = sim.iter().filter_map(|node| node.engine);
@@ -18,9 +18,10 @@ pub fn members_agree(sim: &Sim) -> bool {
     })
 }
 
-/// What a node reads, by key, in words; none if it is not up. Stamps and
-/// writers are in it, so equal words are equal readings; when something will
-/// end is not, because that is each node's own affair.
+/// Returns each key of a node with a textual form of its value, or `None` if the node is not running.
+///
+/// The text includes timestamps and writers, so equal strings mean equal values. It excludes expiry times,
+/// which are local to each node.
 pub fn readings(sim: &Sim, node: u32) -> Option<Vec<(String, String)>> {
     let show = |reading: Reading<'_>| match reading {
         Reading::Counter { sum } => sum.to_string(),
@@ -33,13 +34,13 @@ pub fn readings(sim: &Sim, node: u32) -> Option<Vec<(String, String)>> {
     Some(entries.map(|entry| (entry.key.to_string(), show(entry.reading))).collect())
 }
 
-/// Do all nodes read the same?
+/// Returns `true` if all running nodes have the same store contents.
 pub fn read_the_same(sim: &Sim) -> bool {
     first_difference(sim, |_| true).is_none()
 }
 
-/// The first two nodes that read differently under some keys, and what, in
-/// words.
+/// Describes the first difference between two running nodes, considering only the keys that `keys` accepts.
+/// Returns `None` if all nodes agree.
 pub fn first_difference(sim: &Sim, keys: impl Fn(&str) -> bool) -> Option<String> {
     let of = |node| {
         let mut readings = readings(sim, node)?;

@@ -1,13 +1,14 @@
-//! Within one generation of a node, what it holds of a member never goes back to an
-//! earlier incarnation, or to an earlier status of the same one, unless it was
-//! forgotten (see `forgotten`), or the node may have been cut off when it held the member
-//! to be down. That numbers of writes and what was seen of them never go back shows in the
-//! books, see `ledger`.
+//! Checks that member records never regress.
+//!
+//! Within one generation of a node, its record of a member never returns to a lower incarnation, or to an
+//! earlier status of the same incarnation. There are two exceptions: the record was removed (see
+//! `forgotten`), or the node may have been partitioned when it marked the member as down. `ledger` checks
+//! that sequence numbers and seen writes never regress.
 
 use super::{Checker, Property, View};
 use rumormill_core::{Generation, Members, Status};
 
-/// What each node last held, and in which generation.
+/// The generation and member list of each node at the previous check.
 #[derive(Default)]
 pub(super) struct Backwards(Vec<(Generation, Members)>);
 
@@ -35,7 +36,7 @@ fn went_back(last: &Members, now: &Members, may_be_wrong: bool) -> Option<String
     last.iter().find_map(|was| match now.member(&was.id) {
         None => None,
         Some(is) if (is.incarnation, is.status) >= (was.incarnation, was.status) => None,
-        // It may have held it to be down since the last look.
+        // The node may have marked the member as down, and revoked that, since the previous check.
         Some(is) if may_be_wrong && was.status <= Status::Down && is.incarnation == was.incarnation => None,
         Some(is) => Some(format!(
             "held {} to be {} in incarnation {} and then {} in incarnation {}",

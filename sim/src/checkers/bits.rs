@@ -1,4 +1,4 @@
-//! A set of small numbers, as bits. It grows as needed.
+//! A growable bit set.
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Bits(Vec<u64>);
@@ -30,7 +30,7 @@ impl Bits {
         }
     }
 
-    /// The least number that is in here and not in the other.
+    /// Returns the smallest element of `self` that is not in `other`.
     pub(crate) fn first_beyond(&self, other: &Self) -> Option<usize> {
         self.0.iter().enumerate().find_map(|(word, ours)| {
             let beyond = ours & !other.0.get(word).copied().unwrap_or(0);

@@ -1,5 +1,5 @@
-//! What is fed from outside stays below its bound: links, members, peers that
-//! are owed something, members that owe an answer.
+//! Checks that collections that grow with external input stay within their limits: links, members, peers with
+//! pending messages, and members with outstanding requests.
 
 use super::{Checker, Property, View};
 use rumormill_core::engine::PASSING_LINKS;
@@ -13,7 +13,8 @@ impl Checker for Bounded {
 
     fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
         let nodes = view.sim.nodes();
-        // A node dials up to `links_max` and keeps twice as many; more only to tell newcomers of others.
+        // A node dials up to `links_max` links and keeps twice as many. It exceeds that only temporarily, to
+        // refer joining nodes to other members.
         let links_max = view.calm.links_max().saturating_mul(2 * PASSING_LINKS);
         for node in view.sim.iter() {
             let Some(engine) = node.engine else { continue };

@@ -1,39 +1,37 @@
-//! By when things are due: the only place where the checkers' patience comes
-//! from. Everything is derived from how the nodes are tuned and what the
-//! network is like; nothing is measured.
+//! Deadlines for liveness properties, shared by all checkers. They are derived from the gossip settings and
+//! the network conditions, not from measurements.
 
 use crate::scenario::Network;
 use rumormill_core::{Duration, LimiterConfig, Tuning};
 
-/// How long after the last disturbance the cluster must have come to rest.
+/// The time after the last disturbance by which the cluster must have converged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
-    /// Everyone who is up is believed alive by everyone, and nobody else is.
+    /// Deadline for membership: every node considers exactly the running members alive.
     pub members: Duration,
-    /// Everyone holds the same. Never below `members`: who is not known cannot
-    /// be told.
+    /// Deadline for data: all stores are equal. Never less than `members`, because a node cannot replicate to
+    /// members that it does not know.
     pub equal: Duration,
 }
 
-/// A node that could reach nobody waits up to this long before it tries the
-/// next time (the engine's longest pause between joins, with jitter); and, as
-/// its pauses double, not longer than it has tried.
+/// Longest join backoff of the engine, including jitter. An isolated node may wait this long before its next
+/// attempt. Because the backoff doubles, it also never exceeds the time already spent retrying.
 const LONELY: Duration = Duration::from_secs(36);
 
-/// What it takes to notice that links are gone: the network's own timeouts.
+/// Allowance for the network timeouts that detect broken links.
 const TIMEOUTS: Duration = Duration::from_secs(5);
 
-/// A member that nobody has a link with is asked by someone once in ten rounds
-/// on average (the engine's partners that are drawn from all); after so many
-/// it was missed only once in a thousand times, and then by one of many.
+/// Number of rounds within which a member without links is assumed to be probed. Nodes choose some partners
+/// from the whole member list, so such a member is probed once in ten rounds on average. The probability of
+/// no probe in 70 rounds is below 0.1%.
 const ROUNDS_UNASKED: u64 = 70;
 
 impl Bounds {
-    /// The bounds for a cluster of so many nodes that was left in peace after
-    /// it had been disturbed for up to so long; none where nothing is
-    /// promised: without repair, without a token, on a network that loses
-    /// more than half of all frames, or on one where an answer may take longer
-    /// than a suspicion.
+    /// Computes the deadlines for a cluster of `nodes` nodes that was disturbed for at most `disturbed`.
+    ///
+    /// Returns `None` if convergence is not guaranteed: repair is disabled, the rate limiter grants no
+    /// tokens, the network loses more than half of all frames, or the longest latency exceeds a quarter of
+    /// the probe timeout.
     pub fn of(tuning: &Tuning, network: &Network, nodes: u32, disturbed: Duration) -> Option<Self> {
         if !tuning.strategy.repairs() || tuning.fanout == 0 || network.loss_ppm > 500_000 {
             return None;
@@ -41,8 +39,8 @@ impl Bounds {
         if network.latency.longest() * 4 > tuning.probe_us {
             return None;
         }
-        // An epidemic is through after about log2 n + ln n rounds (Pittel 1987); who asks without being told takes
-        // as long in the other direction, and each step may have to wait for a turn.
+        // Push gossip completes in about log2 n + ln n rounds (Pittel 1987). Allow as many again for the pull
+        // direction, and for each step to wait for its round.
         let log = u64::from(nodes.max(2).ilog2()) + 1;
         let round = tuning.interval_us * (100 + u64::from(tuning.jitter_percent));
         let round = Duration::from_micros(round.as_micros() / 100) + network.latency.longest() * 4;
@@ -52,7 +50,7 @@ impl Bounds {
         Some(Self { members, equal: members + rounds })
     }
 
-    /// How many times longer a round's worth of messages takes to be allowed.
+    /// Returns the factor by which the rate limiter stretches a round, or `None` if it blocks all messages.
     fn slowed_by_limit(tuning: &Tuning, nodes: u32) -> Option<u64> {
         let (tokens, period_us) = match tuning.limiter {
             LimiterConfig::Unlimited => return Some(1),
@@ -65,7 +63,8 @@ impl Bounds {
         if tokens == 0 {
             return None;
         }
-        // A question, its answer, two deltas and two member lists, for whom it asks and who asks it, and probes.
+        // Each exchange takes a request, a response, two deltas and two member lists. Count outgoing and
+        // incoming exchanges, and add an allowance for probes.
         let wanted = u64::from(tuning.fanout.min(nodes)) * 12 + 8;
         let per_round = u64::from(tokens) * tuning.interval_us.as_micros() / period_us.as_micros().max(1);
         let per_window = period_us.as_micros() / tuning.interval_us.as_micros().max(1);
@@ -77,16 +76,16 @@ impl Bounds {
     }
 }
 
-/// How long the longest suspicion lasts: the shortest time is the multiple of
-/// the time to answer and of log10 of the members, at least one.
+/// Returns an upper bound on the suspicion timeout. The minimum timeout is the probe timeout times
+/// `suspicion_mult` times log10 of the cluster size (at least 1), and the maximum is `suspicion_max_mult`
+/// times that.
 pub(crate) fn suspicion_longest(tuning: &Tuning, nodes: u32) -> Duration {
     let log = u64::from(nodes.max(10).ilog10()) + u64::from(nodes > 10);
     tuning.probe_us * log * u64::from(tuning.suspicion_mult) * u64::from(tuning.suspicion_max_mult)
 }
 
-/// How long it takes until a silent member is asked, found to be silent by a
-/// node that may believe that it is itself the slow one, and not suspected any
-/// more but down.
+/// Returns an upper bound on the time to mark an unresponsive member as down: the wait for a probe, the probe
+/// timeouts at the worst local health, and the suspicion timeout.
 fn detection(tuning: &Tuning, nodes: u32) -> Duration {
     let patience = tuning.probe_us * (u64::from(tuning.local_health_max) + 1);
     tuning.interval_us * ROUNDS_UNASKED + patience * 2 + suspicion_longest(tuning, nodes)

@@ -1,5 +1,5 @@
-//! Since when a cluster has been left in peace. What is due some time after
-//! the last disturbance counts from then.
+//! Tracks the faults of a run and the time of the last disturbance, from which the deadlines of liveness
+//! properties are counted.
 
 use super::bounds::{Bounds, suspicion_longest};
 use crate::latency::Latency;
@@ -10,30 +10,30 @@ use rumormill_core::{Duration, Instant, LimiterConfig, Tuning};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Up to this long it is watched that who is gone is forgotten.
+/// Longest member retention (`forget_us`) that a run waits for in order to check the removal of members.
 const FORGET_WATCHED: Duration = Duration::from_secs(60);
 
-/// What disturbs the cluster, and what did last.
+/// The active faults and the fault history of a run.
 #[derive(Debug)]
 pub(crate) struct Calm {
     since: Instant,
     tuning: Tuning,
     network: Network,
     links_max: u32,
-    /// The longest time that any frame was ever under way.
+    /// Highest latency bound of any network configuration so far.
     longest: Duration,
-    /// Was anything done that makes clocks or frames take any time?
+    /// Whether any fault has made clocks or frame delays unpredictable.
     no_time_holds: bool,
-    /// By how much any clock was ever set: to its node so much time has passed.
+    /// Largest clock offset so far. To the affected node, that much additional time has passed.
     skew: Duration,
-    /// Did nothing but crashes, leaves and restarts disturb the cluster?
+    /// Whether the only disturbances so far were crashes, leaves and restarts.
     faultless: bool,
-    /// Or nothing but these and cuts?
+    /// Like `faultless`, but also allows partitions and cut paths.
     only_cuts: bool,
     paused: BTreeSet<u32>,
     slow: BTreeMap<u32, Duration>,
     delayed: BTreeMap<(u32, u32), Latency>,
-    /// Did ever a way lead between all who were up, by whom they knew?
+    /// Whether the running nodes were ever all connected through their member lists.
     have_met: Cell<bool>,
 }
 
@@ -58,62 +58,62 @@ impl Calm {
         }
     }
 
-    /// Most links that any node was ever allowed to dial or keep.
+    /// Returns the highest `links_max` setting of the run so far.
     pub(crate) fn links_max(&self) -> u32 {
         self.links_max
     }
 
-    /// How much off the end of a time to live may be: what is left of it is
-    /// told as a span, so it grows by what it was under way. No bound is known
-    /// where clocks are wrong, or where frames wait.
+    /// Returns the maximum error of an expiry time.
+    ///
+    /// The remaining TTL is transmitted as a duration, so each hop extends it by the transit time. The error
+    /// is unbounded if clocks are inaccurate or frames can be queued.
     pub(crate) fn ends_within(&self, nodes: u32) -> Duration {
         if self.no_time_holds { Duration::from_micros(u64::MAX) } else { self.longest * u64::from(nodes) * 2 }
     }
 
-    /// How long a cluster that is at rest is watched: long enough for someone
-    /// to be asked, to be found silent, and to be declared dead.
+    /// Returns how long a settled cluster is observed: long enough to probe a member, suspect it and mark it
+    /// as down.
     pub(crate) fn lull(&self, nodes: u32) -> Duration {
         self.tuning.probe_us * 2 + suspicion_longest(&self.tuning, nodes) + self.tuning.interval_us * 4
     }
 
-    /// Most messages in so long a time while nothing happens: a question, its
-    /// answer and two member lists for every partner, as much for a suspect and
-    /// one that is down, and keeping the tree; each once more for those that
-    /// are asked again.
+    /// Returns the maximum number of messages that an idle cluster may send during `span`.
+    ///
+    /// Per round, this allows a request, a response and two member lists for each partner, the same for one
+    /// suspect and one down member, and tree maintenance. The total is doubled to allow for retries.
     pub(crate) fn messages_at_rest(&self, up: u32, span: Duration) -> u64 {
         let rounds = span.as_micros() / self.tuning.interval_us.as_micros() + 2;
         u64::from(up) * rounds * (u64::from(self.tuning.fanout) * 8 + 16)
     }
 
-    /// How long a mistake about a member may last in a cluster at rest: no
-    /// time at all, unless frames are still lost.
+    /// Returns how long a false positive may last in a settled cluster. This is zero unless the network still
+    /// loses frames.
     pub(crate) fn mistakes_last(&self, nodes: u32) -> Duration {
         if self.network.loss_ppm == 0 { Duration::ZERO } else { self.lull(nodes) * 2 }
     }
 
-    /// Is nothing to be blamed for an answer that does not come, so far, but
-    /// that a node is not there?
+    /// Returns `true` if, so far, a missing response can only mean that the peer is not running.
     pub(crate) fn is_faultless(&self) -> bool {
         self.faultless
     }
 
-    /// Was no frame ever lost or late for another reason than a cut?
+    /// Returns `true` if, so far, frames were lost or delayed only by partitions and cut paths.
     pub(crate) fn loses_only_by_cuts(&self) -> bool {
         self.only_cuts
     }
 
-    /// As [`Self::forget`], if a run may wait for it: otherwise no time.
+    /// Returns [`Self::forget`] if it is short enough for a run to wait for, and zero otherwise.
     pub(crate) fn forgets_within(&self) -> Duration {
         let forget = self.tuning.forget_us;
         if forget <= FORGET_WATCHED { forget } else { Duration::ZERO }
     }
 
-    /// How long members that are gone are remembered.
+    /// Returns how long members that are down or have left stay in the member list.
     pub(crate) fn forget(&self) -> Duration {
         self.tuning.forget_us
     }
 
-    /// An act was done. Every act counts, the ends of faults as well.
+    /// Records an action. Every action counts as a disturbance, including one that ends a fault.
     pub(crate) fn on_act(&mut self, act: &Act, now: Instant) {
         self.since = self.since.max(now);
         self.no_time_holds |= matches!(
@@ -177,12 +177,13 @@ impl Calm {
         }
     }
 
-    /// What an earlier disturbance left behind lasts until then.
+    /// Extends the last disturbance until `at`.
     pub(crate) fn wait_for(&mut self, at: Instant) {
         self.since = self.since.max(at);
     }
 
-    /// The network as its slowest link has it, and with what slow nodes add.
+    /// Returns the network conditions with the latency of the slowest link plus the delay of the slowest
+    /// node.
     fn slowest(&self) -> Network {
         let links = self.delayed.values().map(|latency| latency.longest());
         let longest = links.chain([self.network.latency.longest()]).max().unwrap_or_default();
@@ -190,7 +191,8 @@ impl Calm {
         Network { latency: Latency::Fixed(longest + slow), ..self.network }
     }
 
-    /// Nodes that come and go do so on their own in some scenarios.
+    /// Records disturbances that have no action of their own, such as the crashes and restarts caused by
+    /// churn.
     pub(crate) fn on_record(&mut self, record: &TraceRecord) {
         if matches!(
             record.event,
@@ -204,13 +206,13 @@ impl Calm {
         }
     }
 
-    /// Since when nothing has disturbed the cluster, and what is due by when
-    /// after that; none while a fault lasts, or where nothing is promised.
+    /// Returns the time of the last disturbance and the deadlines that count from it. Returns `None` while a
+    /// fault is active, or if convergence is not guaranteed.
     pub(crate) fn of(&self, sim: &Sim) -> Option<(Instant, Bounds)> {
         if sim.has_cuts() || !self.paused.is_empty() {
             return None;
         }
-        // Whoever was to introduce some nodes to each other may have gone before he met them.
+        // A seed may have stopped before it introduced the joining nodes to each other.
         if !self.have_met.get() {
             self.have_met.set(sim.have_met());
             if !self.have_met.get() && sim.has_strangers() {
@@ -218,8 +220,8 @@ impl Calm {
             }
         }
         let disturbed = self.since.since(Instant::ZERO);
-        // Two sides that were apart for longer than they remember each other need an operator, and so does one whose
-        // whole join list is gone when it comes back to those who have forgotten it.
+        // An operator must intervene if a partition outlasted the member retention, or if a node returns
+        // after its peers have removed it and none of its seeds is running.
         let is_forgotten = |after: Duration| self.tuning.forget_us < after * 2;
         if (is_forgotten(disturbed) && !self.faultless)
             || (is_forgotten(disturbed + self.skew) && sim.has_strangers())
@@ -230,18 +232,19 @@ impl Calm {
     }
 }
 
-/// Does whoever is up answer in time, with much to spare for new links?
+/// Returns `true` if every running node responds well within the probe timeout, even if a link must be
+/// established first.
 fn answers_in_time(tuning: &Tuning, network: &Network) -> bool {
     let limiter = tuning.limiter;
     network.loss_ppm == 0
-        // A greeting that comes late is none, and the two leave each other alone for a while.
+        // A reordered handshake is invalid, and the two nodes then back off from each other.
         && network.reorder_ppm == 0
         && network.bandwidth_bytes_per_s == 0
         && network.latency.longest() * 10 <= tuning.probe_us
         && (limiter == LimiterConfig::Unlimited || limiter == LimiterConfig::default())
 }
 
-/// Is this something that other nodes cannot take for anything else?
+/// Returns `true` if the action cannot make a running node appear to have failed.
 fn is_plain(act: &Act) -> bool {
     match act {
         Act::Set { .. }

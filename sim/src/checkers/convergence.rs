@@ -1,5 +1,5 @@
-//! Some time after the last disturbance all nodes that are up hold the same,
-//! by their hashes and by what they read.
+//! Checks that all running nodes have equal hashes and equal contents within a bounded time after the last
+//! disturbance.
 
 use super::agreement::first_difference;
 use super::{Checker, Property, View};
@@ -22,7 +22,7 @@ impl Checker for Convergence {
         if let Some((other, _)) = all.find(|(_, hash)| *hash != expected) {
             return Err(format!("{first} and {other} still have not seen the same writes"));
         }
-        // What has a time to live ends a little sooner here than there.
+        // Skip keys with a TTL, which expire at slightly different times on different nodes.
         let lasting = |key: &str| Key::new(key).is_ok_and(|key| !view.ledger.expires(&key));
         first_difference(view.sim, lasting).map_or(Ok(()), Err)
     }

@@ -1,6 +1,6 @@
-//! A counter is the sum of its increments: at every node, at every time, of
-//! those that the node has seen and no delete had. In the end everyone has
-//! seen all that are not lost for good.
+//! Checks that on every node, at all times, a counter equals the sum of the increments that the node has seen
+//! and that no delete has covered. Eventually every node has seen all increments that were not permanently
+//! lost.
 
 use super::expected::Mismatch;
 use super::{Checker, Property, View};

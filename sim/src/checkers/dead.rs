@@ -1,6 +1,5 @@
-//! A node that stopped, in whatever way, is not believed alive by anyone for
-//! longer than the bound after it stopped, or after whatever else last kept
-//! the others from noticing.
+//! Checks that no node considers a stopped member active after the membership deadline. The deadline counts
+//! from the last disturbance, which is the stop itself or a later fault.
 
 use super::{Checker, Property, View};
 

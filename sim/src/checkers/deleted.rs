@@ -1,6 +1,5 @@
-//! What was deleted stays deleted, wherever the delete was seen, unless it was
-//! written again by someone who had not seen the delete, or later; and what was
-//! never written does not read.
+//! Checks that deleted data does not reappear on a node that has seen the delete, unless a concurrent or
+//! later write recreated it. Also checks that no node reads data that was never written.
 
 use super::expected::Mismatch;
 use super::{Checker, Property, View};

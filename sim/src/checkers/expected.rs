@@ -1,10 +1,16 @@
-//! What a store must read, given which writes it has seen: worked out anew from
-//! the ledger, one write at a time, as the documentation has it. A write counts
-//! unless one that is seen as well had seen it; of registers the latest stamp
-//! that has not ended reads, then the greatest dot; adds win over removes that had not seen them;
-//! counters sum up what no delete had seen. A write whose writer had forgotten a delete does not say that it had seen
-//! it: until the delete itself comes, what it deleted may read beside the write. The same holds of what had ended by the
-//! writer's clock alone, and of what that had replaced.
+//! A reference model that computes the expected contents of a store from the writes that it has seen. It
+//! evaluates the documented semantics on the ledger and shares no merge logic with the store.
+//!
+//! - A write is live unless the store has also seen a write that supersedes it, that is, one whose writer had
+//!   seen it.
+//! - A register reads the unexpired live write with the latest timestamp. The greater dot breaks a tie.
+//! - In a set, an add wins over a concurrent remove.
+//! - A counter is the sum of the increments that no delete had seen.
+//!
+//! Garbage collection relaxes these rules. If a writer had already purged a tombstone, its write does not
+//! carry that tombstone in its causal context. The deleted value may then be read next to the new write until
+//! the tombstone itself arrives. The same applies to a value that had expired only by the writer's clock, and
+//! to the values that it had replaced.
 
 use super::bits::Bits;
 use super::ledger::{Did, Ledger, Op};
@@ -12,26 +18,26 @@ use rumormill_core::store::{Key, Kind, Reading, Store, Value};
 use rumormill_core::{Duration, Instant, Writer};
 use std::collections::BTreeSet;
 
-/// A reading that is not what it must be, by what is wrong with it.
+/// A difference between a store and the reference model, with its description.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mismatch {
-    /// Something that was written and not overwritten does not read.
+    /// A live write is not readable.
     Lost(String),
-    /// Something reads that was deleted, or never written.
+    /// A value is readable although it was deleted or never written.
     Undead(String),
-    /// A counter has another sum.
+    /// A counter has the wrong sum.
     Miscounted(String),
 }
 
-/// The moment of a reading, and how much earlier or later than written down a
-/// time to live may be over.
+/// The time of a read, and the tolerance for expiry times in both directions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
     pub(crate) now: Instant,
     pub(crate) slack: Duration,
 }
 
-/// Compares what a store reads under a key with what it must.
+/// Compares the entries under a key with the reference model. Reports a mismatch only if they match neither
+/// the strict nor the relaxed rules.
 pub(crate) fn compare(
     ledger: &Ledger,
     (key, ops): (&Key, &[u32]),
@@ -48,11 +54,11 @@ pub(crate) fn compare(
     forgetful.compare(&readings, moment).map(|_| mismatch)
 }
 
-/// The writes under one key, and those of them that a store has seen.
+/// All writes to one key (`all`), and those that a store has seen (`held`).
 struct Books<'a> {
     all: Vec<(u32, &'a Op)>,
     held: Vec<(u32, &'a Op)>,
-    /// Does what was deleted count as long as the delete has come only by way of a write that says nothing of it?
+    /// Whether to apply the relaxed rules for purged tombstones and expired values.
     forgetful: bool,
 }
 
@@ -65,12 +71,12 @@ impl<'a> Books<'a> {
             .or_else(|| self.counter(of(Kind::Counter)))
     }
 
-    /// Had it seen the other, and does it say so?
+    /// Returns `true` if the write `by` supersedes the write with index `at`.
     fn strikes(&self, by: &Op, at: u32) -> bool {
         let is_silent = |(number, gone): &(u32, &Op)| {
             let not_yet =
                 || gone.seen.contains(at as usize) && !self.held.iter().any(|(held, _)| held == number);
-            // What has ended has done so by its writer's clock, and perhaps by no other one.
+            // A value that expired by the clock of the later writer may not have expired on any other node.
             by.forgot.contains(*number as usize)
                 && gone.place == by.place
                 && (not_yet() || (gone.did != Did::Deleted && *number == at))
@@ -78,7 +84,7 @@ impl<'a> Books<'a> {
         by.seen.contains(at as usize) && !(self.forgetful && self.all.iter().any(is_silent))
     }
 
-    /// Writes of a kind that no other seen one had seen.
+    /// Returns the live writes of a kind: those that no other seen write supersedes.
     fn standing(&self, kind: Kind) -> impl Iterator<Item = &'a Op> {
         let same = |a: &Op, b: &Op| a.place == b.place;
         let stands = move |(at, op): &&(u32, &'a Op)| {
@@ -97,7 +103,7 @@ impl<'a> Books<'a> {
         if written.iter().any(|(.., ends)| ends.is_some_and(is_close)) {
             return None;
         }
-        // What has ended hides nothing that was written beside it.
+        // An expired value does not hide concurrent writes.
         let lasting = written.iter().filter(|(.., ends)| ends.is_none_or(|at| at > moment.now));
         let latest = lasting.max_by_key(|(stamp, dot, ..)| (*stamp, *dot));
         let found = found.and_then(|reading| match reading {
@@ -161,7 +167,7 @@ impl<'a> Books<'a> {
             }))
     }
 
-    /// The sum of all increments that are seen and that no seen delete had seen.
+    /// Compares a counter with the sum of the seen increments that no seen delete covers.
     fn counter(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
         let held = || self.held.iter().filter(|(_, op)| op.place.kind() == Kind::Counter);
         let is_deleted = |at: u32, op: &Op| {

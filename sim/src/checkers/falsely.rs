@@ -1,6 +1,8 @@
-//! Where no frame is late, and lost only by cuts, nobody who is up is ever held to
-//! be down by one who could reach it since it started, not for a moment. Where frames
-//! are lost by chance, it may happen, see `live`.
+//! Checks that a running member is never marked as down, even briefly, by a node that could reach it ever
+//! since the member started.
+//!
+//! This applies only if frames are never late and are lost only on cut paths. With random loss, false
+//! positives are allowed, and `live` limits their duration.
 
 use super::{Checker, Property, View};
 use crate::scenario::Act;
@@ -11,14 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct Falsely {
-    /// Who is up, in which run, and since when.
+    /// The generation and start time of each running node.
     up: BTreeMap<NodeId, (Generation, Instant)>,
-    /// When the way between two was last cut, by the lesser node and the greater.
+    /// The last time at which the path between two nodes was cut, keyed by the sorted pair of names.
     cut_at: BTreeMap<(NodeId, NodeId), Instant>,
-    /// Who was held to be down since the last look, and by whom, of those that never started again: of the others only the
-    /// list says which run is meant.
+    /// Pairs of a member and the node that marked it as down since the previous check. Covers only members in
+    /// their first generation, because the event does not include the generation. Restarted members are
+    /// checked through the member lists.
     held: Vec<(NodeId, NodeId)>,
-    /// Who only heard of a member when it was held to be down: it takes that record as it is.
+    /// Pairs of a node and a member that was already down when the node first learned of it. The node accepts
+    /// such a record unverified.
     heard: BTreeSet<(NodeId, NodeId)>,
 }
 
@@ -38,7 +42,7 @@ impl Falsely {
         }
     }
 
-    /// Could one always reach the other since that one started?
+    /// Returns `true` if `one` could reach `other` at all times since `other` started.
     fn reached(&self, one: &NodeId, other: &NodeId) -> bool {
         let cut_at = self.cut_at.get(&(one.min(other).clone(), one.max(other).clone()));
         cut_at.is_none_or(|at| self.up.get(other).is_some_and(|(_, since)| at < since))
@@ -62,7 +66,7 @@ impl Checker for Falsely {
                 self.heard.retain(|(by, _)| by != node);
             }
             TraceEvent::Crashed | TraceEvent::Node(Event::Stopped) => drop(self.up.remove(node)),
-            // It says so itself.
+            // The node has marked itself as left.
             TraceEvent::Node(Event::Member { id, status: Status::Left, .. }) if id == node => {
                 self.up.remove(node);
             }
@@ -78,7 +82,7 @@ impl Checker for Falsely {
             TraceEvent::Node(Event::Member { id, .. }) => {
                 self.heard.remove(&(node.clone(), id.clone()));
             }
-            // A link that goes down and up by itself.
+            // A flapping link is cut without an action.
             TraceEvent::Cut(others) => {
                 others.iter().for_each(|other| self.note_cut(node, other, record.at));
             }
@@ -97,7 +101,7 @@ impl Checker for Falsely {
             let Some(engine) = node.engine else { continue };
             for other in view.sim.iter().filter(|other| other.up) {
                 let is_held = engine.members().member(other.id).is_some_and(|member| {
-                    // What is held of an earlier life is about that one.
+                    // A record of an earlier generation does not apply to the running node.
                     member.status == Status::Down && member.generation == other.generation
                 });
                 let has_heard = || self.heard.contains(&(node.id.clone(), other.id.clone()));

@@ -1,5 +1,5 @@
-//! Members that are gone are forgotten in time, and what a node has forgotten
-//! of them is not believed again: only a later life is.
+//! Checks that members that are down or have left are removed within a bounded time, and become active again
+//! only with a higher incarnation.
 
 use super::{Checker, Property, View};
 use rumormill_core::{Duration, Generation, Incarnation, Instant, Member, NodeId, Status};
@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct Forgotten {
-    /// What each node holds of members that are gone, or held until it forgot.
+    /// For each node, the members that it has marked as down or left, including those that it has since
+    /// removed.
     nodes: Vec<Graveyard>,
-    /// Since when each node has not been up.
+    /// The time at which each stopped node was first observed to be stopped.
     down_since: BTreeMap<u32, Instant>,
 }
 
@@ -17,15 +18,16 @@ pub(super) struct Forgotten {
 struct Graveyard {
     generation: Generation,
     gone: BTreeMap<NodeId, Incarnation>,
-    /// Who was in its list and down when it was last looked at: a node that was cut off may have been wrong.
+    /// The members that were marked as down at the previous check. A partitioned node may have marked them
+    /// wrongly.
     down: BTreeSet<NodeId>,
 }
 
-/// How much longer than it should a record may stay: times are told in whole
-/// seconds, and looks are a second apart.
+/// Tolerance for the removal of a record. Ages are transmitted in whole seconds, and checks run once per
+/// second.
 const COARSE: Duration = Duration::from_secs(3);
 
-/// A leave that was never finished is over after this long.
+/// Time after which an unfinished leave is considered complete.
 const LEAVING: Duration = Duration::from_secs(10);
 
 impl Checker for Forgotten {

@@ -1,5 +1,5 @@
-//! Nodes whose states have equal hashes read the same, at any time: whoever
-//! compares hashes and finds them equal asks no further.
+//! Checks that stores with equal hashes have equal contents at all times. Anti-entropy relies on this,
+//! because it stops when the hashes match.
 
 use super::{Checker, Property, View};
 use rumormill_core::store::{Entry, Store};
@@ -22,7 +22,7 @@ impl Checker for Hashes {
                 return Err(format!("{} had seen the same as another and held something else", node.id));
             }
             let (other, theirs) = *first.entry(store.version().hash.0).or_insert((node.id, store));
-            // What ends by each node's own clock may have ended here and not there.
+            // Skip keys with a TTL, which each node expires by its own clock.
             let lasting = |entry: &Entry<'_>| !view.ledger.expires(&entry.key);
             if !store.iter().filter(lasting).eq(theirs.iter().filter(lasting)) {
                 return Err(format!("{other} and {} have the same hash and do not read the same", node.id));

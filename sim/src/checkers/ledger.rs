@@ -1,7 +1,8 @@
-//! What was written, and who has seen it: the checkers' own books, kept from
-//! the outside. A write is entered when a node accepts it, with all that the
-//! node had seen then; so from the set of writes that a node has seen it is
-//! known what it must read, without a look at how the store does it.
+//! An independent record of all writes and of the nodes that have seen them.
+//!
+//! A write is recorded when a node accepts it, together with its causal context: the writes that the node had
+//! seen at that time. The expected contents of any store then follow from the set of writes that it has seen,
+//! regardless of how the store is implemented.
 
 use super::bits::Bits;
 use crate::scenario::Act;
@@ -12,53 +13,54 @@ use rumormill_core::store::{Key, Kind, Place, Reading, Store, Value};
 use rumormill_core::{Generation, Instant, State, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a write did at its place.
+/// The effect of a write on its entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Did {
     /// A value was written to a register.
     Wrote {
         value: Value,
         stamp: Option<Hlc>,
-        /// When its time to live is over, by the true time, if it has one.
+        /// Expiry time in simulated time, if the value has a TTL.
         ends: Option<Instant>,
     },
-    /// A register, a counter or an element was deleted as far as it was seen.
+    /// The seen writes of a register, counter or set element were deleted.
     Deleted,
     /// An element was added to a set.
     Added,
-    /// A counter was added to.
+    /// A counter was incremented by this amount.
     Counted(i64),
 }
 
-/// Which write of whom.
+/// Identifies a write by its writer and sequence number.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Dot {
     pub(crate) writer: Writer,
     pub(crate) sequence: u32,
 }
 
-/// One accepted write.
+/// An accepted write.
 #[derive(Debug, Clone)]
 pub(crate) struct Op {
     pub(crate) node: u32,
     pub(crate) at: Instant,
     pub(crate) dot: Dot,
-    /// A delete of a counter or a set is a write at each place that it had.
+    /// The entry key. Deleting a counter or a set produces one write for each of its entry keys.
     pub(crate) place: Place,
     pub(crate) did: Did,
-    /// All writes under the key that this one had seen, by their number.
+    /// The causal context: ledger indices of the writes to the same key that the writer had seen.
     pub(crate) seen: Bits,
-    /// The deletes among them that its writer may have forgotten again, and what had ended for it and was forgotten
-    /// for that: this write says nothing of either. Nor does a later one whose writer knew of them through this one only.
+    /// The tombstones and expired values in `seen` that the writer may already have purged. This write does
+    /// not supersede them explicitly, and neither does a later write whose writer knew of them only through
+    /// this one.
     pub(crate) forgot: Bits,
 }
 
-/// What one node has seen.
+/// The writes that one node has seen.
 #[derive(Debug, Clone, Default)]
 struct Holder {
-    /// By its store's own word, now.
+    /// The writes that its store currently reports as seen.
     holds: Bits,
-    /// What it must still hold: all that it ever saw since it last lost its data.
+    /// The writes that it must still have: all that it has seen since it last lost its data.
     keeps: Bits,
     missing: Vec<u32>,
     version: Version,
@@ -71,11 +73,11 @@ pub(crate) struct Ledger {
     by_key: BTreeMap<Key, Vec<u32>>,
     last: BTreeMap<Writer, u32>,
     holders: Vec<Holder>,
-    /// Keys under which something had a time to live.
+    /// Keys that have ever had a value with a TTL.
     expiring: BTreeSet<Key>,
 }
 
-/// The writer's last number before a write.
+/// The state before a write action, including the writer's last sequence number.
 #[derive(Debug)]
 pub(crate) struct Before {
     node: u32,
@@ -92,32 +94,32 @@ impl Ledger {
         &self.ops
     }
 
-    /// Writes under each key, in the order in which they were accepted.
+    /// Returns each key with the indices of its writes, in the order in which they were accepted.
     pub(crate) fn keys(&self) -> impl Iterator<Item = (&Key, &[u32])> {
         self.by_key.iter().map(|(key, ops)| (key, ops.as_slice()))
     }
 
-    /// What a node's store says that it has seen.
+    /// Returns the writes that a node's store reports as seen.
     pub(crate) fn holds(&self, node: u32) -> &Bits {
         &self.holders[node as usize].holds
     }
 
-    /// What a node ever saw since it last lost its data.
+    /// Returns all writes that a node has seen since it last lost its data.
     pub(crate) fn keeps(&self, node: u32) -> &Bits {
         &self.holders[node as usize].keeps
     }
 
-    /// Was anything under this key given a time to live?
+    /// Returns `true` if the key has ever had a value with a TTL.
     pub(crate) fn expires(&self, key: &Key) -> bool {
         self.expiring.contains(key)
     }
 
-    /// Was anything given a time to live?
+    /// Returns `true` if any write had a TTL.
     pub(crate) fn any_expires(&self) -> bool {
         !self.expiring.is_empty()
     }
 
-    /// Looks before an act is done.
+    /// Captures the state before an action. Returns `None` unless the action is a write on a running node.
     pub(crate) fn before(&self, act: &Act, sim: &Sim) -> Option<Before> {
         let (node, key) = act.written()?;
         let store = sim.node(node).engine?.state();
@@ -125,13 +127,12 @@ impl Ledger {
         Some(Before { node, last: store.sequence(), key })
     }
 
-    /// Enters what an accepted write did. The error says what is wrong with
-    /// its number.
+    /// Records the writes that an accepted action produced. Returns an error if a sequence number is invalid.
     pub(crate) fn after(&mut self, before: Before, act: &Act, sim: &Sim) -> Result<(), String> {
         let Before { node, key, last } = before;
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
-        // A remove of what is not there, or a delete of nothing, is no write.
+        // Removing an absent element or deleting an absent key produces no write.
         for sequence in last + 1..=store.sequence() {
             let dot = Dot { writer: store.writer().clone(), sequence };
             self.number(&dot)?;
@@ -145,20 +146,20 @@ impl Ledger {
         self.look(node, sim)
     }
 
-    /// A node may have seen something, or lost it. The error says if it went
-    /// back without a reason.
+    /// Updates the set of writes that a node has seen. Returns an error if its store regressed without a
+    /// restart.
     pub(crate) fn look(&mut self, node: u32, sim: &Sim) -> Result<(), String> {
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
         let holder = &mut self.holders[node as usize];
         let version = store.version();
         if store.writer().generation != holder.generation {
-            // What a node has kept it must still have in a later life. There may have been several since the last
-            // look, and its data may have been lost in any of them.
+            // A node that restarted with its data must still have it. It may have restarted several times
+            // since the previous check, and lost its data in any of those restarts.
             let has_kept = sim.node(node).data_since <= holder.generation;
             let mut keeps = if has_kept { core::mem::take(&mut holder.keeps) } else { Bits::default() };
             if let Some(promised) = sim.node(node).promised {
-                // Of what came too late for its disk the node knows nothing.
+                // After a power failure, only committed writes must survive.
                 let on_disk =
                     |Op { dot, place, .. }: &Op| promised.has_seen(&dot.writer, dot.sequence, place);
                 keeps = (0..self.ops.len()).filter(|at| on_disk(&self.ops[*at])).collect();
@@ -185,7 +186,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// One write as a person would say it.
+    /// Describes a write for use in a violation message.
     pub(crate) fn say(&self, at: usize, sim: &Sim) -> String {
         let Some(op) = self.ops.get(at) else { return "a write".into() };
         let key = self.by_key.iter().find(|(_, ops)| ops.contains(&(at as u32)));
@@ -224,8 +225,8 @@ impl Ledger {
         for &other in ops.iter().filter(|&&other| holds.contains(other as usize)) {
             op.seen.insert(other as usize);
             let other = &self.ops[other as usize];
-            // A cell remembers per writer how far it has seen, so what was seen by something seen counts. A
-            // counter's delete strikes only totals that were there.
+            // A cell tracks the highest sequence number seen per writer, so the causal context is transitive.
+            // Counters differ: a delete covers only the totals that were present.
             if op.place.kind() != Kind::Counter && other.place == op.place {
                 op.seen.extend(&other.seen);
                 op.forgot.extend(&other.forgot);
@@ -250,7 +251,7 @@ impl Ledger {
     }
 }
 
-/// What an accepted act did where it wrote.
+/// Returns the effect of an accepted write action.
 fn done(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<Did> {
     let wrote = |value, stamp, ends| Some(Did::Wrote { value: Value::json(value).ok()?, stamp, ends });
     match act {
@@ -263,8 +264,8 @@ fn done(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<Did> {
     }
 }
 
-/// The stamp of a register that was written here right now: it reads here,
-/// unless its time is over at once.
+/// Returns the timestamp of a register that was just written locally. The new value is readable unless it
+/// expired immediately.
 fn stamp(store: &Store, key: &Key) -> Option<Hlc> {
     store.get(key).find_map(|reading| match reading {
         Reading::Register { stamp, .. } => Some(stamp),

@@ -1,12 +1,12 @@
-//! Who said goodbye has left, and is not down: everyone who remembers it holds
-//! it so, where nothing kept the goodbye from arriving.
+//! Checks that a member that left gracefully is marked as left, not as down, by every node that still lists
+//! it. Applies only if no fault could have prevented delivery of the leave message.
 
 use super::{Checker, Property, View};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{NodeId, Status};
 use std::collections::BTreeSet;
 
-/// Who has said goodbye and not started again.
+/// The nodes that have left and have not restarted.
 #[derive(Default)]
 pub(super) struct Left(BTreeSet<NodeId>);
 

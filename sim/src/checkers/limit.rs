@@ -1,5 +1,5 @@
-//! No node ever sends more than its limiter allows. Counted from the trace,
-//! without the limiter's own arithmetic.
+//! Checks that no node exceeds its rate limit. Messages are counted from the trace, independently of the rate
+//! limiter's implementation.
 
 use super::{Checker, Property, View};
 use crate::scenario::Act;
@@ -7,8 +7,8 @@ use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Cause, Duration, Instant, LimiterConfig, MessageKind, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Does a message need a token? Greetings, with some others whom they name,
-/// answers to probes, prunes and surveys are free.
+/// Returns `true` if a message consumes a rate-limiter token. Handshakes and the member records that
+/// accompany them, probe responses, prunes and status requests are exempt.
 fn is_costly(kind: MessageKind, cause: Cause) -> bool {
     cause != Cause::Greeting
         && matches!(
@@ -23,38 +23,38 @@ fn is_costly(kind: MessageKind, cause: Cause) -> bool {
         )
 }
 
-/// What one node has sent of late.
+/// The recent sends of one node.
 #[derive(Debug, Clone, Copy, Default)]
 struct Sent {
-    /// Bucket: the fullest stretch that ends at the last send, in millionths
-    /// of a message. Window: the messages of this one.
+    /// For a token bucket, the tokens in use after the last send, in millionths. For a fixed window, the
+    /// number of messages in the current window.
     level: u64,
     last: Instant,
     window: u64,
     total: u64,
-    /// A node that says goodbye may say all that it owes.
+    /// A leaving node may send all its pending messages regardless of the limit.
     leaving: bool,
 }
 
-/// Counts what every node sends against one limit.
+/// Checks the messages of every node against one rate limit.
 #[derive(Debug)]
 pub struct Limit {
     limiter: LimiterConfig,
-    /// When windows are counted from.
+    /// The start of each node's first window.
     since: BTreeMap<NodeId, Instant>,
     sent: BTreeMap<NodeId, Sent>,
     most_in_window: u64,
     paused: BTreeSet<NodeId>,
-    /// How late nodes handle what reaches them, and until when one that was late
-    /// may still be at what waited.
+    /// The processing delay of each slow node. `late_until` is the time until which a node may still be
+    /// handling inputs queued under an earlier delay.
     slow: BTreeMap<NodeId, Duration>,
     late_until: Instant,
-    /// Do limiters go by clocks that are not true?
+    /// Whether any clock has had an offset or drift.
     clocks_differ: bool,
 }
 
 impl Limit {
-    /// Nobody has sent anything yet.
+    /// Creates a checker for the given rate limit, with no messages counted.
     pub fn new(limiter: LimiterConfig) -> Self {
         Self {
             limiter,
@@ -68,7 +68,7 @@ impl Limit {
         }
     }
 
-    /// Another limit from now on: every limiter starts full.
+    /// Switches to another rate limit at `now`. All nodes start with a full allowance.
     pub fn change(&mut self, limiter: LimiterConfig, now: Instant) {
         if limiter != self.limiter {
             self.limiter = limiter;
@@ -79,7 +79,8 @@ impl Limit {
         }
     }
 
-    /// The most sent by one node: in one window, or at all.
+    /// Returns the highest message count of any node: per window for a window limiter, and in total
+    /// otherwise.
     pub fn most(&self) -> u64 {
         match self.limiter {
             LimiterConfig::Window { .. } => self.most_in_window,
@@ -87,7 +88,7 @@ impl Limit {
         }
     }
 
-    /// Takes in a record of the trace. The error says who sent too much.
+    /// Processes a trace record. Returns an error if a node exceeded the limit or the trace has a gap.
     pub fn count(&mut self, record: &TraceRecord) -> Result<(), String> {
         match (&record.node, &record.event) {
             (_, TraceEvent::Skipped(count)) => Err(format!("the trace has a gap of {count} records")),
@@ -121,8 +122,8 @@ impl Limit {
         }
     }
 
-    /// Does any node hear of something only later than now? A paused one does
-    /// some time after it goes on, a slow one when it gets round to it.
+    /// Returns `true` if some node is paused or slow, and would therefore apply a settings change later than
+    /// `now`.
     fn is_anyone_late(&self, now: Instant) -> bool {
         let is_slow = self.slow.values().any(|delay| *delay > Duration::ZERO);
         !self.paused.is_empty() || is_slow || now < self.late_until
@@ -184,7 +185,8 @@ impl Checker for Limit {
                 self.change(LimiterConfig::Unlimited, now)
             }
             Act::Tune(tuning) => self.change(tuning.limiter, now),
-            // Limiters go by the nodes' own clocks, so a true one cannot tell any more what they allow.
+            // Rate limiters use the nodes' local clocks, so their allowance can no longer be computed from
+            // simulated time.
             Act::Clock { .. } | Act::Drift { .. } => {
                 self.clocks_differ = true;
                 self.change(LimiterConfig::Unlimited, now);

@@ -1,12 +1,12 @@
-//! Some time after the last disturbance everyone who is up is believed alive by
-//! everyone else who is up. On a network that still loses frames a mistake may
-//! happen at any time; it must not last.
+//! Checks that all running nodes consider each other active within a bounded time after the last disturbance.
+//! If the network still loses frames, a false positive can occur at any time, but it must be corrected within
+//! a bounded time.
 
 use super::{Checker, Property, View};
 use rumormill_core::Instant;
 use std::collections::BTreeMap;
 
-/// Who is mistaken about whom, and since when.
+/// The start time of each current false positive, keyed by observer and member.
 #[derive(Default)]
 pub(super) struct Live(BTreeMap<(u32, u32), Instant>);
 

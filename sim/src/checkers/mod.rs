@@ -1,8 +1,8 @@
-//! What must hold of a whole cluster, whatever is done to it: one property per
-//! file, each looking at the cluster from outside and saying in words what it
-//! found wrong. They share the books of who wrote and saw what (`ledger`),
-//! and one place that says what is due by when ([`bounds`]). Nothing here
-//! changes anything in a run: a checked run is the same run.
+//! Safety and liveness properties that a cluster must satisfy under any faults.
+//!
+//! Each checker has its own file, observes the cluster from outside and describes any violation that it
+//! finds. The checkers share a record of all writes and of the nodes that have seen them (`ledger`), and the
+//! deadlines for liveness properties ([`bounds`]). Checking never changes the course of a run.
 
 pub mod agreement;
 pub mod bounds;
@@ -41,46 +41,46 @@ use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A property, by the name of its checker.
+/// A property that the simulator checks, named after its checker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Property {
     /// No acknowledged write is lost.
     Acknowledged,
-    /// Nothing goes back: writes seen, numbers, member records.
+    /// Seen writes, sequence numbers and member records never regress.
     Backwards,
-    /// Queues, tables and lists stay below their bounds.
+    /// Queues, tables and lists stay within their limits.
     Bounded,
-    /// Everyone ends with the same.
+    /// All replicas converge.
     Convergence,
-    /// A counter is the sum of its increments.
+    /// A counter equals the sum of its increments.
     Counters,
-    /// No dead member is believed alive for longer than the bound.
+    /// Every stopped member is detected within the time bound.
     Dead,
-    /// What was deleted stays deleted.
+    /// Deleted data does not reappear.
     Deleted,
-    /// Nobody who answers is declared dead.
+    /// No running member is marked as down by a node that could always reach it.
     Falsely,
-    /// Who is gone is forgotten, and does not come back.
+    /// Members that are down or have left are eventually removed, and do not reappear.
     Forgotten,
-    /// Equal hashes mean equal readings.
+    /// Stores with equal hashes have equal contents.
     Hashes,
-    /// Who left is held to have left.
+    /// A member that left gracefully is marked as left, not as down.
     Left,
-    /// Nobody sends more than the limiter allows.
+    /// No node exceeds its rate limit.
     Limit,
-    /// No live member is believed dead at the end.
+    /// All running members are eventually considered active.
     Live,
-    /// A cluster at rest sends no more than its rounds.
+    /// An idle cluster sends only the traffic of its gossip rounds.
     Quiet,
-    /// Services do as their nodes say.
+    /// Service records converge, and the services of stopped members are down.
     Services,
-    /// What a node had when it was told to stop, others have when it has stopped.
+    /// A node that leaves gracefully hands off its data or reports it as unreplicated.
     Survived,
 }
 
 impl Property {
-    /// Every property.
+    /// All properties.
     pub const ALL: [Self; 16] = [
         Self::Acknowledged,
         Self::Backwards,
@@ -100,7 +100,7 @@ impl Property {
         Self::Survived,
     ];
 
-    /// The property as a sentence.
+    /// Returns a one-line description of the property.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Acknowledged => "no acknowledged write is lost",
@@ -129,14 +129,14 @@ impl fmt::Display for Property {
     }
 }
 
-/// A property that did not hold.
+/// A violation of a property.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// Which.
+    /// The violated property.
     pub property: Property,
-    /// When it was noticed, in microseconds since the start.
+    /// Time of detection, in microseconds since the start of the run.
     pub at_us: Duration,
-    /// What was found instead, in words.
+    /// Description of the observed behaviour.
     pub what: String,
 }
 
@@ -146,52 +146,51 @@ impl fmt::Display for Violation {
     }
 }
 
-/// What a checker may look at.
+/// The state that a checker can inspect.
 struct View<'a> {
     sim: &'a Sim,
     ledger: &'a Ledger,
     calm: &'a Calm,
-    /// Readings that are not what they must be, by node and key.
+    /// Reads that differ from the reference model, with their node and key.
     mismatches: &'a [(u32, Key, Mismatch)],
-    /// Is everything taken to be due that will be?
+    /// Treat all deadlines as passed. Used to test whether the cluster has already settled.
     due: bool,
 }
 
 impl View<'_> {
-    /// The first wrong reading of a sort, in words.
+    /// Returns an error that describes the first mismatch selected by `wanted`, if there is one.
     fn mismatch(&self, wanted: impl Fn(&Mismatch) -> Option<&String>) -> Result<(), String> {
         let mut found = self.mismatches.iter();
         let found = found.find_map(|(node, key, mismatch)| Some((*node, key, wanted(mismatch)?)));
         found.map_or(Ok(()), |(node, key, what)| Err(format!("'{key}' at {} {what}", self.sim.node(node).id)))
     }
 
-    /// Has the cluster been left in peace for as long as `due` says?
+    /// Returns `true` if the cluster has been undisturbed for at least the bound selected by `due`.
     fn is_due(&self, due: impl Fn(&Bounds) -> Duration) -> bool {
         let calm = self.calm.of(self.sim);
         self.due || calm.is_some_and(|(since, bounds)| self.sim.now().since(since) >= due(&bounds))
     }
 }
 
-/// A property and what its checker remembers. Each hook's error is what was
-/// found wrong.
+/// Checks one property. Each hook returns an error that describes the violation.
 trait Checker {
     fn property(&self) -> Property;
 
-    /// Something was recorded, in order.
+    /// Called for each trace record, in order.
     fn on_record(&mut self, _record: &TraceRecord) -> Result<(), String> {
         Ok(())
     }
 
-    /// A node has left.
+    /// Called after a node has left the cluster and stopped.
     fn on_stopped(&mut self, _node: u32, _view: &View<'_>) -> Result<(), String> {
         Ok(())
     }
 
-    /// A second has passed, or the scenario is over.
+    /// Called once per simulated second and at the end of the scenario.
     fn on_look(&mut self, _view: &View<'_>) -> Result<(), String> {
         Ok(())
     }
 
-    /// Something was done to the cluster; what came of it is not recorded yet.
+    /// Called after an action has been applied, before the resulting trace records are processed.
     fn on_act(&mut self, _act: &Act, _view: &View<'_>) {}
 }

@@ -1,5 +1,7 @@
-//! A run with every checker looking on. It does the scenario's acts by hand, at
-//! their times, to see what each write did; the run is the same as without.
+//! Runs a scenario with all checkers.
+//!
+//! The runner applies the scenario's actions itself, at their scheduled times, so that it can record the
+//! effect of each write. The course of the run is the same as without checkers.
 
 use super::acknowledged::Acknowledged;
 use super::backwards::Backwards;
@@ -29,45 +31,46 @@ use rumormill_core::store::{DOUBTED_MAX, Key};
 use rumormill_core::{Duration, Generation, Instant, State, Tuning};
 use serde::{Deserialize, Serialize};
 
-/// How often everything is looked at: once per simulated second.
+/// Interval between periodic checks, in simulated time.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Most events between two readings of the trace.
+/// Maximum number of events to handle before the trace is processed.
 const EVENTS_MAX: u32 = 4_096;
 
-/// Most events of one simulated second, and how many more for each pair of nodes. Beyond that one answer leads to the next
-/// question without end. A guess: ten times what thousands of keys take.
+/// Limit on the events per simulated second: a base value, and an allowance per pair of nodes. Exceeding it
+/// indicates an endless message loop. It is about ten times what a run with thousands of keys needs.
 const STORM: (u64, u64) = (100_000, 1_000);
 
-/// What a checked run came to.
+/// The result of a checked run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Checked {
-    /// What did not hold, if anything; the run ended there.
+    /// The violation that ended the run, if any.
     pub violation: Option<Violation>,
-    /// Was it quiet for long enough at the end that everything was due? If
-    /// not, what must hold in the end was not judged.
+    /// Whether the cluster settled before the end of the run. If it did not, the liveness properties were not
+    /// checked.
     pub settled: bool,
-    /// How many writes nodes accepted.
+    /// Number of writes that nodes accepted.
     pub writes: u32,
-    /// How many events were handled.
+    /// Number of events handled.
     pub events: u64,
-    /// How many messages were sent.
+    /// Number of messages sent.
     pub messages: u64,
 }
 
-/// Runs a scenario to its end, or to the first property that does not hold.
+/// Runs a scenario until its end or the first violation. Returns an error if the scenario is invalid.
 pub fn check(scenario: &Scenario) -> Result<Checked, ScenarioError> {
     Ok(Run::new(scenario, disk::honest)?.checked(false))
 }
 
-/// As [`check`], but ends some rounds after everything that will be due holds
-/// already: what a quiet cluster does after that is always the same. For many
-/// runs; the first violation is the same if there is one before.
+/// Like [`check`], but stops early once all properties have held for several rounds after the last action.
+///
+/// A settled cluster only repeats its idle behaviour, so this is the faster choice for large numbers of runs.
+/// A violation before that point is reported exactly as by [`check`].
 pub fn check_until_settled(scenario: &Scenario) -> Result<Checked, ScenarioError> {
     check_on(scenario, disk::honest)
 }
 
-/// As [`check_until_settled`], with disks of this sort if the power fails.
+/// Like [`check_until_settled`], but uses `storage` to recover data after power failures.
 pub fn check_on(scenario: &Scenario, storage: Storage) -> Result<Checked, ScenarioError> {
     Ok(Run::new(scenario, storage)?.checked(true))
 }
@@ -80,20 +83,20 @@ struct Run {
     ledger: Ledger,
     calm: Calm,
     checkers: Vec<Box<dyn Checker>>,
-    /// What each node's readings depended on when they were last compared.
+    /// For each node, the hash, tombstone count and generation of its store at the last comparison.
     compared: Vec<Option<(StateHash, usize, Generation)>>,
-    /// When a node last came back with its data, if one has.
+    /// The last time at which a node restarted with its data.
     recovered_at: Option<Instant>,
-    /// Since when everything holds that will be due.
+    /// The time since which all liveness properties have held.
     settled_at: Option<Instant>,
-    /// How many messages had been sent by then.
+    /// Number of messages sent up to `settled_at`.
     sent_by_then: u64,
 }
 
 impl Run {
     fn new(scenario: &Scenario, storage: Storage) -> Result<Self, ScenarioError> {
         scenario.check()?;
-        // Clocks that are wrong from the start are the scenario's to set.
+        // Clock errors at time zero stay in the scenario, so that the simulator applies them itself.
         let at_start = |timed: &Timed| {
             timed.at_us.is_zero() && matches!(timed.act, Act::Clock { .. } | Act::Drift { .. })
         };
@@ -171,13 +174,13 @@ impl Run {
         }
     }
 
-    /// Has everything that will be due held for a while?
+    /// Updates `settled_at`, and returns `true` if all liveness properties have held for long enough.
     fn has_stayed_settled(&mut self) -> bool {
         let now = self.sim.now();
         let calm = self.calm.of(&self.sim).filter(|_| self.acts.peek().is_none());
         let view =
             View { sim: &self.sim, ledger: &self.ledger, calm: &self.calm, mismatches: &[], due: true };
-        // Looking once more changes nothing that a checker remembers.
+        // Repeating a check does not change the state of a checker.
         let since = calm.map(|(since, _)| since).filter(|since| now >= *since);
         let since = since.filter(|_| self.checkers.iter_mut().all(|checker| checker.on_look(&view).is_ok()));
         let settled = since.is_some();
@@ -188,14 +191,14 @@ impl Run {
         self.has_rested()
     }
 
-    /// Was a cluster in which all holds watched for as long as it may take to
-    /// clear up what troubled it before?
+    /// Returns `true` if the cluster has been settled long enough for delayed effects of earlier faults to
+    /// appear.
     fn has_rested(&self) -> bool {
         let lull = self.calm.lull(self.sim.nodes()) + self.calm.forgets_within();
         self.settled_at.is_some_and(|since| self.sim.now().since(since) >= lull)
     }
 
-    /// Did whoever is at rest send no more than a round takes?
+    /// Checks that the settled cluster sent no more messages than its gossip rounds require.
     fn is_quiet(&self) -> Result<(), Violation> {
         let Some(since) = self.settled_at.filter(|_| self.has_rested()) else { return Ok(()) };
         let sent = self.sim.totals().messages - self.sent_by_then;
@@ -208,14 +211,15 @@ impl Run {
         Err(self.violation(Property::Quiet, what))
     }
 
-    /// Does the act that is due.
+    /// Applies the next action of the scenario.
     fn act(&mut self) -> Result<(), Violation> {
         let Some(Timed { act, .. }) = self.acts.next() else { return Ok(()) };
         let before = self.ledger.before(&act, &self.sim);
         let done = self.sim.apply(act.clone()).is_ok();
         self.calm.on_act(&act, self.sim.now());
         if let Act::Network(_) = act {
-            // What queued on the network as it was keeps its place, and what is sent from now on waits behind it.
+            // Frames queued under the previous network conditions keep their arrival times and delay later
+            // frames.
             let arrivals = self.sim.in_flight().map(|flight| flight.arrives_at);
             self.calm.wait_for(arrivals.max().unwrap_or_default());
         }
@@ -252,12 +256,13 @@ impl Run {
                 stopped.push(node);
             }
         }
-        // The cluster is further already, and what happened since is in the later records.
+        // The simulation is already ahead of the stop record, so check stops only after all records have been
+        // processed.
         stopped.into_iter().try_for_each(|node| self.on_stopped(node))
     }
 
     fn on_stopped(&mut self, node: u32) -> Result<(), Violation> {
-        // Others may have taken something in of which the records come later.
+        // Other nodes may have received writes whose trace records have not been processed yet.
         (0..self.sim.nodes()).try_for_each(|node| self.see(node))?;
         let view =
             View { sim: &self.sim, ledger: &self.ledger, calm: &self.calm, mismatches: &[], due: false };
@@ -291,13 +296,13 @@ impl Run {
         Ok(())
     }
 
-    /// Compares what nodes read with what they must, where that may have
-    /// changed since they were last compared.
+    /// Compares each store that may have changed with the reference model.
     fn compare(&mut self) -> Vec<(u32, Key, Mismatch)> {
         let mut mismatches = Vec::new();
         let (now, slack) = (self.sim.now(), self.calm.ends_within(self.sim.nodes()));
-        // So long after a node came back with its data values may be read that are over, there and where it tells of
-        // them: only a clock that may be wrong says so, until others have.
+        // After a node restarts with its data, expired values may stay readable for a while, on that node and
+        // on peers that it syncs with. The node does not trust its own clock to expire them until peers
+        // confirm it.
         let in_doubt = Duration::from_micros(DOUBTED_MAX.as_micros().saturating_add(slack.as_micros()));
         let is_in_doubt = self.recovered_at.is_some_and(|at| now.since(at) <= in_doubt);
         let moment = Moment { now, slack: if is_in_doubt { Duration::from_micros(u64::MAX) } else { slack } };
@@ -325,7 +330,7 @@ impl Run {
     }
 }
 
-/// Can the node have seen more, or less, after this?
+/// Returns `true` if the event may have changed the set of writes that its node has seen.
 fn may_have_seen(record: &TraceRecord) -> bool {
     match &record.event {
         TraceEvent::Started { .. } | TraceEvent::Recovered { .. } => true,

@@ -1,6 +1,5 @@
-//! Some time after the last disturbance everyone holds of the services of a
-//! member that is up what that member itself holds, and those of one that is
-//! gone are down.
+//! Checks service records within a bounded time after the last disturbance. Every node's record of a running
+//! member must match the member's own tags and services, and all services of a stopped member must be down.
 
 use super::{Checker, Property, View};
 use crate::sim::NodeView;
@@ -23,7 +22,7 @@ impl Checker for Services {
     }
 }
 
-/// What one node holds of another one's services that is not so, in words.
+/// Describes an error in the services that `at` has recorded for `of`, if there is one.
 fn wrong(at: &NodeView<'_>, of: &NodeView<'_>) -> Option<String> {
     let held = record(at, of)?;
     let Some(own) = record(of, of) else {
@@ -36,7 +35,7 @@ fn wrong(at: &NodeView<'_>, of: &NodeView<'_>) -> Option<String> {
         .then(|| format!("{} holds the services of {} to be {held:?}; they are {own:?}", at.id, of.id))
 }
 
-/// What a node that is up holds of another one, or of itself.
+/// Returns the record of `of` in the member list of `at`, if `at` is running and has one.
 fn record<'a>(at: &NodeView<'a>, of: &NodeView<'_>) -> Option<&'a Member> {
     at.engine?.members().member(of.id)
 }

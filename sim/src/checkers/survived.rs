@@ -1,8 +1,9 @@
-//! What a node had when it was told to stop, others have when it has stopped: it
-//! hands over to one that stays, or says that much goes with it. (What several had
-//! when one of them was killed the others keep; see `acknowledged`.) So a node that says
-//! that it is ready has what all that were ready had when it started again: the next one may
-//! be stopped.
+//! Checks that data survives graceful leaves and rolling restarts.
+//!
+//! A leaving node must hand off its writes to a node that stays, or report that it leaves unreplicated data
+//! behind. When a restarted node reports that it is ready, it must have every write that all ready nodes had
+//! at its restart, so that the next node can be stopped safely. `acknowledged` covers the survival of
+//! replicated writes after a crash.
 
 use super::bits::Bits;
 use super::ledger::{Did, Op};
@@ -18,34 +19,34 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub(super) struct Survived {
     up: BTreeMap<NodeId, Up>,
-    /// What all had that were ready a moment ago.
+    /// The writes that all ready nodes had at the previous check.
     had_by_all: Bits,
-    /// What each node that is not ready yet has to have by then.
+    /// For each node that is not ready yet, the writes that it must have when it becomes ready.
     owed: BTreeMap<NodeId, Bits>,
-    /// Who was told to leave.
+    /// The nodes that are leaving.
     leaving: BTreeMap<u32, Departure>,
-    /// When any node was last told to leave, or stopped without a word.
+    /// The last time at which a node started to leave or crashed.
     last_gone_at: Instant,
 }
 
-/// A node that is up.
+/// The state of a running node.
 struct Up {
     since: Instant,
     readiness: Readiness,
     has_met: bool,
 }
 
-/// A node was told to leave.
+/// The state of a node at the start of its leave.
 struct Departure {
     at: Instant,
-    /// What it had.
+    /// The writes that the node had.
     had: Bits,
-    /// Who was ready to take over: members that it knew by name.
+    /// Possible handoff targets: the ready members that the node knew.
     takers: Vec<NodeId>,
 }
 
 impl Survived {
-    /// Who is ready and does not leave.
+    /// Returns the nodes that are ready and are not leaving.
     fn ready(&mut self, sim: &Sim) -> Vec<NodeId> {
         let is_ready = |(id, up): (&NodeId, &mut Up)| {
             let engine = sim.node(sim.index_of(id)?).engine?;
@@ -81,7 +82,8 @@ impl Checker for Survived {
                 let has_met = matches!(record.event, TraceEvent::Recovered { .. });
                 let up = Up { since: record.at, readiness: Readiness::default(), has_met };
                 self.up.insert(node.clone(), up);
-                // Of two that start at the same time, one may take for everything what the other has.
+                // If two nodes start concurrently, one may mistake the other's incomplete store for the full
+                // state.
                 self.owed.remove(node);
                 self.owed.values_mut().for_each(|owed| *owed = Bits::default());
                 let is_back = *generation > Generation(1) && self.owed.is_empty();
@@ -89,7 +91,8 @@ impl Checker for Survived {
                 self.owed.insert(node.clone(), owed);
             }
             TraceEvent::Node(Event::Member { id, .. }) if id != node => {
-                // One whom nobody found for so long was ready before this, as the first of a cluster.
+                // A node that was alone for this long has already become ready as the first node of a
+                // cluster.
                 if let Some(up) = self.up.get_mut(node)
                     && !std::mem::replace(&mut up.has_met, true)
                     && record.at.since(up.since) >= ALONE_MIN
@@ -110,13 +113,13 @@ impl Checker for Survived {
         let ready = self.ready(view.sim);
         let node = |id: &NodeId| view.sim.index_of(id).map(|index| view.sim.node(index));
         let holds = |id: &NodeId| node(id).map(|node| view.ledger.holds(node.index));
-        // One that nobody remembers is the first of a cluster, as far as it can know.
+        // A node that knows no other active member must assume that it is the first of a cluster.
         let is_alone = |id: &NodeId| {
             node(id).and_then(|node| node.engine).is_none_or(|engine| engine.members().active_count() <= 1)
         };
         for id in &ready {
             let owed = self.owed.remove(id).filter(|_| view.calm.is_faultless() && !is_alone(id));
-            // What went with one that died meanwhile nobody can give.
+            // Writes that were lost with a crashed node cannot be recovered.
             let is_there = |at: &usize| ready.iter().filter_map(holds).any(|holds| holds.contains(*at));
             if let (Some(owed), Some(holds)) = (owed, holds(id))
                 && let Some(lacks) = (0..view.ledger.ops().len())
@@ -135,7 +138,7 @@ impl Checker for Survived {
     fn on_stopped(&mut self, node: u32, view: &View<'_>) -> Result<(), String> {
         let id = view.sim.node(node).id;
         self.up.remove(id);
-        // One that gave up its name was not told to leave.
+        // A node that stops because of a name conflict has no entry here.
         let Some(told) = self.leaving.remove(&node) else { return Ok(()) };
         let mut others = Bits::default();
         for other in view.sim.iter().filter(|other| other.up && other.index != node) {
@@ -152,7 +155,7 @@ impl Checker for Survived {
         };
         let slack = view.calm.ends_within(view.sim.nodes());
         let matters = |at: &usize| match ops[*at].did {
-            // Where nobody has what was deleted nobody misses the delete.
+            // A lost tombstone is harmless if no other node has the deleted value.
             Did::Deleted => had().any(|gone| ops[*at].seen.contains(gone) && others.contains(gone)),
             Did::Wrote { ends: Some(ends), .. } if ends.since(view.sim.now()) <= slack => false,
             _ => !is_replaced(*at),
@@ -160,7 +163,8 @@ impl Checker for Survived {
         let Some(lost) = had().filter(|at| !others.contains(*at)).find(matters) else { return Ok(()) };
         let lost = view.ledger.say(lost, view.sim);
         let left_behind = view.sim.left_behind(node);
-        // Whoever took it over may have gone a moment later. Where nobody answers at all, deletes are not counted.
+        // The handoff target may have stopped just afterwards. If no peer responds at all, the node does not
+        // count its tombstones as unreplicated.
         if left_behind == 0 && self.last_gone_at <= told.at && view.calm.loses_only_by_cuts() {
             return Err(format!("{id} left and said that others have all it had, and nobody has {lost}"));
         }
