@@ -1,6 +1,7 @@
-//! The project's benchmarks, and the page that is made of them: criterion's for the hot paths and the simulator, and
-//! `rumormill bench spread` for real nodes. What is measured is in `core/benches`, `sim/benches` and the program itself;
-//! the figures of other libraries, which stand beside ours, were measured before and are kept here.
+//! Runs the benchmarks and writes `docs/benchmarks.md`.
+//!
+//! Criterion measures the hot paths (`core/benches`) and the simulator (`sim/benches`), and `rumormill bench spread`
+//! measures real nodes. The figures for other gossip libraries were measured separately and are constants here.
 
 use crate::{process, project::Project};
 use anyhow::{Context, Result, bail, ensure};
@@ -12,27 +13,27 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// Where the page lies.
+/// Path of the page, relative to the project root.
 const PAGE: &str = "docs/benchmarks.md";
 
-/// What TCP, IP and WebSocket put around a small message of ours: 54 to 66 bytes, as without and with TCP's timestamps
-/// and a mask. The peers' figures hold theirs.
+/// Per-message overhead of IP, TCP and WebSocket, in bytes. It ranges from 54 to 66, depending on TCP timestamps and
+/// WebSocket masking. The figures for other libraries include their headers too.
 const HEADER_BYTES: f64 = 60.0;
 
-/// The packages with criterion's benchmarks.
+/// Packages that contain Criterion benchmarks.
 const PACKAGES: [&str; 2] = ["rumormill-core", "rumormill-sim"];
 
-/// The first port of the nodes that are processes.
+/// Listen address of the first node. The other nodes use the ports that follow.
 const LISTEN: &str = "127.0.0.1:8600";
 
-/// A row of the spread table.
+/// One configuration in the propagation table.
 struct Row {
     nodes: u32,
-    /// Is each a process, or are all in one?
+    /// Whether each node runs in its own process.
     processes: bool,
-    /// Do all write to one key, or each to its own?
+    /// Whether all nodes write the same key, instead of one key each.
     one_key: bool,
-    /// Between rounds.
+    /// Time between gossip rounds.
     interval_ms: u32,
 }
 
@@ -50,7 +51,7 @@ const SPREADS: [Row; 7] = [
     row(1_000, false, 1_000),
 ];
 
-/// A hundred nodes in one process on two cores, measured with each library's own defaults but for the interval.
+/// Results for 100 nodes in one process on two cores, with each library's defaults except for the interval.
 const PEERS: &str = "\
 | chitchat 0.13, 1 s | 1478 / 2096 | 29,198 | 1,314 | 987 | 20 of 20 |
 | chitchat 0.13, 1 s, V1 digest | 1613 / 2093 | 4,168 | 1,843 | 990 | 20 of 20 |
@@ -61,36 +62,87 @@ const PEERS: &str = "\
 | memberlist 0.8 (Rust), 100 ms | 296 / 449 | 208 | 797 | 228 | 200 of 200 |
 ";
 
-/// What the figures beside the peers' mean, where they are not plainly better.
-const REMARKS: &str = "\
-The time is from a write until the last of all nodes has it. Each node writes a key of its own, as chitchat's must; a
-message about a key that all write also names up to three earlier writes, which is what the row *one key* costs more. Rumormill tells each node
-of a change at once, so it does not wait for rounds, and the interval hardly shows in it.
+/// Start of the page.
+const INTRODUCTION: &str = "\
+# Benchmarks
 
-Idle bytes hold the headers, the peers' those of IP and UDP, ours 60 bytes a message for IP, TCP and WebSocket; without
-them they stand in the table above. foca's are the same at both intervals; ours grow with the rounds, because each
-compares states, which is what finds a lost update: foca lost some, and we none. So at 1 s we send a little more than
-foca and less than the others, and at 100 ms ten times as many comparisons cost ten times as much: there foca and
-memberlist are ahead of us.
+`cargo xtask bench` generates this page, except for [Recorded measurements](#recorded-measurements). No test asserts these
+figures. [Simulation results](simulations.md) covers larger clusters and network faults.
 
-On the network interface itself, with all headers and the acknowledgements of TCP, an idle node of 100 takes 350 bytes a second,
-and 565 where a key seals everything (TLS). Published for kinship, sealed: 303 with 100 nodes, 1,304 with 1,000
-(bytevader/kinship, `docs/results/digest.md`).
-
-foca is ahead in idle processor time and memory, memberlist in memory, and in processor time at 100 ms. What we have for it:
-connections to 18 of 100 nodes (buffers, a task on each side), by which a change does not wait, and what
-each node serves although a hundred share a process: HTTP API, metrics, dashboard and the recent trace. How much of it each
-of these takes was not measured.
-
-Memory of separate processes is counted in two ways: all that is resident includes the program itself, which all
-processes share; *own* is what a further node costs.
 ";
 
-/// What is measured of a row, or with `quick`, of the first look.
+/// Start of the section with the Criterion results.
+const PATHS: &str = "\
+## Hot paths and simulator
+
+Mean times, measured with Criterion.
+
+| Benchmark | Time | Per second |
+| --- | --- | --- |
+";
+
+/// Start of the propagation section.
+const SPREAD: &str = "
+## Propagation to all nodes
+
+Real nodes over WebSocket on loopback, without TLS, with default settings except for the interval. Writes are made one at a
+time on random nodes. Idle figures are per node and are taken before the first write. *Resident* memory includes the binary,
+which all processes share; *private* memory is the cost of one more node.
+
+| Nodes | Interval | Cluster formed | p50 | p99 | Lost | Messages per write | Bytes per write | Idle messages/s | Idle B/s | Idle CPU µs/s | Resident KiB | Private KiB |
+| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |
+";
+
+/// Start of the comparison with other libraries.
+const LIBRARIES: &str = "
+## Comparison with gossip libraries
+
+100 nodes in one process on loopback, on two cores. The other libraries were measured in a separate run on the same type of
+machine, with a harness that is not in this repository.
+
+| System, interval | Latency p50 / p99, ms | Idle B/s | Idle CPU µs/s | Resident KiB | Writes that reached all nodes |
+| --- | --- | --- | --- | --- | --- |
+";
+
+/// Start of the section on a busy node.
+const BUSY: &str = "
+## A busy node
+
+Response times of `/healthz` on a single-threaded node that also serves ten dashboards and continuous `GET /api/v1/keys`
+requests.
+
+";
+
+/// Notes on the comparison with other libraries.
+const REMARKS: &str = "\
+Latency is the time from a write until the last node has it. Each node writes its own key, because chitchat requires that.
+When all nodes write the same key, each message also identifies up to three earlier writes, which explains the extra bytes
+in the *one key* row above. Rumormill broadcasts a write immediately, so the interval has little effect on its latency.
+
+Idle traffic in this table includes headers: IP and UDP for the other libraries, and 60 bytes per message for Rumormill's
+IP, TCP and WebSocket. foca's idle traffic is the same at both intervals. Rumormill's grows with the round rate, because
+every round compares stores to detect lost updates; foca lost some updates, and Rumormill lost none. At 1 s, Rumormill sends
+slightly more than foca and less than the others. At 100 ms it sends ten times as much, and more than foca and memberlist.
+
+Measured on the network interface, including all headers and TCP acknowledgements, an idle node in a cluster of 100 uses
+350 bytes per second, or 565 with TLS. The published figures for kinship, with encryption, are 303 at 100 nodes and 1,304
+at 1,000 (bytevader/kinship, `docs/results/digest.md`).
+
+foca uses less idle CPU time and memory than Rumormill. memberlist uses less memory, and less CPU time at 100 ms. A
+Rumormill node in a cluster of 100 keeps connections open to 18 peers for broadcast, each with buffers and a task at both
+ends. It also serves the HTTP API, metrics and dashboard, and keeps a trace of recent events. These costs were not measured
+individually.
+";
+
+/// Heading of the last section, which is maintained by hand and is preserved when the page is rewritten.
+const RECORDED: &str = "\n## Recorded measurements\n";
+
+/// Runs all benchmarks and rewrites the page. With `quick`, runs a reduced set and prints the result instead.
 pub(crate) fn run(project: &Project, quick: bool) -> Result<()> {
-    let mut page = String::from(
-        "# Benchmarks\n\nWritten by `cargo xtask bench`, whole. Figures are reported, never asserted.\n\n",
-    );
+    let path = project.root().join(PAGE);
+    let previous = fs::read_to_string(&path).with_context(|| format!("failed to read {PAGE}"))?;
+    let recorded = recorded(&previous)?;
+    let mut page = String::from(INTRODUCTION);
     machine(&mut page);
     paths(project, quick, &mut page)?;
     spreads(project, quick, &mut page)?;
@@ -99,9 +151,16 @@ pub(crate) fn run(project: &Project, quick: bool) -> Result<()> {
         println!("{page}");
         return Ok(());
     }
-    fs::write(project.root().join(PAGE), page).with_context(|| format!("cannot write {PAGE}"))?;
+    fs::write(path, page + recorded).with_context(|| format!("failed to write {PAGE}"))?;
     println!("wrote {PAGE}");
     Ok(())
+}
+
+/// Returns the last section of `page`, from the [`RECORDED`] heading to the end.
+fn recorded(page: &str) -> Result<&str> {
+    let start =
+        page.find(RECORDED).with_context(|| format!("{PAGE} has no heading '{}'", RECORDED.trim()))?;
+    Ok(&page[start..])
 }
 
 fn machine(page: &mut String) {
@@ -112,22 +171,20 @@ fn machine(page: &mut String) {
             .map_or("unknown".to_owned(), |(_, value)| value.trim().to_owned())
     };
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
-    let load = read("/proc/loadavg");
     let _ = writeln!(
         page,
-        "Machine: {} with {cores} cores, {} of memory, Linux {}; load when it began: {}. Compiled with --release.\n",
+        "Machine: {} with {cores} cores, {} of memory, Linux {}. Compiled with `--release`.\n",
         after(&read("/proc/cpuinfo"), "model name"),
         after(&read("/proc/meminfo"), "MemTotal"),
         read("/proc/sys/kernel/osrelease").trim(),
-        load.split(' ').next().unwrap_or("unknown"),
     );
 }
 
-/// Criterion's benchmarks: its own estimates, read from what it leaves.
+/// Runs the Criterion benchmarks and appends a table of their estimates.
 fn paths(project: &Project, quick: bool, page: &mut String) -> Result<()> {
     let left = project.target().join("criterion");
     if left.exists() {
-        fs::remove_dir_all(&left).context("cannot remove the last run's estimates")?;
+        fs::remove_dir_all(&left).context("failed to remove the previous Criterion results")?;
     }
     for package in PACKAGES {
         let mut command = project.cargo();
@@ -142,10 +199,10 @@ fn paths(project: &Project, quick: bool, page: &mut String) -> Result<()> {
     let mut rows = Vec::new();
     collect(&left, &mut rows)?;
     if rows.is_empty() {
-        bail!("criterion left no estimates in {}", left.display());
+        bail!("Criterion wrote no estimates to {}", left.display());
     }
     rows.sort();
-    page.push_str("## Hot paths and simulator\n\nMeans by criterion.\n\n| what | time | per second |\n| --- | --- | --- |\n");
+    page.push_str(PATHS);
     for (name, nanos, elements) in rows {
         let each = elements.unwrap_or(1) as f64;
         let unit = if elements.is_some() { "events" } else { "times" };
@@ -155,7 +212,7 @@ fn paths(project: &Project, quick: bool, page: &mut String) -> Result<()> {
     Ok(())
 }
 
-/// Every benchmark below a folder: its name, its mean in nanoseconds, and how many elements each run had.
+/// Collects the name, mean time in nanoseconds and elements per iteration of every benchmark under a directory.
 fn collect(folder: &Path, rows: &mut Vec<(String, u64, Option<u64>)>) -> Result<()> {
     let json = |name: &str| -> Option<Value> {
         serde_json::from_slice(&fs::read(folder.join("new").join(name)).ok()?).ok()
@@ -184,18 +241,12 @@ fn time(nanos: u64) -> String {
     }
 }
 
-/// Real nodes on loopback.
+/// Measures propagation between real nodes on loopback, and appends the results and the library comparison.
 fn spreads(project: &Project, quick: bool, page: &mut String) -> Result<()> {
     let mut build = project.cargo();
     process::open(build.args(["build", "--locked", "--release", "--package", "rumormill-node"]))?;
     let program = project.target().join("release").join("rumormill");
-    page.push_str(
-        "\n## A change on every node\n\nReal nodes over WebSockets on loopback, default settings but for the interval, one \
-         write after another on random nodes. Idle figures are per node and before the first write.\n\n\
-         | nodes | interval | all know all | p50 | p99 | lost | messages a change | bytes a change | idle messages/s | \
-         idle B/s | idle cpu µs/s | resident KiB | own KiB |\n\
-         | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n",
-    );
+    page.push_str(SPREAD);
     let (mut ours, mut failed) = (String::new(), String::new());
     for row in SPREADS {
         let Row { nodes, processes, one_key, interval_ms: interval } = row;
@@ -203,7 +254,7 @@ fn spreads(project: &Project, quick: bool, page: &mut String) -> Result<()> {
             continue;
         }
         let updates = if quick { 20 } else { 100 };
-        eprintln!("\n== {nodes} nodes, a round each {interval} ms");
+        eprintln!("\n== {nodes} nodes, interval {interval} ms");
         let place = match (processes, one_key) {
             (true, false) => "processes",
             (true, true) => "processes, one key",
@@ -212,7 +263,7 @@ fn spreads(project: &Project, quick: bool, page: &mut String) -> Result<()> {
         let found = match spread(&program, &row, updates)? {
             Ok(found) => found,
             Err(why) => {
-                let _ = writeln!(failed, "\n{nodes} nodes, {place}, did not get through: {why}");
+                let _ = writeln!(failed, "\nNot measured with {nodes} nodes ({place}): {why}");
                 continue;
             }
         };
@@ -246,17 +297,12 @@ fn spreads(project: &Project, quick: bool, page: &mut String) -> Result<()> {
     }
     page.push_str(&failed);
     if !ours.is_empty() {
-        let _ = write!(
-            page,
-            "\n## Beside others\n\n100 nodes in one process on loopback, two cores. The peers' figures were measured on another \
-             day on such a machine.\n\n| system, interval | all nodes p50 / p99 ms | idle B/s | idle cpu µs/s | resident KiB \
-             | reached all |\n| --- | --- | --- | --- | --- | --- |\n{ours}{PEERS}\n{REMARKS}"
-        );
+        let _ = write!(page, "{LIBRARIES}{ours}{PEERS}\n{REMARKS}");
     }
     Ok(())
 }
 
-/// How soon a node that has much to do says that it lives.
+/// Measures the `/healthz` latency of a node under load.
 fn busy(project: &Project, quick: bool, page: &mut String) -> Result<()> {
     let mut command = project.cargo();
     command.args([
@@ -270,18 +316,15 @@ fn busy(project: &Project, quick: bool, page: &mut String) -> Result<()> {
         "--",
     ]);
     let output = command.arg(if quick { "100000" } else { "1000000" }).stderr(Stdio::inherit()).output()?;
-    ensure!(output.status.success(), "the busy node did not get through ({})", output.status);
+    ensure!(output.status.success(), "the busy_node example failed ({})", output.status);
     let said = String::from_utf8_lossy(&output.stdout);
     let figures = said.lines().filter(|line| !line.starts_with(' ')).map(|line| format!("- {line}\n"));
-    let _ = write!(
-        page,
-        "\n## A busy node\n\nOne thread each, ten open dashboards, and one `GET /api/v1/keys` after the other meanwhile.\n\n{}",
-        figures.collect::<String>()
-    );
+    page.push_str(BUSY);
+    page.extend(figures);
     Ok(())
 }
 
-/// One run of `rumormill bench spread`: its summary, which is its last line; or why there is none, in its own words.
+/// Runs `rumormill bench spread` once. Returns its JSON summary, or its error message if it failed.
 fn spread(program: &Path, row: &Row, updates: u64) -> Result<Result<Value, String>> {
     let Row { nodes, processes, one_key, interval_ms } = row;
     let mut command = Command::new(program);
@@ -291,16 +334,15 @@ fn spread(program: &Path, row: &Row, updates: u64) -> Result<Result<Value, Strin
     for (flag, _) in [("--processes", processes), ("--one-key", one_key)].into_iter().filter(|(_, is)| **is) {
         command.arg(flag);
     }
-    let output =
-        command.stderr(Stdio::piped()).output().context("cannot run the program that was just built")?;
+    let output = command.stderr(Stdio::piped()).output().context("failed to run the release binary")?;
     let said = String::from_utf8_lossy(&output.stderr);
     eprint!("{said}");
     if !output.status.success() {
-        let why = said.lines().rfind(|line| line.starts_with("error")).unwrap_or("no reason was given");
+        let why = said.lines().rfind(|line| line.starts_with("error")).unwrap_or("no error message");
         return Ok(Err(format!("{} ({})", why.trim_start_matches("error: "), output.status)));
     }
-    let text = String::from_utf8(output.stdout).context("the summary is not text")?;
-    let last = text.lines().last().context("there is no summary")?;
+    let text = String::from_utf8(output.stdout).context("the benchmark output is not UTF-8")?;
+    let last = text.lines().last().context("the benchmark printed no summary")?;
     serde_json::from_str(last).map(Ok).context("the summary is not JSON")
 }
 
@@ -309,7 +351,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_have_a_unit_that_suits_them() {
+    fn page_contains_the_fixed_text_and_the_recorded_section() {
+        let page = fs::read_to_string(Project::find().unwrap().root().join(PAGE)).unwrap();
+        let generated = page.strip_suffix(recorded(&page).unwrap()).unwrap();
+        for text in [INTRODUCTION, PATHS, SPREAD, LIBRARIES, PEERS, REMARKS, BUSY] {
+            assert!(generated.contains(text), "{PAGE} does not contain:\n{text}");
+        }
+        assert!(recorded(generated).is_err());
+    }
+
+    #[test]
+    fn time_uses_a_readable_unit() {
         assert_eq!(time(950), "950 ns");
         assert_eq!(time(12_340), "12.3 µs");
         assert_eq!(time(25_000_000), "25.0 ms");
