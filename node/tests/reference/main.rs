@@ -1,0 +1,46 @@
+//! Checks that the generated pages of the manual match the code. To regenerate them, run:
+//!
+//! ```text
+//! UPDATE_DOCS=1 cargo test --workspace --test reference
+//! ```
+
+mod cli;
+mod http;
+
+use rumormill_node::Node;
+use rumormill_node::client::Client;
+use std::path::Path;
+use std::{env, fs};
+
+/// The command that regenerates the pages.
+const UPDATE: &str = "UPDATE_DOCS=1 cargo test --workspace --test reference";
+
+#[test]
+fn cli_reference_matches_help_output() {
+    check("cli.md", &cli::page());
+}
+
+#[tokio::test]
+async fn http_reference_matches_openapi_document() {
+    let node =
+        Node::builder().name("reference").listen("127.0.0.1:0").start().await.expect("the node starts");
+    let client = Client::new(&format!("http://{}", node.local_addr())).expect("the URL is valid");
+    let document = client.get("openapi.json").await.expect("the node serves its OpenAPI document");
+    node.shutdown().await;
+    check("http-api.md", &http::page(&document));
+}
+
+/// Compares `docs/{name}` with `content`, after overwriting the file if `UPDATE_DOCS` is set.
+fn check(name: &str, content: &str) {
+    let expected = format!("<!-- Generated file. To update it, run: {UPDATE} -->\n\n{content}");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name);
+    if env::var_os("UPDATE_DOCS").is_some() {
+        fs::write(&path, &expected).expect("the page is writable");
+    }
+    let actual = fs::read_to_string(&path).expect("the page exists");
+    let difference = actual.lines().zip(expected.lines()).find(|(actual, expected)| actual != expected);
+    assert!(
+        actual.lines().eq(expected.lines()),
+        "docs/{name} is out of date; run `{UPDATE}`\nfirst difference (page, code): {difference:#?}"
+    );
+}
