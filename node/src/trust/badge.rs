@@ -1,6 +1,9 @@
-//! Badges: the names of pages that take part, each with the proof that a node gave it. A page has no secret of its own, so
-//! without one any could speak as another. Where the cluster has no key, badges are made and checked in the same way, with an
-//! empty one, and protect nobody. Who needs a badge is not known here.
+//! Credentials for browser clients.
+//!
+//! A badge is a node name together with a proof that a cluster member issued it. A browser client has no
+//! secret of its own, so without a badge it could impersonate another client. A cluster without a key signs
+//! and verifies badges with an empty key, which gives no protection. The caller decides when a badge is
+//! required.
 
 use super::proof::Proofs;
 use super::random;
@@ -8,17 +11,18 @@ use data_encoding::BASE64URL_NOPAD;
 use ring::hmac;
 use rumormill_core::NodeId;
 
-/// What the names of pages begin with.
+/// Prefix of the node names of browser clients.
 const PREFIX: &str = "tab-";
 
-/// What they are made of after that: no letters that look alike.
+/// Alphabet of the rest of the name. It omits characters that look alike.
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
-/// How many of these a name has. Whoever may write can have as many badges as he likes, and must not find the one of another
-/// page among them: there are a million times a million.
+/// Number of random characters in a name. A client with write access can request any number of badges, so the
+/// name space (32^8, about 10^12) must be too large to obtain another client's name by repetition.
 const LENGTH: usize = 8;
 
-/// A new badge: a name, and a proof with each key in force, so that any node that shares one of them takes it.
+/// Issues a badge with a random name. It is signed with every active key, so any node that shares one of the
+/// keys accepts it.
 pub(crate) fn draw(proofs: Option<&Proofs>) -> String {
     let luck = random::bytes::<LENGTH>();
     let letters = luck.iter().map(|luck| char::from(LETTERS[usize::from(luck % 32)]));
@@ -27,7 +31,7 @@ pub(crate) fn draw(proofs: Option<&Proofs>) -> String {
     proofs.fold(name.clone(), |badge, proof| badge + "." + &BASE64URL_NOPAD.encode(proof.as_ref()))
 }
 
-/// The name on a badge, if a key in force proves it.
+/// Returns the name in `badge` if one of its signatures matches an active key.
 pub(crate) fn check(badge: &str, proofs: Option<&Proofs>) -> Option<NodeId> {
     let mut parts = badge.split('.');
     let name = parts.next().filter(|name| name.starts_with(PREFIX))?;

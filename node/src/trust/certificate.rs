@@ -1,6 +1,8 @@
-//! A node's own certificate: PEM files that somebody else makes and renews, such as a person or cert-manager. They are read
-//! again when they change. Browsers look at the names and dates in a certificate; nodes only ask whether the cluster's CA
-//! has signed it, because one that nobody has renewed must not stop a cluster.
+//! Loads a node's certificate from PEM files and reloads it when the files change.
+//!
+//! An operator or a tool such as cert-manager creates and renews the files. Browsers validate the names and
+//! dates in the certificate. Nodes check only that the cluster's CA signed it, because an expired certificate
+//! must not stop a cluster.
 
 use super::proof::Proofs;
 use super::tls::{Ca, Tls, certified, checked};
@@ -16,65 +18,66 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-/// How long before its end a certificate is worth a warning. A guess: those who renew certificates by themselves do so
-/// earlier, and people have time left.
+/// How long before its certificate expires a node starts to log warnings. Automatic renewal normally happens
+/// earlier, and two weeks leave time for a manual renewal.
 pub const RENEW_BEFORE: Duration = Duration::from_secs(14 * 24 * 3_600);
 
-/// How often that warning is repeated.
+/// Interval between expiry warnings.
 const WARN_EVERY: Duration = Duration::from_secs(24 * 3_600);
 
-/// How often the files are looked at if nobody says. A guess: they are renewed days before it matters.
+/// Default polling interval for the files. Certificates are renewed days before they expire, so a delay is
+/// harmless.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 
-/// Where a node's own certificate lies. All files are PEM.
+/// Paths of a node's certificate files. All files are in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateFiles {
-    /// The certificate, followed by those between it and its CA, if there are any.
+    /// The certificate, followed by any intermediate certificates.
     pub cert: PathBuf,
-    /// Its private key.
+    /// The certificate's private key.
     pub key: PathBuf,
-    /// The CA, or several, that have to have signed the certificate of every node that this one gossips with. None if nodes
-    /// need nothing but the cluster's key.
+    /// One or more CA certificates. If set, every peer must present a certificate that one of them signed. If
+    /// `None`, peers need only the cluster key.
     pub ca: Option<PathBuf>,
-    /// How often to look whether the files have changed.
+    /// Interval at which the files are polled for changes.
     pub look_every: Duration,
 }
 
-/// Why a certificate is of no use. What was in force before it still is.
+/// An error from loading a certificate. The previous certificate, if any, remains in use.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
-    /// A file cannot be read, or holds something else.
+    /// A file is unreadable or its content is invalid.
     #[error("{path}: {why}")]
     File {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What is wrong with it, and what to do.
+        /// The cause and a suggested fix.
         why: String,
     },
-    /// The key is another certificate's.
+    /// The private key does not match the certificate.
     #[error(
         "the key in {key} does not fit the certificate in {cert}; name two files that were made together"
     )]
     Mismatch {
-        /// The file with the certificate.
+        /// The path of the certificate.
         cert: PathBuf,
-        /// The file with the key.
+        /// The path of the private key.
         key: PathBuf,
     },
-    /// Other nodes that know the same CA would refuse this one.
+    /// The CA did not sign the certificate, so peers that use the same CA would reject this node.
     #[error(
         "the CA in {ca} has not signed the certificate in {cert} for a server ({why}), so no other node would let this one \
          in; let it sign one"
     )]
     Unsigned {
-        /// The file with the certificate.
+        /// The path of the certificate.
         cert: PathBuf,
-        /// The file with the CA.
+        /// The path of the CA certificate.
         ca: PathBuf,
-        /// What does not fit.
+        /// The verification error.
         why: String,
     },
-    /// The node would speak no TLS.
+    /// A certificate was configured without a cluster key. Such a node does not use TLS.
     #[error(
         "a node speaks TLS only where its cluster has a key, with or without a certificate of its own; make a key with \
          `rumormill keygen`"
@@ -82,7 +85,7 @@ pub enum CertificateError {
     Keyless,
 }
 
-/// What stands in the files. One of them is a secret, so this is never shown.
+/// The contents of the files. This type does not implement `Debug` because it contains the private key.
 #[derive(PartialEq, Eq)]
 struct Texts {
     cert: Vec<u8>,
@@ -91,7 +94,7 @@ struct Texts {
 }
 
 impl CertificateFiles {
-    /// A certificate and its private key, which are looked at once a minute. Other nodes need none.
+    /// Creates a configuration without a CA that polls the certificate and its private key once a minute.
     pub fn new(cert: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
         Self { cert: cert.into(), key: key.into(), ca: None, look_every: LOOK_EVERY }
     }
@@ -146,7 +149,7 @@ impl CertificateFiles {
     }
 }
 
-/// What is wrong with a certificate, in the words that people can look for.
+/// Formats a certificate error without the wrapper that rustls adds, so that it is easy to search for.
 fn flaw(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(Flaw::Other(other)) => other.to_string(),
@@ -159,7 +162,7 @@ fn wrong(path: &Path, why: String) -> CertificateError {
     CertificateError::File { path: path.to_owned(), why }
 }
 
-/// One at least.
+/// Parses the certificates in a PEM file. Fails if there are none.
 fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match certificates {
@@ -172,8 +175,10 @@ fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>
     }
 }
 
-/// When a certificate ends. Whoever checks one looks at its dates first, and says which one has passed: so it takes no
-/// second reader of certificates to find that out.
+/// Returns the expiry time of a certificate.
+///
+/// The verifier checks the dates first and includes the expiry time in its error. Verifying at the latest
+/// possible time therefore yields it without a second X.509 parser.
 fn ends(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
     let after_all = UnixTime::since_unix_epoch(Duration::MAX);
     match checked(&RootCertStore::empty(), certificate, &[], after_all) {
@@ -185,22 +190,23 @@ fn ends(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
     }
 }
 
-/// A node's certificate and the files that it is from.
+/// A node's certificate files and their last known contents.
 pub(crate) struct Certificate {
     files: CertificateFiles,
-    /// What was in them when they were last looked at.
+    /// The result of the most recent read.
     read: Result<Texts, CertificateError>,
 }
 
 impl Certificate {
-    /// Reads the files for a node that starts.
+    /// Loads the files at startup.
     pub(crate) fn read(files: CertificateFiles) -> Result<(Self, Tls), CertificateError> {
         let texts = files.read()?;
         let tls = files.tls(&texts)?;
         Ok((Self { files, read: Ok(texts) }, tls))
     }
 
-    /// What follows from the files, if they have changed.
+    /// Reads the files again. Returns the new TLS configuration or an error if they have changed, and `None`
+    /// otherwise.
     fn changed(&mut self) -> Option<Result<Tls, CertificateError>> {
         let read = self.files.read();
         if read == self.read {
@@ -210,7 +216,7 @@ impl Certificate {
         Some(self.read.as_ref().map_err(Clone::clone).and_then(|texts| self.files.tls(texts)))
     }
 
-    /// Takes over what changes in the files, and warns of the certificate's end, for as long as the node runs.
+    /// Reloads the certificate when its files change and warns before it expires, until `stopping` resolves.
     pub(crate) async fn follow(
         mut self,
         node: NodeId,

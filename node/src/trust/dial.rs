@@ -1,5 +1,5 @@
-//! The dialler's side: a connection to whoever is there, over TLS where there is a key, and the question whether that one
-//! has a key too. It does not know what the connection is for.
+//! The client side of authentication. Starts TLS if a cluster key is configured, and verifies that the server
+//! has the key too. It is independent of the protocol that runs on the connection.
 
 use super::proof::{Bond, KEY, Proofs};
 use super::tls::Binding;
@@ -10,22 +10,22 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-/// A connection, whatever it is made of.
+/// A bidirectional byte stream.
 pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
-/// A connection that is plain or not: what is built on it is compiled once.
+/// A plaintext or TLS connection. It is boxed so that the code built on it is compiled only once.
 pub(crate) type Stream = Box<dyn Connection>;
 
-/// What has to be proved on a connection before anything else is said; nothing on a plain one.
+/// The state of the key handshake on one connection. It is empty for a plaintext connection.
 pub(crate) struct Introduction(Option<(Arc<Proofs>, Binding)>);
 
-/// Whoever answers has none of the keys.
+/// The server did not prove that it has any of the cluster keys.
 #[derive(Debug)]
 pub(crate) struct NoKey;
 
-/// Begins to speak, in TLS if there are keys.
+/// Starts TLS on `stream` if `proofs` is given. Otherwise the stream remains plaintext.
 pub(crate) async fn begin(
     stream: TcpStream,
     proofs: Option<&Arc<Proofs>>,
@@ -36,27 +36,28 @@ pub(crate) async fn begin(
 }
 
 impl Introduction {
-    /// The header to begin with, under [`KEY`].
+    /// Returns the value of the [`KEY`] header for the first request.
     pub(crate) fn offer(&self) -> Option<HeaderValue> {
         self.0.as_ref().map(|(proofs, binding)| proofs.offer(binding))
     }
 
-    /// May the conversation go on after this answer? It does for as long as the bond holds, if there is one.
+    /// Verifies the server's proof in the response headers. Returns the bond that limits the lifetime of the
+    /// connection, or `None` for a plaintext connection.
     ///
     /// # Errors
-    /// When the other end has none of the keys.
+    /// Fails if the server has none of the cluster keys.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<Option<Bond>, NoKey> {
         let Some((proofs, binding)) = &self.0 else { return Ok(None) };
         headers.get(KEY).and_then(|answer| proofs.checked(answer, binding)).map(Some).ok_or(NoKey)
     }
 }
 
-/// Did TLS fail because the other end speaks none?
+/// Returns `true` if the handshake failed because the peer does not use TLS.
 pub(crate) fn speaks_no_tls(error: &io::Error) -> bool {
     matches!(of_tls(error), Some(rustls::Error::InvalidMessage(_)))
 }
 
-/// Did TLS fail because the CA has not signed the other end's certificate?
+/// Returns `true` if the handshake failed because the CA did not sign the peer's certificate.
 pub(crate) fn is_uncertified(error: &io::Error) -> bool {
     matches!(of_tls(error), Some(rustls::Error::InvalidCertificate(_)))
 }

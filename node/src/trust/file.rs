@@ -1,5 +1,5 @@
-//! The file that holds a cluster's keys: where it lies if nobody says, how it is made, and who else may touch it. What
-//! stands in it is `key`'s business.
+//! The cluster key file: its default location, its creation and its permissions. The format is defined in
+//! `key`.
 
 use super::key::{InvalidKeys, Key, Keys};
 use crate::draft::{Draft, PRIVATE};
@@ -8,42 +8,42 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use tracing::warn;
 
-/// Largest file that is read: some keys, and room for what people write beside them.
+/// Maximum size of a key file in bytes. It leaves room for comments in addition to the keys.
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 
-/// Why there are no keys from a file. Nothing was changed.
+/// An error from reading or writing a key file. The file is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyFileError {
-    /// The system does not let it be read, or written.
+    /// An I/O operation on the file failed.
     #[error("{path}: {source}; {hint}")]
     System {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
-        /// What to do.
+        /// A suggested fix.
         hint: &'static str,
     },
-    /// What stands in it are no keys.
+    /// The file does not contain a valid list of keys.
     #[error("{path}: {source}")]
     Content {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What is wrong, and what to do.
+        /// The parse error, including a suggested fix.
         source: InvalidKeys,
     },
-    /// It is longer than any list of keys.
+    /// The file is too large to be a list of keys.
     #[error("{0}: is too long for a list of keys")]
     TooLong(PathBuf),
-    /// Whoever can write it can let himself into the cluster.
+    /// Other users can write to the file, and could add a key of their own to join the cluster.
     #[error(
         "{path}: others can write this file, and so let themselves into the cluster; run `chmod go-w {path}`"
     )]
     Writable {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
     },
-    /// A new key would take an old one's place.
+    /// The file already exists, and creating it would overwrite its keys.
     #[error(
         "{0} is there already; to exchange the key, add a second one to it with `rumormill keygen --add`, or write to \
          another file with --key-file"
@@ -51,8 +51,8 @@ pub enum KeyFileError {
     Exists(PathBuf),
 }
 
-/// Where the keys lie if nobody names a file: `rumormill/key` in the person's folder for configuration. None where the
-/// system knows no such folder.
+/// Returns the default path of the key file: `rumormill/key` in the user's configuration directory. Returns
+/// `None` if the environment defines no such directory.
 pub fn default_path() -> Option<PathBuf> {
     let named = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let folder = if cfg!(windows) {
@@ -63,10 +63,10 @@ pub fn default_path() -> Option<PathBuf> {
     Some(folder?.join("rumormill").join("key"))
 }
 
-/// Reads a file of keys. It warns of one that others can read.
+/// Reads a key file. Logs a warning if the file is world-readable.
 ///
 /// # Errors
-/// When it cannot be read, holds something else, or others can write it.
+/// Fails if the file is unreadable, invalid, or writable by other users.
 pub fn read(path: &Path) -> Result<Keys, KeyFileError> {
     let (text, others) = text(path)?;
     if let Others::Read = others {
@@ -76,10 +76,10 @@ pub fn read(path: &Path) -> Result<Keys, KeyFileError> {
     parsed(path, &text)
 }
 
-/// As [`read`], for who looks again and again, and was warned already.
+/// Reads a key file like [`read`], but without the warning. Use it for polling.
 ///
 /// # Errors
-/// As [`read`].
+/// See [`read`].
 pub fn read_again(path: &Path) -> Result<Keys, KeyFileError> {
     parsed(path, &text(path)?.0)
 }
@@ -107,20 +107,23 @@ fn text(path: &Path) -> Result<(String, Others), KeyFileError> {
     Ok((text, others))
 }
 
-/// Makes a file with a new key that only its owner can read, and the folders above it.
+/// Creates a key file with one new key, along with any missing parent directories. Only the owner can read
+/// the file.
 ///
 /// # Errors
-/// When there is such a file already, or the system does not let it be made.
+/// Fails if the file already exists or cannot be created.
 pub fn create(path: &Path) -> Result<(), KeyFileError> {
     let failed = |source| cannot_write(path, source);
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(failed)?;
     }
     let beside = write_beside(path, &described(&Key::random()), None)?;
-    // Unlike renaming, this never takes the place of a file that somebody else made meanwhile, and none is half there.
+    // A hard link is atomic and, unlike a rename, never replaces a file that another process created
+    // concurrently.
     let linked = fs::hard_link(beside.path(), path).or_else(|source| match source.kind() {
         io::ErrorKind::AlreadyExists => Err(source),
-        // Not every file system has links. One that is half there is no key, and nobody takes it.
+        // Some file systems do not support hard links. A partially written key is safe, because it fails to
+        // parse.
         _ => File::create_new(path).and_then(|mut file| file.write_all(&fs::read(beside.path())?)),
     });
     linked.map_err(|source| match source.kind() {
@@ -129,27 +132,27 @@ pub fn create(path: &Path) -> Result<(), KeyFileError> {
     })
 }
 
-/// Adds a new key to a file, after those that stand in it.
+/// Appends a new key to a key file.
 ///
 /// # Errors
-/// When the file cannot be read or written, or has something else in it.
+/// Fails if the file cannot be read or written, or if its content is invalid.
 pub fn add(path: &Path) -> Result<(), KeyFileError> {
     let (old, _) = text(path)?;
     let new = format!("{}\n{}", old.trim_end(), described(&Key::random()));
     parsed(path, &new)?;
-    // Behind a link lies the file that is meant.
+    // Replace the target of a symbolic link, not the link itself.
     let path = fs::canonicalize(path).map_err(|source| cannot_write(path, source))?;
     write_beside(&path, &new, Some(&path))?.replace(&path).map_err(|source| cannot_write(&path, source))
 }
 
-/// The keys of a file, which is made if it is not there.
+/// Reads a key file, creating it first if it does not exist.
 ///
 /// # Errors
-/// As [`read`] and [`create`].
+/// See [`read`] and [`create`].
 pub fn read_or_create(path: &Path) -> Result<Keys, KeyFileError> {
     match create(path) {
         Ok(()) | Err(KeyFileError::Exists(_)) => read(path),
-        // Where nothing can be written, a file may lie all the same.
+        // The file may exist even if its directory is read-only.
         Err(error) => read(path).map_err(|_| error),
     }
 }
@@ -159,7 +162,8 @@ fn described(key: &Key) -> String {
     format!("# A key of a Rumormill cluster: whoever has it is a member. One a line.\n{text}\n")
 }
 
-/// Writes a file in the same folder: for those who could read the original, or else for its owner only.
+/// Writes a temporary file in the same directory as `path`. It has the permissions of `original`, or is
+/// private to its owner if there is no original.
 fn write_beside(path: &Path, text: &str, original: Option<&Path>) -> Result<Draft, KeyFileError> {
     let beside = path.with_added_extension(format!("new-{}", std::process::id()));
     Draft::write(beside, text, original, PRIVATE).map_err(|source| cannot_write(path, source))
@@ -169,14 +173,14 @@ fn cannot_write(path: &Path, source: io::Error) -> KeyFileError {
     KeyFileError::System { path: path.to_owned(), source, hint: "name another file with --key-file" }
 }
 
-/// What others than its owner may do with a file.
+/// The access that users other than the owner have to a file.
 enum Others {
     Nothing,
     Read,
     Write,
 }
 
-/// A group may read: that is how a container gets a secret that is root's.
+/// Group read access is not reported, because containers use it to read secrets that root owns.
 #[cfg(unix)]
 fn others_may(file: &File) -> io::Result<Others> {
     let mode = std::os::unix::fs::PermissionsExt::mode(&file.metadata()?.permissions());
@@ -196,7 +200,7 @@ fn others_may(_: &File) -> io::Result<Others> {
 mod tests {
     use super::*;
 
-    /// A folder that goes with its guard.
+    /// A temporary directory that is removed on drop.
     struct Folder(PathBuf);
 
     impl Folder {
@@ -207,7 +211,7 @@ mod tests {
 
     impl Drop for Folder {
         fn drop(&mut self) {
-            // What is left in the system's folder for such things does no harm.
+            // A leftover temporary directory is harmless.
             let _ = fs::remove_dir_all(&self.0);
         }
     }

@@ -1,5 +1,7 @@
-//! A cluster's secret as text: 32 random bytes behind a prefix, with a checksum at the end. Nothing shorter is taken, and
-//! no passphrase: whoever meets a node may test guesses as fast as his machines can. How keys are used is not known here.
+//! The text format of cluster keys: a prefix, followed by 32 random bytes and a checksum in base64url.
+//!
+//! Shorter secrets and passphrases are rejected, because an attacker who observes a proof can test guesses
+//! offline at full speed.
 
 use super::random;
 use data_encoding::BASE64URL_NOPAD;
@@ -7,19 +9,19 @@ use ring::digest::{SHA256, digest};
 use std::fmt;
 use std::str::FromStr;
 
-/// What every key begins with, so that people, and programs that look for leaked secrets, know it when they see it.
+/// The prefix of every cluster key. It lets people and secret scanners recognise a key.
 pub const KEY_PREFIX: &str = "rmk1.";
 
-/// Bytes of a key.
+/// Length of a key in bytes.
 pub(crate) const KEY_BYTES: usize = 32;
 
-/// Bytes of its checksum. A slip of the hand goes unnoticed once in four thousand million times.
+/// Length of the checksum in bytes. A typing error goes undetected with a probability of 2^-32.
 const CHECK_BYTES: usize = 4;
 
-/// Most keys in force at one time. A guess: a rotation needs two.
+/// Maximum number of active cluster keys. A key rotation needs two.
 pub const KEYS_MAX: usize = 8;
 
-/// One secret of a cluster. It never shows itself in logs.
+/// A cluster key. Its `Debug` output does not contain the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Key([u8; KEY_BYTES]);
 
@@ -29,30 +31,30 @@ impl fmt::Debug for Key {
     }
 }
 
-/// Text that is no key. It never repeats the text, which may be a secret.
+/// An error from parsing a cluster key. The message never includes the input, which may be a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidKey {
-    /// A passphrase, perhaps, or a secret of another program.
+    /// The prefix is missing. The input may be a passphrase or another program's secret.
     #[error(
         "is no key: keys begin with {KEY_PREFIX} and are random, because a passphrase can be guessed; make one with \
          `rumormill keygen`"
     )]
     Other,
-    /// It begins like a key.
+    /// The prefix is correct, but the encoding, length or checksum is not.
     #[error("is a key that was cut or mistyped; copy the whole line again")]
     Damaged,
 }
 
 impl Key {
-    /// A new one, from the system's random numbers.
+    /// Generates a key with the operating system's secure random number generator.
     ///
     /// # Panics
-    /// When the system has none to give.
+    /// Panics if the generator fails.
     pub fn random() -> Self {
         Self(random::bytes())
     }
 
-    /// The key as it stands in a file. Whoever has this text is a member of the cluster.
+    /// Returns the key in the format of a key file. This string grants full access to the cluster.
     pub fn to_secret_text(&self) -> String {
         let whole = [self.0.as_slice(), &checksum(&self.0)].concat();
         format!("{KEY_PREFIX}{}", BASE64URL_NOPAD.encode(&whole))
@@ -79,31 +81,32 @@ fn checksum(bytes: &[u8; KEY_BYTES]) -> [u8; CHECK_BYTES] {
     *whole.as_ref().first_chunk().expect("a hash is longer")
 }
 
-/// The keys in force: one, or several while they are exchanged. Two nodes that share any of them trust each other.
+/// The active cluster keys: normally one, and several during a rotation. Two nodes trust each other if they
+/// share any key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Keys(Vec<Key>);
 
-/// Text that holds no keys.
+/// An error from parsing a list of cluster keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidKeys {
-    /// Nothing but comments.
+    /// The input contains only comments and blank lines.
     #[error("holds no key; make one with `rumormill keygen`")]
     Empty,
-    /// More than [`KEYS_MAX`].
+    /// The input contains more than [`KEYS_MAX`] keys.
     #[error("holds more than {KEYS_MAX} keys; remove those that are out of use")]
     TooMany,
-    /// A line that is none.
+    /// A line is not a valid key.
     #[error("line {line} {why}")]
     Line {
-        /// Its number, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// What is wrong with it.
+        /// The reason that the line is invalid.
         why: InvalidKey,
     },
 }
 
 impl Keys {
-    /// In the order in which they were given.
+    /// Returns the keys in their original order.
     pub fn iter(&self) -> impl Iterator<Item = &Key> {
         self.0.iter()
     }
@@ -118,7 +121,7 @@ impl From<Key> for Keys {
 impl FromStr for Keys {
     type Err = InvalidKeys;
 
-    /// A key a line; what follows a `#` is for people. Lines end as on any system.
+    /// Parses one key per line. `#` starts a comment. LF, CRLF and CR line endings are accepted.
     fn from_str(text: &str) -> Result<Self, InvalidKeys> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text).replace("\r\n", "\n");
         let mut keys: Vec<Key> = Vec::new();

@@ -1,11 +1,15 @@
-//! Who belongs to a cluster: whoever has its key. [`Key`] is the secret as text, [`file`](mod@file) is where it lies, `proof` is
-//! what both ends of a connection show each other of it, `tls` is that connection, and `dial` begins one. `token` is for those
-//! who have no key, and `badge` for pages that take part. Nobody here knows what is said.
+//! Authentication based on a shared cluster key.
 //!
-//! Certificates alone prove nothing. A process makes one for itself, or a node has one of its own (`certificate`). Who signed
-//! it matters only where a CA is named, and then beside the key. What counts is an HMAC over a value that only the two ends of
-//! one TLS connection know (its exporter, RFC 8446, section 7.5). Whoever sits between two nodes has two connections with two
-//! such values, so no proof passes from one to the other; nor does a recorded one.
+//! Any process that has the cluster key is a member. [`Key`] is the secret, and [`file`](mod@file) stores it
+//! on disk. `tls` encrypts connections, `proof` authenticates both ends, and `dial` performs the client side
+//! of that handshake. `token` implements access tokens for clients without the key, and `badge` implements
+//! credentials for browser clients. This module does not interpret the traffic that follows the handshake.
+//!
+//! A certificate alone does not authenticate a peer. A process uses either a self-signed certificate or one
+//! that the operator provides (`certificate`). The issuer is checked only if a CA is configured, and the
+//! cluster key is still required in that case. Each end proves that it has the key with an HMAC over the TLS
+//! exporter value (RFC 8446, section 7.5), which is unique to the connection. A man in the middle has two
+//! connections with different exporter values, so it can neither relay a proof nor replay a recorded one.
 
 pub(crate) mod badge;
 mod certificate;

@@ -1,7 +1,8 @@
-//! How the two ends of a connection prove to each other that they have a key, and that nobody sits between them. The
-//! dialler sends one proof for each key that it has; the listener answers with its own for one that both have. The two are
-//! made with different keys, so that none can be sent back to whom it came from. What is signed with a key for somebody
-//! who has none is here, too. It uses no sockets, and only keeps how TLS is spoken on them.
+//! Mutual proof of the cluster key, bound to one TLS connection.
+//!
+//! The client sends one proof for each of its keys. The server responds with its own proof for a key that
+//! both have. The two directions use different derived keys, which prevents reflection attacks. This module
+//! also signs tokens and badges, and stores the current TLS configuration. It performs no I/O.
 
 use super::key::{KEYS_MAX, Key, Keys};
 use super::tls::{Binding, Tls};
@@ -18,17 +19,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The header that carries proofs, both ways: `ID.HMAC`, several with commas between them.
+/// The header that carries proofs in both directions, as a comma-separated list of `ID.HMAC`.
 pub(crate) const KEY: HeaderName = HeaderName::from_static("rumormill-key");
 
-/// The header by which whoever has a key says what he wants to do with it. A node that asks another one for somebody names
-/// that one's role. Without it, a request may do nothing.
+/// The header in which a client that has the cluster key selects its role. A node that proxies a request
+/// sends the role of the original client. A request without this header has no permissions.
 pub(crate) const ROLE: HeaderName = HeaderName::from_static("rumormill-role");
 
-/// Why the keys were not exchanged. Nothing changed.
+/// An error from rotating the cluster keys. The active keys are unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ExchangeError {
-    /// The node was started without any, and speaks no TLS.
+    /// The node was started without a cluster key and does not use TLS.
     #[error("the node was started without a key; start it again")]
     Keyless,
     /// The node has stopped.
@@ -36,29 +37,29 @@ pub enum ExchangeError {
     Stopped(#[from] Stopped),
 }
 
-/// What both sides begin to derive from. Another number is another protocol.
+/// Prefix of the HKDF info string. Changing it breaks compatibility with other versions.
 const PROTOCOL: &[u8] = b"rumormill 1 ";
 
-/// Bytes of a key's public name.
+/// Length of a key ID in bytes.
 const ID_BYTES: usize = 8;
 
-/// Says which key is meant, and nothing else about it.
+/// A public identifier of a cluster key. It reveals nothing about the key.
 pub(super) type Id = [u8; ID_BYTES];
 
-/// What is made of one key for one cluster.
+/// The keys that are derived from one cluster key and the cluster name.
 struct Derived {
     id: Id,
-    /// What a dialler proves itself with.
+    /// Signs the client's proof.
     dial: hmac::Key,
-    /// What a listener proves itself with.
+    /// Signs the server's proof.
     accept: hmac::Key,
-    /// What tokens are signed with.
+    /// Signs access tokens.
     token: hmac::Key,
-    /// What the names of pages are signed with.
+    /// Signs the badges of browser clients.
     badge: hmac::Key,
 }
 
-/// So many bytes.
+/// An HKDF output length in bytes.
 struct Length(usize);
 
 impl KeyType for Length {
@@ -68,7 +69,8 @@ impl KeyType for Length {
 }
 
 impl Derived {
-    /// HKDF-SHA256 (RFC 5869). The cluster's name is part of all, so two clusters with one key stay apart.
+    /// Derives the keys with HKDF-SHA256 (RFC 5869). The cluster name is an input, so two clusters that share
+    /// a key remain isolated.
     fn new(key: &Key, cluster: &str) -> Self {
         let secret = Salt::new(HKDF_SHA256, &[]).extract(key.bytes());
         let fill = |purpose: &str, bytes: &mut [u8]| {
@@ -92,7 +94,7 @@ impl Derived {
         format!("{}.{}", BASE64URL_NOPAD.encode(&self.id), BASE64URL_NOPAD.encode(mac.as_ref()))
     }
 
-    /// A text that has this key's public name in it, and its signature.
+    /// Builds a string from this key's ID with `text`, and appends its signature.
     fn signed(&self, text: impl FnOnce(&str) -> String) -> String {
         let text = text(&BASE64URL_NOPAD.encode(&self.id));
         let mac = hmac::sign(&self.token, text.as_bytes());
@@ -100,13 +102,13 @@ impl Derived {
     }
 }
 
-/// One proof as it was sent.
+/// A decoded, unverified proof.
 struct Sent {
     id: Vec<u8>,
     mac: Vec<u8>,
 }
 
-/// What a header holds; what is no proof is passed over.
+/// Parses the proofs in a header, skipping malformed entries.
 fn sent(header: &HeaderValue) -> Vec<Sent> {
     let text = header.to_str().unwrap_or_default();
     let read = |proof: &str| {
@@ -117,13 +119,13 @@ fn sent(header: &HeaderValue) -> Vec<Sent> {
     text.split(',').take(KEYS_MAX).filter_map(read).collect()
 }
 
-/// All that can be proved with the keys in force, which may change.
+/// Creates and verifies proofs with the active cluster keys, which can change at run time.
 pub(crate) struct Proofs {
     cluster: String,
     keys: watch::Sender<Vec<Derived>>,
-    /// The tokens that were revoked. It only grows.
+    /// IDs of revoked tokens. Entries are never removed.
     revoked: watch::Sender<BTreeSet<TokenId>>,
-    /// How the connections begin on which it is proved.
+    /// The TLS configuration for new connections.
     tls: watch::Sender<Tls>,
 }
 
@@ -133,20 +135,20 @@ impl fmt::Debug for Proofs {
     }
 }
 
-/// What let somebody in: a key, or a token that was signed with it.
+/// The credential that authenticated a connection: a cluster key, or a token signed with it.
 #[derive(Debug, Clone)]
 pub(crate) struct Bond {
     proofs: Arc<Proofs>,
     key: Id,
-    /// Which token, and when its time is over, by the clock that goes on while the machine sleeps.
+    /// The token's ID and expiry time. The time is on the boot clock, which advances during system suspend.
     token: Option<(TokenId, Duration)>,
 }
 
 impl Bond {
-    /// Comes back when the key is not in force any more, or the token is worth nothing.
+    /// Resolves when the key is removed, or when the token expires or is revoked.
     async fn ended(self) {
         let Self { proofs, key, token } = self;
-        // The senders are here, so waiting cannot fail.
+        // `proofs` keeps the senders alive, so waiting cannot fail.
         let removed = async {
             let _ = proofs.keys.subscribe().wait_for(|keys| keys.iter().all(|now| now.id != key)).await;
         };
@@ -162,7 +164,7 @@ impl Bond {
     }
 }
 
-/// Comes back when what let somebody in does so no more; never if nothing was needed.
+/// Resolves when the credential becomes invalid. Never resolves if there is no credential.
 pub(crate) async fn ended(bond: Option<Bond>) {
     match bond {
         Some(bond) => bond.ended().await,
@@ -176,22 +178,22 @@ impl Proofs {
         Self { cluster: cluster.to_owned(), keys, revoked, tls: watch::Sender::default() }
     }
 
-    /// How TLS is spoken now.
+    /// Returns the current TLS configuration.
     pub(crate) fn tls(&self) -> Tls {
         self.tls.borrow().clone()
     }
 
-    /// Connections begin with another certificate from now on. Those that are open go on.
+    /// Replaces the TLS configuration for new connections. Open connections are unaffected.
     pub(crate) fn exchange_tls(&self, tls: Tls) {
         self.tls.send_replace(tls);
     }
 
-    /// A token is worth nothing from now on, and what it has opened ends.
+    /// Revokes a token, which closes the connections that it authenticated.
     pub(crate) fn revoke(&self, token: TokenId) {
         self.revoked.send_if_modified(|revoked| revoked.insert(token));
     }
 
-    /// The public names of the keys in force, in their order.
+    /// Returns the IDs of the active keys, in order.
     pub(crate) fn ids(&self) -> Vec<String> {
         self.keys.borrow().iter().map(|key| BASE64URL_NOPAD.encode(&key.id)).collect()
     }
@@ -205,17 +207,17 @@ impl Proofs {
         Bond { proofs: self.clone(), key, token }
     }
 
-    /// Signs a text with the newest key, whose public name is to stand in it.
+    /// Signs a string with the newest key. `text` builds the string from that key's ID.
     pub(super) fn signed(&self, text: impl FnOnce(&str) -> String) -> String {
         self.keys.borrow().last().expect("there is one at least").signed(text)
     }
 
-    /// Signs it with this key, if that is still in force.
+    /// Signs a string with the given key. Returns `None` if the key is no longer active.
     pub(super) fn signed_with(&self, key: Id, text: impl FnOnce(&str) -> String) -> Option<String> {
         self.keys.borrow().iter().find(|known| known.id == key).map(|key| key.signed(text))
     }
 
-    /// The key in force that a text was signed with.
+    /// Returns the ID of the active key that signed `signed`, if any.
     pub(super) fn signer(&self, signed: &str) -> Option<Id> {
         let (text, mac) = signed.rsplit_once('.')?;
         let mac = BASE64URL_NOPAD.decode(mac.as_bytes()).ok()?;
@@ -224,23 +226,24 @@ impl Proofs {
         keys.find(|key| hmac::verify(&key.token, text.as_bytes(), &mac).is_ok()).map(|key| key.id)
     }
 
-    /// What the names of pages are signed with, for each key in force.
+    /// Returns the badge signing key for each active key.
     pub(super) fn badge_keys(&self) -> Vec<hmac::Key> {
         self.keys.borrow().iter().map(|key| key.badge.clone()).collect()
     }
 
-    /// Other keys are in force from now on. What a removed one has opened ends.
+    /// Replaces the active keys, which closes the connections that a removed key authenticated.
     pub(crate) fn exchange(&self, keys: &Keys) {
         self.keys.send_replace(derived(keys, &self.cluster));
     }
 
-    /// What a dialler sends first: a proof for each key.
+    /// Returns the client's header value, which contains one proof for each key.
     pub(crate) fn offer(&self, binding: &Binding) -> HeaderValue {
         let proofs: Vec<_> = self.keys.borrow().iter().map(|key| key.prove(&key.dial, binding)).collect();
         header(&proofs.join(", "))
     }
 
-    /// What a listener answers, and the key that matched; none if none did.
+    /// Verifies a client's proofs. Returns the server's proof and the bond for the matching key, or `None` if
+    /// no key matches.
     pub(crate) fn answer(
         self: &Arc<Self>,
         offer: &HeaderValue,
@@ -252,7 +255,8 @@ impl Proofs {
         Some((header(&matched.prove(&matched.accept, binding)), bond))
     }
 
-    /// The key that the listener has too, if there is one. Until this is known, a dialler says nothing more.
+    /// Verifies the server's proof and returns the bond for the shared key. The client must send nothing else
+    /// until this succeeds.
     pub(crate) fn checked(self: &Arc<Self>, answer: &HeaderValue, binding: &Binding) -> Option<Bond> {
         let keys = self.keys.borrow();
         let matched = matched(&keys, answer, binding, |key| &key.accept)?;
@@ -272,11 +276,11 @@ fn matched<'a>(
 ) -> Option<&'a Derived> {
     let sent = sent(header);
     let is_proved = |key: &&Derived| {
-        // `verify` takes equally long wherever the difference is.
+        // `verify` runs in constant time.
         let mut same = sent.iter().filter(|sent| sent.id == key.id);
         same.any(|sent| hmac::verify(with(key), binding.as_ref(), &sent.mac).is_ok())
     };
-    // New keys come last in a file, and what goes on with the newest need not end when the old one is removed.
+    // Prefer the newest key, which is last, so that the connection survives the removal of the old key.
     keys.iter().rev().find(is_proved)
 }
 
@@ -309,7 +313,7 @@ mod tests {
             assert_eq!(answer.is_some_and(|(answer, _)| dialler.checked(&answer, &here).is_some()), is_known);
         };
         check(&[&old], &[&old], true);
-        // Wherever a rotation stands.
+        // Every stage of a key rotation.
         check(&[&old], &[&old, &new], true);
         check(&[&new, &old], &[&new], true);
         check(&[&old, &new], &[&new, &old], true);

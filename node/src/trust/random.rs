@@ -1,8 +1,8 @@
-//! Where keys, tokens and codes get their random bytes.
+//! Secure random bytes for keys, tokens and login codes.
 
 use ring::rand::{SecureRandom, SystemRandom};
 
-/// Bytes from the system's secure generator. Panics if that gives none.
+/// Returns bytes from the operating system's secure generator. Panics if the generator fails.
 pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     SystemRandom::new().fill(&mut bytes).expect("the system gives random numbers");

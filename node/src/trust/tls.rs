@@ -1,7 +1,8 @@
-//! TLS 1.3 between whoever has a key, and what binds a proof to one connection. A node has a certificate of its own, or the
-//! one that its process makes for all that have none; `certificate` knows where those come from. Without a CA any
-//! certificate is taken: `proof` says who is at the other end. Connections are never resumed, so nothing is kept of them,
-//! and nothing is said before the handshake is done.
+//! TLS 1.3 for clusters that have a key, and the channel binding for key proofs.
+//!
+//! A node uses either a configured certificate (see `certificate`) or a self-signed one that is generated
+//! once per process. Without a CA, any certificate is accepted, and `proof` authenticates the peer. Session
+//! resumption and early data are disabled, so no session state is stored.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
@@ -25,21 +26,21 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, client, server};
 
-/// The first byte of every TLS connection: a handshake record (RFC 8446, section 5.1). No HTTP request begins with it.
+/// The first byte of every TLS connection, the type of a handshake record (RFC 8446, section 5.1). No HTTP
+/// request starts with it.
 pub(crate) const FIRST_BYTE: u8 = 22;
 
-/// What the connection's secret is asked for by. Labels that are not registered begin like this (RFC 5705, section 4).
+/// The exporter label. Unregistered labels must start with `EXPERIMENTAL` (RFC 5705, section 4).
 const LABEL: &[u8] = b"EXPERIMENTAL rumormill key";
 
-/// Turns at answering those who connect. A quarter of a millisecond goes into each answer, and strangers may ask for
-/// thousands a second: other threads do it, no more than this at a time, and gossip goes on. A guess.
+/// Limits concurrent server handshakes. Each costs about 0.25 ms of CPU time, and unauthenticated clients can
+/// start thousands per second. Running a bounded number on blocking threads keeps gossip responsive.
 static ANSWERS: Semaphore = Semaphore::const_new(2);
 
-/// Most certificates that another node may show at once. A guess: few authorities have more than two between themselves and
-/// those whom they sign for.
+/// Maximum length of a peer's certificate chain. Few CAs use more than two intermediate certificates.
 const CHAIN_MAX: usize = 8;
 
-/// Who has to have signed the certificates of a cluster's nodes.
+/// The CA certificates, one of which must have signed each node's certificate.
 #[derive(Debug)]
 pub(super) struct Ca(RootCertStore);
 
@@ -50,20 +51,20 @@ impl Ca {
         Ok(Self(roots))
     }
 
-    /// Their names, by which whoever has several certificates finds the right one.
+    /// Returns the CA subjects, which let a client with several certificates select the right one.
     pub(super) fn names(&self) -> Vec<DistinguishedName> {
         self.0.subjects()
     }
 
-    /// Has one of them signed a certificate, for a server, whatever its names are and whether it has ended or not? Every
-    /// node is a server, so none needs a second certificate to dial others. There must have been a moment at which all
-    /// certificates of the chain were good.
+    /// Verifies that one of the CAs signed `chain` for server use. Host names and expiry are ignored, but the
+    /// validity periods of the certificates must overlap. Every node is a server, so it uses the same
+    /// certificate as a client.
     pub(super) fn check(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
         let (own, between) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
         if between.len() >= CHAIN_MAX {
             return Err(Error::General(format!("more than {CHAIN_MAX} certificates")));
         }
-        // It is checked as of the moment from which on all certificates of the chain were good.
+        // Verify at the earliest time at which all certificates of the chain were valid.
         let mut at = UnixTime::since_unix_epoch(Duration::ZERO);
         loop {
             match checked(&self.0, own, between, at) {
@@ -93,12 +94,12 @@ pub(super) fn checked(
     )
 }
 
-/// What one TLS connection has that no other one has.
+/// The channel binding of one TLS connection.
 #[derive(Clone)]
 pub(crate) struct Binding {
-    /// A value that only its two ends know.
+    /// The exporter value, which only the two endpoints know.
     secret: [u8; 32],
-    /// The certificates that the other end showed, and the CA that has to have signed them; none where there is no CA.
+    /// The CA and the peer's certificate chain to verify against it. `None` if no CA is configured.
     shown: Option<(Arc<Ca>, Arc<[CertificateDer<'static>]>)>,
 }
 
@@ -115,8 +116,10 @@ impl Binding {
         Ok(Self { secret, shown })
     }
 
-    /// Has the cluster's CA signed the other end's certificate? Always true where there is no CA. To be asked only of those
-    /// who have shown a key: strangers could make up certificates that take long to check.
+    /// Returns `true` if the cluster's CA signed the peer's certificate, or if no CA is configured.
+    ///
+    /// Call this only after the peer has proved that it has a key. An unauthenticated client could craft a
+    /// chain that is expensive to verify.
     pub(crate) fn is_certified(&self) -> bool {
         self.shown.as_ref().is_none_or(|(ca, shown)| ca.check(shown).is_ok())
     }
@@ -129,12 +132,12 @@ impl Binding {
 
 static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| Arc::new(provider::default_provider()));
 
-/// What certificates may be signed with.
+/// Returns the accepted certificate signature algorithms.
 fn algorithms() -> &'static [&'static dyn SignatureVerificationAlgorithm] {
     PROVIDER.signature_verification_algorithms.all
 }
 
-/// A certificate with its key, if the two fit.
+/// Pairs a certificate chain with its private key. Fails if they do not match.
 pub(super) fn certified(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
@@ -142,7 +145,7 @@ pub(super) fn certified(
     CertifiedKey::from_der(chain, key, &PROVIDER)
 }
 
-/// What nodes and programs use that have no certificate of their own.
+/// The self-signed configuration for nodes and clients that have no certificate.
 static SELF_MADE: LazyLock<Tls> = LazyLock::new(|| {
     let pair = rcgen::KeyPair::generate().expect("the system gives random numbers");
     let mut params = rcgen::CertificateParams::default();
@@ -153,7 +156,7 @@ static SELF_MADE: LazyLock<Tls> = LazyLock::new(|| {
     Tls::new(own, None, None)
 });
 
-/// How a node or a program speaks TLS. Cheap to clone.
+/// The client and server TLS configuration of a node or API client. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Tls {
     listening: Arc<ServerConfig>,
@@ -169,8 +172,8 @@ impl Default for Tls {
 }
 
 impl Tls {
-    /// With this certificate at both ends, and others whom this CA has signed for, if there is one. `ends` is when the
-    /// certificate has to be renewed.
+    /// Creates a configuration that presents `own` both as a client and as a server, and verifies peers
+    /// against `ca` if it is given. `ends` is the expiry time of the certificate.
     pub(super) fn new(own: CertifiedKey, ends: Option<SystemTime>, ca: Option<Ca>) -> Self {
         let (own, ca) = (Arc::new(SingleCertAndKey::from(own)), ca.map(Arc::new));
         let names = ca.as_ref().map(|ca| ca.names()).unwrap_or_default();
@@ -189,22 +192,22 @@ impl Tls {
             .with_custom_certificate_verifier(others)
             .with_client_cert_resolver(own);
         dialling.resumption = Resumption::disabled();
-        // Whoever reads along need not know by which name a node is reached.
+        // SNI would disclose the node's host name to eavesdroppers.
         dialling.enable_sni = false;
         Self { listening: Arc::new(listening), connector: Arc::new(dialling).into(), ca, ends }
     }
 
-    /// When the certificate ends; none if the process made it for itself.
+    /// Returns the expiry time of the certificate, or `None` if the process generated it.
     pub(crate) fn ends(&self) -> Option<SystemTime> {
         self.ends
     }
 
-    /// How long that is from now; nothing if it was before.
+    /// Returns the time until the certificate expires, which is zero if it has already expired.
     pub(crate) fn left(&self, now: SystemTime) -> Option<Duration> {
         self.ends.map(|ends| ends.duration_since(now).unwrap_or_default())
     }
 
-    /// Answers the dialler of a connection that begins with [`FIRST_BYTE`].
+    /// Performs the server handshake on a connection that starts with [`FIRST_BYTE`].
     pub(crate) async fn accept(
         &self,
         stream: TcpStream,
@@ -219,7 +222,7 @@ impl Tls {
         Ok((stream, binding))
     }
 
-    /// Begins a connection, with whoever is there, or with whom the CA has signed for.
+    /// Performs the client handshake. If a CA is configured, it must have signed the server's certificate.
     pub(crate) async fn connect(
         &self,
         stream: TcpStream,
@@ -231,13 +234,16 @@ impl Tls {
     }
 }
 
-/// Looks at the certificates of others. Where there is a CA, whoever is dialled has to show a good one, or he hears nothing
-/// more, not even who dials. Whoever dials may be a person without any: he is asked, and what follows from his answer is
-/// decided where a link begins.
+/// Verifies peer certificates.
+///
+/// If a CA is configured, a server must present a valid certificate before the client sends anything else,
+/// including its own certificate. A client certificate is requested but optional, because API clients may
+/// have none. It is verified later, when the client opens a gossip link.
 #[derive(Debug)]
 struct Others {
     ca: Option<Arc<Ca>>,
-    /// Of the CA. A browser offers its user only certificates from there, and asks nothing if he has none.
+    /// The CA subjects. A browser offers only certificates from these issuers, and does not prompt if it has
+    /// none.
     names: Vec<DistinguishedName>,
 }
 

@@ -1,6 +1,8 @@
-//! Tokens: what people and programs show that have no key. One is text that says who may do what and until when, signed
-//! with the cluster's key, so every node can check it and none has to remember it. This file holds the text; `proof`
-//! has the keys, and what a role may do is not known here.
+//! Access tokens for clients that do not have the cluster key.
+//!
+//! A token states a role and a validity period, and is signed with the cluster key. Any node can therefore
+//! verify it without storing it. This module defines the format. `proof` manages the keys, and the HTTP layer
+//! defines what each role may do.
 
 use super::key::Keys;
 use super::proof::{Bond, Proofs};
@@ -12,16 +14,17 @@ use rumormill_core::NodeId;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The longest time for which a token may be good, and so for which one that was revoked is remembered.
+/// Maximum lifetime of an access token, and therefore the time for which a revocation is stored.
 pub const TOKEN_LIFETIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
-/// By how much the clocks of a cluster may differ before a new token is refused. A guess.
+/// Tolerated clock skew in seconds. A token that starts further in the future is rejected.
 const CLOCKS_APART_S: u64 = 60;
 
-/// Longest text that is looked at; a token has about 120 bytes, and up to 87 more if it is for one node.
+/// Maximum length of a token in bytes. A token has about 120 bytes, and up to 87 more if it is restricted to
+/// one node.
 const TEXT_BYTES_MAX: usize = 256;
 
-/// Why a token is worth nothing.
+/// The reason that a token was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum BadToken {
     #[error(
@@ -40,21 +43,22 @@ fn seconds(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-/// A node's name as it stands in a token, whatever signs are in it.
+/// Encodes a node name for use in a token, because the name may contain the field separator.
 fn name_of(node: &NodeId) -> String {
     BASE64URL_NOPAD.encode(node.as_str().as_bytes())
 }
 
 impl Keys {
-    /// Makes a token for a cluster with these keys, good from now on, for [`TOKEN_LIFETIME_MAX`] at most. It is signed with
-    /// the last key, so let every node have that one first.
+    /// Creates an access token that is valid from now for `lifetime`, capped at [`TOKEN_LIFETIME_MAX`].
+    ///
+    /// The token is signed with the last key, so distribute that key to all nodes first.
     pub fn token(&self, cluster: &str, role: Role, lifetime: Duration) -> String {
         Proofs::new(self, cluster).token(role, lifetime, SystemTime::now())
     }
 }
 
 impl Proofs {
-    /// Makes a token that is good from now on, with the newest key.
+    /// Creates a token that is valid from `now`, signed with the newest key.
     pub(crate) fn token(&self, role: Role, lifetime: Duration, now: SystemTime) -> String {
         let id = random::bytes::<8>();
         let from = seconds(now);
@@ -64,8 +68,11 @@ impl Proofs {
         })
     }
 
-    /// The same token for one node only: worth nothing to anybody else who listens at its address. It is signed with the
-    /// same key, so it ends with that, too. None of a token that is itself for one node only, or whose key is gone.
+    /// Derives a token that only `node` accepts, so it is useless to any other process that listens at that
+    /// node's address. It is signed with the same key as `token` and becomes invalid when that key is
+    /// removed.
+    ///
+    /// Returns `None` if `token` is already restricted to a node, or if its key is no longer active.
     pub(crate) fn token_for(&self, token: &str, node: &NodeId) -> Option<String> {
         let fields: Vec<&str> = token.split('.').collect();
         let [_, _, role, from, until, id, _] = fields[..] else { return None };
@@ -74,7 +81,7 @@ impl Proofs {
         self.signed_with(self.signer(token)?, text)
     }
 
-    /// What a token allows at a node, and for how long.
+    /// Verifies a token at `node`. Returns its role and the bond that limits its lifetime.
     pub(crate) fn role(
         self: &Arc<Self>,
         token: &str,
@@ -83,7 +90,7 @@ impl Proofs {
     ) -> Result<(Role, Bond), BadToken> {
         let known = token.len() <= TEXT_BYTES_MAX && token.starts_with(TOKEN_PREFIX);
         let key = known.then(|| self.signer(token)).flatten().ok_or(BadToken::Unknown)?;
-        // The signature is right, so a node or a command of this cluster wrote all of it.
+        // The signature is valid, so a holder of the cluster key wrote every field.
         let fields: Vec<&str> = token.split('.').collect();
         let [_, _, role, from, until, id, only @ .., _] = &fields[..] else { return Err(BadToken::Unknown) };
         if !only.is_empty() && *only != [name_of(node)] {

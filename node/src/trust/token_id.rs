@@ -1,13 +1,13 @@
-//! What a token is called, so that one can speak of it without giving it away.
+//! Token IDs, which identify an access token without disclosing it.
 
 use data_encoding::BASE64URL_NOPAD;
 use std::fmt;
 use std::str::FromStr;
 
-/// What every token begins with.
+/// The prefix of every access token.
 pub const TOKEN_PREFIX: &str = "rmt1";
 
-/// Names a token, without giving it away: by this it is revoked.
+/// Identifies an access token without disclosing it. Tokens are revoked by ID.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TokenId(pub(super) String);
 
@@ -17,7 +17,7 @@ impl fmt::Display for TokenId {
     }
 }
 
-/// Text that names no token.
+/// The string is neither an access token nor a token ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("is neither a token ({TOKEN_PREFIX}…) nor the id of one, which has 11 letters, digits, - or _")]
 pub struct InvalidTokenId;
@@ -25,7 +25,7 @@ pub struct InvalidTokenId;
 impl FromStr for TokenId {
     type Err = InvalidTokenId;
 
-    /// Takes an id, or the whole token that it belongs to.
+    /// Parses a token ID, or extracts it from a complete token.
     fn from_str(text: &str) -> Result<Self, InvalidTokenId> {
         let id = if text.starts_with(TOKEN_PREFIX) { text.split('.').nth(5) } else { Some(text) };
         let id = id.filter(|id| BASE64URL_NOPAD.decode(id.as_bytes()).is_ok_and(|id| id.len() == 8));
