@@ -24,8 +24,8 @@ const LENGTH: usize = 8;
 /// Issues a badge with a random name. It is signed with every active key, so any node that shares one of the
 /// keys accepts it.
 pub(crate) fn draw(proofs: Option<&Proofs>) -> String {
-    let luck = random::bytes::<LENGTH>();
-    let letters = luck.iter().map(|luck| char::from(LETTERS[usize::from(luck % 32)]));
+    let entropy = random::bytes::<LENGTH>();
+    let letters = entropy.iter().map(|entropy| char::from(LETTERS[usize::from(entropy % 32)]));
     let name: String = PREFIX.chars().chain(letters).collect();
     let proofs = keys(proofs).into_iter().map(|key| hmac::sign(&key, name.as_bytes()));
     proofs.fold(name.clone(), |badge, proof| badge + "." + &BASE64URL_NOPAD.encode(proof.as_ref()))
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_badge_is_good_where_a_key_is_shared_and_for_its_own_name() {
+    fn badge_is_valid_only_for_its_name_and_a_shared_key() {
         let (old, new) = (Key::random(), Key::random());
         let both: Keys = format!("{}\n{}", old.to_secret_text(), new.to_secret_text()).parse().expect("keys");
         let (old, new) = (Keys::from(old), Keys::from(new));

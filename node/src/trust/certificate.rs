@@ -87,7 +87,7 @@ pub enum CertificateError {
 
 /// The contents of the files. This type does not implement `Debug` because it contains the private key.
 #[derive(PartialEq, Eq)]
-struct Texts {
+struct Contents {
     cert: Vec<u8>,
     key: Vec<u8>,
     ca: Option<Vec<u8>>,
@@ -99,22 +99,22 @@ impl CertificateFiles {
         Self { cert: cert.into(), key: key.into(), ca: None, look_every: LOOK_EVERY }
     }
 
-    fn read(&self) -> Result<Texts, CertificateError> {
+    fn read(&self) -> Result<Contents, CertificateError> {
         let read = |path: &PathBuf| {
             fs::read(path)
-                .map_err(|error| wrong(path, format!("{error}; name a PEM file that the node can read")))
+                .map_err(|error| file_error(path, format!("{error}; name a PEM file that the node can read")))
         };
-        Ok(Texts {
+        Ok(Contents {
             cert: read(&self.cert)?,
             key: read(&self.key)?,
             ca: self.ca.as_ref().map(read).transpose()?,
         })
     }
 
-    fn tls(&self, texts: &Texts) -> Result<Tls, CertificateError> {
+    fn tls(&self, texts: &Contents) -> Result<Tls, CertificateError> {
         let chain = certificates(&self.cert, &texts.cert)?;
         let no_key =
-            |_| wrong(&self.key, "holds no private key in PEM, or one that takes a password".to_owned());
+            |_| file_error(&self.key, "holds no private key in PEM, or one that takes a password".to_owned());
         let key = PrivateKeyDer::from_pem_slice(&texts.key).map_err(no_key)?;
         let own = certified(chain.clone(), key).map_err(|error| match error {
             Error::InconsistentKeys(_) => {
@@ -125,18 +125,19 @@ impl CertificateFiles {
                     "is of no use here ({}); it has to be an X.509 certificate of version 3",
                     flaw(&error)
                 );
-                wrong(&self.cert, why)
+                file_error(&self.cert, why)
             }
-            error => wrong(
+            error => file_error(
                 &self.key,
                 format!("is of no use here ({error}); make an ECDSA key with P-256, for example"),
             ),
         })?;
-        let unreadable = |error| wrong(&self.cert, format!("does not say when it ends ({})", flaw(&error)));
+        let unreadable =
+            |error| file_error(&self.cert, format!("does not say when it ends ({})", flaw(&error)));
         let ends = ends(&chain[0]).map_err(unreadable)?;
         let ca = self.ca.as_ref().zip(texts.ca.as_ref()).map(|(path, text)| {
             let ca = Ca::new(certificates(path, text)?)
-                .map_err(|error| wrong(path, format!("is no CA ({})", flaw(&error))))?;
+                .map_err(|error| file_error(path, format!("is no CA ({})", flaw(&error))))?;
             let unsigned = |error: Error| CertificateError::Unsigned {
                 cert: self.cert.clone(),
                 ca: path.clone(),
@@ -158,7 +159,7 @@ fn flaw(error: &Error) -> String {
     }
 }
 
-fn wrong(path: &Path, why: String) -> CertificateError {
+fn file_error(path: &Path, why: String) -> CertificateError {
     CertificateError::File { path: path.to_owned(), why }
 }
 
@@ -167,11 +168,11 @@ fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match certificates {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Ok(_) => Err(wrong(
+        Ok(_) => Err(file_error(
             path,
             "holds no certificate in PEM; one begins with -----BEGIN CERTIFICATE-----".to_owned(),
         )),
-        Err(error) => Err(wrong(path, format!("is damaged ({error}); copy it again"))),
+        Err(error) => Err(file_error(path, format!("is damaged ({error}); copy it again"))),
     }
 }
 
@@ -194,7 +195,7 @@ fn ends(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
 pub(crate) struct Certificate {
     files: CertificateFiles,
     /// The result of the most recent read.
-    read: Result<Texts, CertificateError>,
+    read: Result<Contents, CertificateError>,
 }
 
 impl Certificate {
@@ -259,7 +260,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mistake_in_the_files_is_told_once() {
+    fn invalid_certificate_file_is_reported_once() {
         let path = std::env::temp_dir().join(format!("rumormill-certificate-{}", std::process::id()));
         let write = |text: &str| fs::write(&path, text).expect("a file for the test");
         write("good");

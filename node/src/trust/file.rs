@@ -201,15 +201,15 @@ mod tests {
     use super::*;
 
     /// A temporary directory that is removed on drop.
-    struct Folder(PathBuf);
+    struct TempDir(PathBuf);
 
-    impl Folder {
+    impl TempDir {
         fn new(name: &str) -> Self {
             Self(std::env::temp_dir().join(format!("rumormill-key-{name}-{}", std::process::id())))
         }
     }
 
-    impl Drop for Folder {
+    impl Drop for TempDir {
         fn drop(&mut self) {
             // A leftover temporary directory is harmless.
             let _ = fs::remove_dir_all(&self.0);
@@ -217,8 +217,8 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_made_once_and_a_second_one_is_added() {
-        let folder = Folder::new("made");
+    fn key_file_is_created_once_and_can_be_extended() {
+        let folder = TempDir::new("made");
         let path = folder.0.join("deep").join("key");
         let first = read_or_create(&path).expect("it is made");
         assert_eq!(read_or_create(&path).expect("it is there"), first);
@@ -234,9 +234,9 @@ mod tests {
 
     #[test]
     #[cfg(unix)]
-    fn who_else_may_touch_it_matters() {
+    fn key_file_permissions_are_preserved_and_checked() {
         use std::os::unix::fs::PermissionsExt;
-        let folder = Folder::new("modes");
+        let folder = TempDir::new("modes");
         let path = folder.0.join("key");
         create(&path).expect("it is made");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("the file is ours");

@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_reads_as_it_was_written() {
+    fn key_round_trips_through_text() {
         let key = Key::random();
         let text = key.to_secret_text();
         assert_eq!(text.parse(), Ok(key.clone()));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn every_slip_of_the_hand_is_noticed() {
+    fn checksum_detects_typos_and_truncation() {
         let text = Key([7; KEY_BYTES]).to_secret_text();
         for at in KEY_PREFIX.len()..text.len() {
             for other in ['A', 'b', '_', '!'] {
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_holds_lines_comments_and_any_line_ends() {
+    fn key_list_accepts_comments_and_all_line_endings() {
         let (one, two) = (Key([1; KEY_BYTES]), Key([2; KEY_BYTES]));
         let (first, second) = (one.to_secret_text(), two.to_secret_text());
         for text in [
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_key_says_what_to_do_and_does_not_repeat_the_secret() {
+    fn parse_error_suggests_a_fix_and_omits_the_secret() {
         let check = |text: &str, parts: &[&str]| {
             let error = text.parse::<Keys>().expect_err(text).to_string();
             assert!(parts.iter().all(|part| error.contains(part)), "{error}");

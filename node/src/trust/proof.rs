@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_shares_a_key_is_known_and_nobody_else() {
+    fn only_peers_with_a_shared_key_authenticate() {
         let (old, new, other) = (Key::random(), Key::random(), Key::random());
         let here = Binding::for_tests(1);
         let check = |dialler: &[&Key], listener: &[&Key], is_known: bool| {
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proof_is_good_for_one_connection_one_side_and_one_cluster() {
+    fn proof_is_bound_to_connection_direction_and_cluster() {
         let key = Key::random();
         let (here, there) = (Binding::for_tests(1), Binding::for_tests(2));
         let (ours, others) = (proofs(&[&key], "ours"), proofs(&[&key], "others"));
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_key_has_opened_ends_with_it() {
+    async fn bond_ends_when_its_key_is_removed() {
         let (old, new, here) = (Key::random(), Key::random(), Binding::for_tests(1));
         let (ours, theirs) = (proofs(&[&old], "a"), proofs(&[&old], "a"));
         let (_, bond) = ours.answer(&theirs.offer(&here), &here).expect("as it should be");
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_proof_proves_nothing() {
+    fn malformed_proof_is_rejected() {
         let key = Key::random();
         let (ours, here) = (proofs(&[&key], "a"), Binding::for_tests(1));
         let offer = ours.offer(&here).to_str().expect("text").to_owned();

@@ -35,7 +35,7 @@ const LABEL: &[u8] = b"EXPERIMENTAL rumormill key";
 
 /// Limits concurrent server handshakes. Each costs about 0.25 ms of CPU time, and unauthenticated clients can
 /// start thousands per second. Running a bounded number on blocking threads keeps gossip responsive.
-static ANSWERS: Semaphore = Semaphore::const_new(2);
+static HANDSHAKES: Semaphore = Semaphore::const_new(2);
 
 /// Maximum length of a peer's certificate chain. Few CAs use more than two intermediate certificates.
 const CHAIN_MAX: usize = 8;
@@ -146,7 +146,7 @@ pub(super) fn certified(
 }
 
 /// The self-signed configuration for nodes and clients that have no certificate.
-static SELF_MADE: LazyLock<Tls> = LazyLock::new(|| {
+static SELF_SIGNED: LazyLock<Tls> = LazyLock::new(|| {
     let pair = rcgen::KeyPair::generate().expect("the system gives random numbers");
     let mut params = rcgen::CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
@@ -167,7 +167,7 @@ pub(crate) struct Tls {
 
 impl Default for Tls {
     fn default() -> Self {
-        SELF_MADE.clone()
+        SELF_SIGNED.clone()
     }
 }
 
@@ -177,7 +177,7 @@ impl Tls {
     pub(super) fn new(own: CertifiedKey, ends: Option<SystemTime>, ca: Option<Ca>) -> Self {
         let (own, ca) = (Arc::new(SingleCertAndKey::from(own)), ca.map(Arc::new));
         let names = ca.as_ref().map(|ca| ca.names()).unwrap_or_default();
-        let others = Arc::new(Others { ca: ca.clone(), names });
+        let others = Arc::new(PeerVerifier { ca: ca.clone(), names });
         let mut listening = ServerConfig::builder_with_provider(PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider speaks TLS 1.3")
@@ -213,7 +213,7 @@ impl Tls {
         stream: TcpStream,
     ) -> io::Result<(server::TlsStream<TcpStream>, Binding)> {
         let hello = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        let turn = ANSWERS.acquire().await.map_err(io::Error::other)?;
+        let turn = HANDSHAKES.acquire().await.map_err(io::Error::other)?;
         let listening = self.listening.clone();
         let answered = spawn_blocking(move || hello.into_stream(listening)).await?;
         drop(turn);
@@ -227,8 +227,8 @@ impl Tls {
         &self,
         stream: TcpStream,
     ) -> io::Result<(client::TlsStream<TcpStream>, Binding)> {
-        let nobody = ServerName::try_from("node.invalid").expect("it is a name");
-        let stream = self.connector.connect(nobody, stream).await?;
+        let placeholder = ServerName::try_from("node.invalid").expect("it is a name");
+        let stream = self.connector.connect(placeholder, stream).await?;
         let binding = Binding::of(stream.get_ref().1, None)?;
         Ok((stream, binding))
     }
@@ -240,14 +240,14 @@ impl Tls {
 /// including its own certificate. A client certificate is requested but optional, because API clients may
 /// have none. It is verified later, when the client opens a gossip link.
 #[derive(Debug)]
-struct Others {
+struct PeerVerifier {
     ca: Option<Arc<Ca>>,
     /// The CA subjects. A browser offers only certificates from these issuers, and does not prompt if it has
     /// none.
     names: Vec<DistinguishedName>,
 }
 
-impl ServerCertVerifier for Others {
+impl ServerCertVerifier for PeerVerifier {
     fn verify_server_cert(
         &self,
         own: &CertificateDer<'_>,
@@ -286,7 +286,7 @@ impl ServerCertVerifier for Others {
     }
 }
 
-impl ClientCertVerifier for Others {
+impl ClientCertVerifier for PeerVerifier {
     fn offer_client_auth(&self) -> bool {
         self.ca.is_some()
     }

@@ -127,24 +127,24 @@ mod tests {
     const HOUR: Duration = Duration::from_secs(3_600);
 
     #[test]
-    fn a_token_is_good_for_its_role_its_time_and_its_cluster() {
+    fn token_is_valid_for_its_role_period_and_cluster() {
         let (key, now) = (Key::random(), SystemTime::now());
         let ours = proofs(&key, "ours");
         let token = ours.token(Role::Write, HOUR, now);
-        let said = |by: &Arc<Proofs>, at| by.role(&token, &node("a"), at).map(|(role, _)| role);
-        assert_eq!(said(&ours, now), Ok(Role::Write));
-        assert_eq!(said(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node knows it");
-        assert_eq!(said(&ours, now + HOUR), Err(BadToken::Late));
-        assert_eq!(said(&ours, now - 2 * HOUR), Err(BadToken::Early));
-        assert_eq!(said(&ours, now - Duration::from_secs(30)), Ok(Role::Write), "clocks differ a little");
-        assert_eq!(said(&proofs(&key, "others"), now), Err(BadToken::Unknown));
-        assert_eq!(said(&proofs(&Key::random(), "ours"), now), Err(BadToken::Unknown));
+        let verify = |by: &Arc<Proofs>, at| by.role(&token, &node("a"), at).map(|(role, _)| role);
+        assert_eq!(verify(&ours, now), Ok(Role::Write));
+        assert_eq!(verify(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node knows it");
+        assert_eq!(verify(&ours, now + HOUR), Err(BadToken::Late));
+        assert_eq!(verify(&ours, now - 2 * HOUR), Err(BadToken::Early));
+        assert_eq!(verify(&ours, now - Duration::from_secs(30)), Ok(Role::Write), "clocks differ a little");
+        assert_eq!(verify(&proofs(&key, "others"), now), Err(BadToken::Unknown));
+        assert_eq!(verify(&proofs(&Key::random(), "ours"), now), Err(BadToken::Unknown));
         ours.revoke(token.parse().expect("its id"));
-        assert_eq!(said(&ours, now), Err(BadToken::Revoked));
+        assert_eq!(verify(&ours, now), Err(BadToken::Revoked));
     }
 
     #[test]
-    fn whatever_is_changed_in_a_token_makes_it_worthless() {
+    fn modified_token_is_rejected() {
         let (key, now) = (Key::random(), SystemTime::now());
         let ours = proofs(&key, "ours");
         let token = ours.token(Role::Read, HOUR, now);
@@ -164,27 +164,27 @@ mod tests {
     }
 
     #[test]
-    fn a_token_for_one_node_is_worth_nothing_at_others_and_ends_with_the_one_it_was_made_of() {
+    fn derived_token_is_valid_at_one_node_and_ends_with_its_parent() {
         let (now, [a, b]) = (SystemTime::now(), ["a", "b"].map(node));
         let ours = proofs(&Key::random(), "ours");
         let token = ours.token(Role::Read, HOUR, now);
         let only_b = ours.token_for(&token, &b).expect("it is a token");
-        let said = |token: &str, at, now| ours.role(token, at, now).map(|(role, _)| role);
+        let verify = |token: &str, at, now| ours.role(token, at, now).map(|(role, _)| role);
         assert_eq!(
-            [said(&only_b, &b, now), said(&only_b, &a, now)],
+            [verify(&only_b, &b, now), verify(&only_b, &a, now)],
             [Ok(Role::Read), Err(BadToken::Unknown)]
         );
-        assert_eq!(said(&only_b, &b, now + HOUR), Err(BadToken::Late));
+        assert_eq!(verify(&only_b, &b, now + HOUR), Err(BadToken::Late));
         assert_eq!(ours.token_for(&only_b, &a), None, "whoever listens at b's address comes no further");
         ours.revoke(token.parse().expect("its id"));
-        assert_eq!(said(&only_b, &b, now), Err(BadToken::Revoked));
+        assert_eq!(verify(&only_b, &b, now), Err(BadToken::Revoked));
         let longest = node(&"n".repeat(64));
         let token = ours.token_for(&ours.token(Role::Metrics, HOUR, now), &longest).expect("it is a token");
         assert!(ours.role(&token, &longest, now).is_ok(), "{}", token.len());
     }
 
     #[test]
-    fn what_is_made_of_a_token_ends_with_the_key_of_that_one() {
+    fn derived_token_is_rejected_after_its_signing_key_is_removed() {
         let (now, b, old, new) = (SystemTime::now(), node("b"), Key::random(), Key::random());
         let ours = proofs(&old, "ours");
         let token = ours.token(Role::Admin, HOUR, now);
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_read_alone_and_out_of_its_token() {
+    fn token_id_parses_from_id_or_token() {
         let ours = proofs(&Key::random(), "ours");
         let token = ours.token(Role::Read, HOUR, SystemTime::now());
         let id: TokenId = token.parse().expect("a token has one");
