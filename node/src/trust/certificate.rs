@@ -55,9 +55,7 @@ pub enum CertificateError {
         why: String,
     },
     /// The private key does not match the certificate.
-    #[error(
-        "the key in {key} does not fit the certificate in {cert}; name two files that were made together"
-    )]
+    #[error("the private key in {key} does not match the certificate in {cert}; specify a matching pair")]
     Mismatch {
         /// The path of the certificate.
         cert: PathBuf,
@@ -66,8 +64,8 @@ pub enum CertificateError {
     },
     /// The CA did not sign the certificate, so peers that use the same CA would reject this node.
     #[error(
-        "the CA in {ca} has not signed the certificate in {cert} for a server ({why}), so no other node would let this one \
-         in; let it sign one"
+        "the CA in {ca} has not signed the certificate in {cert} for server use ({why}), so peers would \
+         reject this node; use a certificate issued by that CA"
     )]
     Unsigned {
         /// The path of the certificate.
@@ -78,10 +76,7 @@ pub enum CertificateError {
         why: String,
     },
     /// A certificate was configured without a cluster key. Such a node does not use TLS.
-    #[error(
-        "a node speaks TLS only where its cluster has a key, with or without a certificate of its own; make a key with \
-         `rumormill keygen`"
-    )]
+    #[error("a TLS certificate requires a cluster key; create one with `rumormill keygen`")]
     Keyless,
 }
 
@@ -101,8 +96,9 @@ impl CertificateFiles {
 
     fn read(&self) -> Result<Contents, CertificateError> {
         let read = |path: &PathBuf| {
-            fs::read(path)
-                .map_err(|error| file_error(path, format!("{error}; name a PEM file that the node can read")))
+            fs::read(path).map_err(|error| {
+                file_error(path, format!("{error}; specify a PEM file that the node can read"))
+            })
         };
         Ok(Contents {
             cert: read(&self.cert)?,
@@ -113,31 +109,33 @@ impl CertificateFiles {
 
     fn tls(&self, texts: &Contents) -> Result<Tls, CertificateError> {
         let chain = certificates(&self.cert, &texts.cert)?;
-        let no_key =
-            |_| file_error(&self.key, "holds no private key in PEM, or one that takes a password".to_owned());
+        let no_key = |_| {
+            file_error(
+                &self.key,
+                "contains no PEM private key, or the key is encrypted; provide an unencrypted key".to_owned(),
+            )
+        };
         let key = PrivateKeyDer::from_pem_slice(&texts.key).map_err(no_key)?;
         let own = certified(chain.clone(), key).map_err(|error| match error {
             Error::InconsistentKeys(_) => {
                 CertificateError::Mismatch { cert: self.cert.clone(), key: self.key.clone() }
             }
             Error::InvalidCertificate(_) => {
-                let why = format!(
-                    "is of no use here ({}); it has to be an X.509 certificate of version 3",
-                    flaw(&error)
-                );
+                let why =
+                    format!("unsupported certificate ({}); use an X.509 version 3 certificate", flaw(&error));
                 file_error(&self.cert, why)
             }
             error => file_error(
                 &self.key,
-                format!("is of no use here ({error}); make an ECDSA key with P-256, for example"),
+                format!("unsupported private key ({error}); use a supported type such as ECDSA P-256"),
             ),
         })?;
         let unreadable =
-            |error| file_error(&self.cert, format!("does not say when it ends ({})", flaw(&error)));
+            |error| file_error(&self.cert, format!("failed to read the expiry date ({})", flaw(&error)));
         let ends = ends(&chain[0]).map_err(unreadable)?;
         let ca = self.ca.as_ref().zip(texts.ca.as_ref()).map(|(path, text)| {
             let ca = Ca::new(certificates(path, text)?)
-                .map_err(|error| file_error(path, format!("is no CA ({})", flaw(&error))))?;
+                .map_err(|error| file_error(path, format!("invalid CA certificate ({})", flaw(&error))))?;
             let unsigned = |error: Error| CertificateError::Unsigned {
                 cert: self.cert.clone(),
                 ca: path.clone(),
@@ -170,9 +168,9 @@ fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         Ok(_) => Err(file_error(
             path,
-            "holds no certificate in PEM; one begins with -----BEGIN CERTIFICATE-----".to_owned(),
+            "contains no PEM certificate; expected -----BEGIN CERTIFICATE-----".to_owned(),
         )),
-        Err(error) => Err(file_error(path, format!("is damaged ({error}); copy it again"))),
+        Err(error) => Err(file_error(path, format!("invalid PEM data ({error}); copy the file again"))),
     }
 }
 
@@ -187,7 +185,7 @@ fn ends(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
             Ok(UNIX_EPOCH + Duration::from_secs(not_after.as_secs()))
         }
         Err(error) => Err(error),
-        Ok(()) => Err(Error::General("it never ends".to_owned())),
+        Ok(()) => Err(Error::General("the certificate has no expiry date".to_owned())),
     }
 }
 
@@ -232,8 +230,8 @@ impl Certificate {
             if left < RENEW_BEFORE && warned.is_none_or(|at| at.elapsed() >= WARN_EVERY) {
                 let days = left.as_secs() / (24 * 3_600);
                 let ends =
-                    if left.is_zero() { "has ended".to_owned() } else { format!("ends in {days} days") };
-                warn!(%node, cert, "the node's certificate {ends}; renew it, because browsers refuse old ones");
+                    if left.is_zero() { "has expired".to_owned() } else { format!("expires in {days} days") };
+                warn!(%node, cert, "the node's certificate {ends}; renew it, because browsers reject expired certificates");
                 warned = Some(Instant::now());
             }
             tokio::select! {
@@ -245,10 +243,10 @@ impl Certificate {
                 Some(Ok(tls)) => {
                     proofs.exchange_tls(tls);
                     warned = None;
-                    info!(%node, cert, "took over the new certificate");
+                    info!(%node, cert, "reloaded the certificate");
                 }
                 Some(Err(error)) => {
-                    warn!(%node, why = %error, "the new certificate is of no use; going on with the old one");
+                    warn!(%node, why = %error, "failed to reload the certificate; keeping the previous one");
                 }
             }
         }
@@ -270,7 +268,7 @@ mod tests {
         write("bad");
         assert!(matches!(certificate.changed(), Some(Err(_))));
         assert!(certificate.changed().is_none());
-        fs::remove_file(&path).expect("the file is ours");
+        fs::remove_file(&path).expect("the test owns the file");
         assert!(matches!(certificate.changed(), Some(Err(_))));
         assert!(certificate.changed().is_none());
     }

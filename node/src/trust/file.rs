@@ -33,11 +33,12 @@ pub enum KeyFileError {
         source: InvalidKeys,
     },
     /// The file is too large to be a list of keys.
-    #[error("{0}: is too long for a list of keys")]
+    #[error("{0}: the file is too large for a key file; check the path")]
     TooLong(PathBuf),
     /// Other users can write to the file, and could add a key of their own to join the cluster.
     #[error(
-        "{path}: others can write this file, and so let themselves into the cluster; run `chmod go-w {path}`"
+        "{path}: the key file is writable by other users, who could use it to join the cluster; run `chmod \
+         go-w {path}`"
     )]
     Writable {
         /// The path of the file.
@@ -45,7 +46,7 @@ pub enum KeyFileError {
     },
     /// The file already exists, and creating it would overwrite its keys.
     #[error(
-        "{0} is there already; to exchange the key, add a second one to it with `rumormill keygen --add`, or write to \
+        "{0} already exists; to rotate the key, add a second one with `rumormill keygen --add`, or choose \
          another file with --key-file"
     )]
     Exists(PathBuf),
@@ -71,7 +72,7 @@ pub fn read(path: &Path) -> Result<Keys, KeyFileError> {
     let (text, others) = text(path)?;
     if let Others::Read = others {
         let path = path.display();
-        warn!("every user of this machine can read the keys in {path}; run `chmod o-r {path}`");
+        warn!("the key file {path} is readable by all users; run `chmod o-r {path}`");
     }
     parsed(path, &text)
 }
@@ -89,7 +90,7 @@ fn parsed(path: &Path, text: &str) -> Result<Keys, KeyFileError> {
 }
 
 fn text(path: &Path) -> Result<(String, Others), KeyFileError> {
-    let hint = "name a file that `rumormill keygen` made";
+    let hint = "specify a file created by `rumormill keygen`";
     let failed = |source| KeyFileError::System { path: path.to_owned(), source, hint };
     let file = File::open(path).map_err(failed)?;
     if file.metadata().map_err(failed)?.is_dir() {
@@ -159,7 +160,7 @@ pub fn read_or_create(path: &Path) -> Result<Keys, KeyFileError> {
 
 fn described(key: &Key) -> String {
     let text = key.to_secret_text();
-    format!("# A key of a Rumormill cluster: whoever has it is a member. One a line.\n{text}\n")
+    format!("# Rumormill cluster key. It grants full access to the cluster. One key per line.\n{text}\n")
 }
 
 /// Writes a temporary file in the same directory as `path`. It has the permissions of `original`, or is
@@ -170,7 +171,7 @@ fn write_beside(path: &Path, text: &str, original: Option<&Path>) -> Result<Draf
 }
 
 fn cannot_write(path: &Path, source: io::Error) -> KeyFileError {
-    KeyFileError::System { path: path.to_owned(), source, hint: "name another file with --key-file" }
+    KeyFileError::System { path: path.to_owned(), source, hint: "specify another file with --key-file" }
 }
 
 /// The access that users other than the owner have to a file.
@@ -220,14 +221,14 @@ mod tests {
     fn key_file_is_created_once_and_can_be_extended() {
         let folder = TempDir::new("made");
         let path = folder.0.join("deep").join("key");
-        let first = read_or_create(&path).expect("it is made");
-        assert_eq!(read_or_create(&path).expect("it is there"), first);
+        let first = read_or_create(&path).expect("the file is created");
+        assert_eq!(read_or_create(&path).expect("it exists"), first);
         assert!(matches!(create(&path), Err(KeyFileError::Exists(_))));
-        add(&path).expect("one more");
+        add(&path).expect("a key is added");
         let both = read(&path).expect("two keys");
         assert_eq!((both.iter().count(), both.iter().next()), (2, first.iter().next()));
-        let names = fs::read_dir(path.parent().expect("a folder")).expect("it is there").count();
-        assert_eq!(names, 1, "nothing lies beside it");
+        let names = fs::read_dir(path.parent().expect("a folder")).expect("it exists").count();
+        assert_eq!(names, 1, "no temporary file remains");
         let missing = read(&folder.0.join("none")).expect_err("not there").to_string();
         assert!(missing.contains("rumormill keygen"), "{missing}");
     }
@@ -238,20 +239,20 @@ mod tests {
         use std::os::unix::fs::PermissionsExt;
         let folder = TempDir::new("modes");
         let path = folder.0.join("key");
-        create(&path).expect("it is made");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("the file is ours");
-        add(&path).expect("one more");
+        create(&path).expect("the file is created");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("the test owns the file");
+        add(&path).expect("a key is added");
         assert_eq!(
-            fs::metadata(&path).expect("it is there").permissions().mode() & 0o777,
+            fs::metadata(&path).expect("it exists").permissions().mode() & 0o777,
             0o640,
-            "as it was"
+            "the permissions are preserved"
         );
-        fs::remove_file(&path).expect("the file is ours");
-        create(&path).expect("it is made");
-        assert_eq!(fs::metadata(&path).expect("it is there").permissions().mode() & 0o777, 0o600);
+        fs::remove_file(&path).expect("the test owns the file");
+        create(&path).expect("the file is created");
+        assert_eq!(fs::metadata(&path).expect("it exists").permissions().mode() & 0o777, 0o600);
         for (mode, is_taken) in [(0o600, true), (0o440, true), (0o644, true), (0o620, false), (0o602, false)]
         {
-            fs::set_permissions(&path, fs::Permissions::from_mode(mode)).expect("the file is ours");
+            fs::set_permissions(&path, fs::Permissions::from_mode(mode)).expect("the test owns the file");
             match read(&path) {
                 Ok(_) => assert!(is_taken, "{mode:o}"),
                 Err(error) => {

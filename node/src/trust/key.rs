@@ -36,12 +36,12 @@ impl fmt::Debug for Key {
 pub enum InvalidKey {
     /// The prefix is missing. The input may be a passphrase or another program's secret.
     #[error(
-        "is no key: keys begin with {KEY_PREFIX} and are random, because a passphrase can be guessed; make one with \
-         `rumormill keygen`"
+        "is not a cluster key: keys start with {KEY_PREFIX}, and passphrases are rejected because they can \
+         be guessed; create a key with `rumormill keygen`"
     )]
     Other,
     /// The prefix is correct, but the encoding, length or checksum is not.
-    #[error("is a key that was cut or mistyped; copy the whole line again")]
+    #[error("is a truncated or mistyped key; copy the whole line again")]
     Damaged,
 }
 
@@ -78,7 +78,7 @@ impl FromStr for Key {
 
 fn checksum(bytes: &[u8; KEY_BYTES]) -> [u8; CHECK_BYTES] {
     let whole = digest(&SHA256, &[KEY_PREFIX.as_bytes(), bytes].concat());
-    *whole.as_ref().first_chunk().expect("a hash is longer")
+    *whole.as_ref().first_chunk().expect("a SHA-256 digest is longer than the checksum")
 }
 
 /// The active cluster keys: normally one, and several during a rotation. Two nodes trust each other if they
@@ -90,10 +90,10 @@ pub struct Keys(Vec<Key>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidKeys {
     /// The input contains only comments and blank lines.
-    #[error("holds no key; make one with `rumormill keygen`")]
+    #[error("contains no key; create one with `rumormill keygen`")]
     Empty,
     /// The input contains more than [`KEYS_MAX`] keys.
-    #[error("holds more than {KEYS_MAX} keys; remove those that are out of use")]
+    #[error("contains more than {KEYS_MAX} keys; remove the unused ones")]
     TooMany,
     /// A line is not a valid key.
     #[error("line {line} {why}")]
@@ -197,7 +197,7 @@ mod tests {
         check("", &["no key", "rumormill keygen"]);
         check("# nothing yet\n", &["no key", "rumormill keygen"]);
         check("hunter2 is my dog\n", &["line 1", "passphrase", "rumormill keygen"]);
-        check("\r\nrmk1.hunter2", &["line 2", "cut or mistyped"]);
+        check("\r\nrmk1.hunter2", &["line 2", "truncated or mistyped"]);
         let many: String = (0..=8).map(|at| Key([at; KEY_BYTES]).to_secret_text() + "\n").collect();
         check(&many, &["more than 8"]);
     }

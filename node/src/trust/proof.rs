@@ -30,7 +30,7 @@ pub(crate) const ROLE: HeaderName = HeaderName::from_static("rumormill-role");
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ExchangeError {
     /// The node was started without a cluster key and does not use TLS.
-    #[error("the node was started without a key; start it again")]
+    #[error("the node was started without a cluster key; restart it with one")]
     Keyless,
     /// The node has stopped.
     #[error(transparent)]
@@ -76,7 +76,7 @@ impl Derived {
         let fill = |purpose: &str, bytes: &mut [u8]| {
             let info = [PROTOCOL, purpose.as_bytes(), &[0], cluster.as_bytes()];
             let derived = secret.expand(&info, Length(bytes.len())).and_then(|derived| derived.fill(bytes));
-            derived.expect("a few bytes can be derived");
+            derived.expect("the length is within the HKDF limit");
         };
         let mac_key = |purpose| {
             let mut bytes = [0; 32];
@@ -209,7 +209,7 @@ impl Proofs {
 
     /// Signs a string with the newest key. `text` builds the string from that key's ID.
     pub(super) fn signed(&self, text: impl FnOnce(&str) -> String) -> String {
-        self.keys.borrow().last().expect("there is one at least").signed(text)
+        self.keys.borrow().last().expect("there is at least one key").signed(text)
     }
 
     /// Signs a string with the given key. Returns `None` if the key is no longer active.
@@ -285,7 +285,7 @@ fn matched<'a>(
 }
 
 fn header(text: &str) -> HeaderValue {
-    text.parse().expect("letters, digits and a few signs are allowed in headers")
+    text.parse().expect("base64url and separators are valid in headers")
 }
 
 #[cfg(test)]
@@ -329,9 +329,9 @@ mod tests {
         let offer = ours.offer(&here);
         assert!(ours.answer(&offer, &there).is_none(), "recorded on another connection");
         assert!(others.answer(&offer, &here).is_none(), "for another cluster");
-        assert!(ours.checked(&offer, &here).is_none(), "its own, sent back");
-        let (answer, _) = ours.answer(&offer, &here).expect("as it should be");
-        assert!(ours.answer(&answer, &here).is_none(), "the listener's, used for dialling");
+        assert!(ours.checked(&offer, &here).is_none(), "reflected to the client");
+        let (answer, _) = ours.answer(&offer, &here).expect("the proof is valid");
+        assert!(ours.answer(&answer, &here).is_none(), "a server proof used as a client proof");
         assert!(ours.checked(&answer, &there).is_none());
     }
 
@@ -339,7 +339,7 @@ mod tests {
     async fn bond_ends_when_its_key_is_removed() {
         let (old, new, here) = (Key::random(), Key::random(), Binding::for_tests(1));
         let (ours, theirs) = (proofs(&[&old], "a"), proofs(&[&old], "a"));
-        let (_, bond) = ours.answer(&theirs.offer(&here), &here).expect("as it should be");
+        let (_, bond) = ours.answer(&theirs.offer(&here), &here).expect("the proof is valid");
         let is_broken =
             async || tokio::time::timeout(Duration::from_millis(10), ended(Some(bond.clone()))).await.is_ok();
         ours.exchange(&keys(&[&old, &new]));

@@ -147,12 +147,12 @@ pub(super) fn certified(
 
 /// The self-signed configuration for nodes and clients that have no certificate.
 static SELF_SIGNED: LazyLock<Tls> = LazyLock::new(|| {
-    let pair = rcgen::KeyPair::generate().expect("the system gives random numbers");
+    let pair = rcgen::KeyPair::generate().expect("the system random number generator is available");
     let mut params = rcgen::CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
     let certificate = params.self_signed(&pair).expect("a certificate without names can be signed");
-    let key = PrivateKeyDer::try_from(pair.serialize_der()).expect("the key was made in this form");
-    let own = certified(vec![certificate.der().clone()], key).expect("they were made for each other");
+    let key = PrivateKeyDer::try_from(pair.serialize_der()).expect("rcgen produces a supported key format");
+    let own = certified(vec![certificate.der().clone()], key).expect("the key matches the certificate");
     Tls::new(own, None, None)
 });
 
@@ -180,14 +180,14 @@ impl Tls {
         let others = Arc::new(PeerVerifier { ca: ca.clone(), names });
         let mut listening = ServerConfig::builder_with_provider(PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])
-            .expect("the provider speaks TLS 1.3")
+            .expect("the provider supports TLS 1.3")
             .with_client_cert_verifier(others.clone())
             .with_cert_resolver(own.clone());
         listening.session_storage = Arc::new(NoServerSessionStorage {});
         listening.send_tls13_tickets = 0;
         let mut dialling = ClientConfig::builder_with_provider(PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])
-            .expect("the provider speaks TLS 1.3")
+            .expect("the provider supports TLS 1.3")
             .dangerous()
             .with_custom_certificate_verifier(others)
             .with_client_cert_resolver(own);
@@ -227,7 +227,7 @@ impl Tls {
         &self,
         stream: TcpStream,
     ) -> io::Result<(client::TlsStream<TcpStream>, Binding)> {
-        let placeholder = ServerName::try_from("node.invalid").expect("it is a name");
+        let placeholder = ServerName::try_from("node.invalid").expect("the name is valid");
         let stream = self.connector.connect(placeholder, stream).await?;
         let binding = Binding::of(stream.get_ref().1, None)?;
         Ok((stream, binding))

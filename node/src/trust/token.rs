@@ -28,12 +28,15 @@ const TEXT_BYTES_MAX: usize = 256;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum BadToken {
     #[error(
-        "the token is none of this cluster's, or its key is not in force any more; make another one with `rumormill token`"
+        "the token was not issued for this cluster, or its signing key was removed; create a new one with \
+         `rumormill token`"
     )]
     Unknown,
-    #[error("the token is good from a later time on; do the clocks of its maker and of this node agree?")]
+    #[error(
+        "the token is not valid yet; check the clocks of this node and of the machine that created the token"
+    )]
     Early,
-    #[error("the token's time is over; make another one with `rumormill token`")]
+    #[error("the token has expired; create a new one with `rumormill token`")]
     Late,
     #[error("the token was revoked")]
     Revoked,
@@ -133,7 +136,7 @@ mod tests {
         let token = ours.token(Role::Write, HOUR, now);
         let verify = |by: &Arc<Proofs>, at| by.role(&token, &node("a"), at).map(|(role, _)| role);
         assert_eq!(verify(&ours, now), Ok(Role::Write));
-        assert_eq!(verify(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node knows it");
+        assert_eq!(verify(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node accepts it");
         assert_eq!(verify(&ours, now + HOUR), Err(BadToken::Late));
         assert_eq!(verify(&ours, now - 2 * HOUR), Err(BadToken::Early));
         assert_eq!(verify(&ours, now - Duration::from_secs(30)), Ok(Role::Write), "clocks differ a little");
@@ -175,7 +178,7 @@ mod tests {
             [Ok(Role::Read), Err(BadToken::Unknown)]
         );
         assert_eq!(verify(&only_b, &b, now + HOUR), Err(BadToken::Late));
-        assert_eq!(ours.token_for(&only_b, &a), None, "whoever listens at b's address comes no further");
+        assert_eq!(ours.token_for(&only_b, &a), None, "a derived token cannot be derived again");
         ours.revoke(token.parse().expect("its id"));
         assert_eq!(verify(&only_b, &b, now), Err(BadToken::Revoked));
         let longest = node(&"n".repeat(64));
@@ -190,7 +193,7 @@ mod tests {
         let token = ours.token(Role::Admin, HOUR, now);
         let both = format!("{}\n{}", old.to_secret_text(), new.to_secret_text());
         ours.exchange(&both.parse().expect("keys"));
-        let only_b = ours.token_for(&token, &b).expect("its key is in force");
+        let only_b = ours.token_for(&token, &b).expect("its key is active");
         assert!(ours.role(&only_b, &b, now).is_ok());
         ours.exchange(&Keys::from(new));
         assert!(ours.role(&only_b, &b, now).is_err() && ours.token_for(&token, &b).is_none());

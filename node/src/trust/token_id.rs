@@ -19,7 +19,7 @@ impl fmt::Display for TokenId {
 
 /// The string is neither an access token nor a token ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("is neither a token ({TOKEN_PREFIX}…) nor the id of one, which has 11 letters, digits, - or _")]
+#[error("is neither a token ({TOKEN_PREFIX}…) nor a token ID (11 letters, digits, - or _)")]
 pub struct InvalidTokenId;
 
 impl FromStr for TokenId {
