@@ -1,5 +1,4 @@
-//! Dialling: from an address to a WebSocket that speaks Rumormill, or to a
-//! sentence that says why not.
+//! Opens an outbound gossip link, and turns each failure into a message for the operator.
 
 use super::socket::{failure, socket_config};
 use crate::address::{self, at, pinned};
@@ -22,25 +21,26 @@ use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::handshake::client::{Request, Response};
 
-/// How long dialling may take once it is known where, the handshake included. A guess.
+/// Time limit for connecting and for the handshake. It does not include name resolution.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A socket that speaks Rumormill.
+/// An established WebSocket with a negotiated gossip subprotocol.
 pub(crate) struct Dialled {
     pub(crate) socket: WebSocketStream<Stream>,
     pub(crate) codec: Codec,
-    /// The key that it depends on, if it does.
+    /// The cluster key that authenticated the link, if any.
     pub(crate) bond: Option<Bond>,
-    /// Who answered, and how far the clock there is ahead of the given one, in microseconds, if that is known.
+    /// The peer's socket address and its clock offset in microseconds (positive if the peer is ahead), if
+    /// known.
     pub(crate) ahead: Option<(SocketAddr, i64)>,
 }
 
-/// Why there is no link, for people, and for the engine if the network said so.
+/// A failed dial, with a message for the operator and, for network errors, a classification for the engine.
 #[derive(Debug)]
 pub(crate) struct Undialled {
     pub(crate) failure: Option<LinkFailure>,
     pub(crate) reason: String,
-    /// Did somebody answer, who does not want it? That does not pass by itself.
+    /// Whether the peer responded and rejected the link. Retrying does not fix such a failure.
     pub(crate) is_refused: bool,
 }
 
@@ -50,7 +50,7 @@ impl From<String> for Undialled {
     }
 }
 
-/// Opens a link. `own` is where this node says that it is.
+/// Opens a link to `address`. `own` is this node's advertised address.
 pub(crate) async fn dial(
     address: &Address,
     own: Option<&Address>,
@@ -92,7 +92,7 @@ async fn connect(
     let connected = TcpStream::connect(places).await;
     let stream =
         connected.map_err(|error| Undialled { failure: failure(&error), ..in_words(&error).into() })?;
-    // Gossip frames are small and wait for nothing.
+    // Gossip frames are small and latency-sensitive.
     stream.set_nodelay(true).map_err(|error| in_words(&error))?;
     let remote = stream.peer_addr().map_err(|error| in_words(&error))?;
     check_reach(own, address, remote.ip())?;
@@ -114,7 +114,8 @@ async fn connect(
     Ok(Dialled { socket, codec: negotiated(&response)?, bond, ahead })
 }
 
-/// Could whoever answers reach this node? At the start a name may have stood for nothing yet.
+/// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not
+/// enough, because the peer's name may not have resolved then.
 fn check_reach(own: Option<&Address>, address: &Address, remote: IpAddr) -> Result<(), String> {
     match (own, at(address, remote)) {
         (Some(own), Some(there)) => {
@@ -143,7 +144,8 @@ fn negotiated(response: &Response) -> Result<Codec, String> {
 
 fn refused(error: Error, has_key: bool) -> String {
     match error {
-        // Whoever proves that he has the key knows that this node has it, too.
+        // A response with a key proof means that the peer accepted this node's key, so the certificate is at
+        // fault.
         Error::Http(response)
             if response.status() == StatusCode::FORBIDDEN && response.headers().contains_key(KEY) =>
         {
@@ -199,14 +201,14 @@ fn in_words(error: &io::Error) -> String {
 mod tests {
     use super::*;
 
-    /// The name stood for nothing when the node was told to join there.
+    /// Covers a seed whose name did not resolve when the join was requested.
     #[test]
     fn a_name_that_turns_out_to_be_another_machine_is_not_joined_from_a_loopback_address() {
         let address = |text| Address::new(text).expect("a URL");
         let (own, name) = (address("ws://127.0.0.1:7701/gossip"), address("ws://seed.test:7700/gossip"));
         let reached = |remote: &str| check_reach(Some(&own), &name, remote.parse().expect("a number"));
         assert_eq!(reached("127.0.0.1"), Ok(()));
-        // An address that is kept for examples (RFC 5737): no machine here has it.
+        // A documentation address (RFC 5737), which is never local.
         let why = reached("192.0.2.1").expect_err("it would find itself there");
         assert!(
             why.contains("cannot reach this one at ws://127.0.0.1:7701") && why.contains("--advertise"),

@@ -1,7 +1,8 @@
-//! One link as a task: frames in, frames out, and the close with its code and
-//! reason both ways. Dialled and accepted links are the same here; dialling is
-//! in `dial`. What frames mean, and whether a link should exist, is the
-//! engine's business.
+//! Runs each gossip link as a task that sends and receives WebSocket frames, including the close code and
+//! reason.
+//!
+//! Inbound and outbound links use the same code, and `dial` opens the outbound ones. The engine interprets
+//! the frames and decides which links should exist.
 
 mod dial;
 mod socket;
@@ -32,41 +33,41 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::Utf8Bytes;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-/// Most frames that wait to be written to one link: what the engine hands out
+/// Maximum number of frames in a link's send queue. It equals the number of frames that the engine emits
 /// before it closes a link as stalled.
 pub const LINK_QUEUE_MAX: usize = CONTROL_FRAMES_MAX;
 
-/// How long a link that is being closed may take to write what is left and to
-/// see the other end close. A guess: several round trips on any network.
+/// Time limit for a closing link to flush its queue and for the peer to close its end. It allows several
+/// round trips on any network.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a link's task tells the driver.
+/// An event that a link task reports to the driver.
 #[derive(Debug)]
 pub(crate) enum LinkEvent {
-    /// A dialled link can carry frames. See [`Dialled::ahead`].
+    /// An outbound link is established. See [`Dialled::ahead`].
     Up { link: LinkId, codec: Codec, ahead: Option<(SocketAddr, i64)> },
-    /// A frame came in.
+    /// A frame was received.
     Received { link: LinkId, frame: Bytes },
-    /// The peer broke the transport's rules.
+    /// The peer violated the transport protocol.
     Broke { link: LinkId, refusal: Refusal },
-    /// So many frames have been written.
+    /// The given number of frames were written to the socket.
     Sent { link: LinkId, frames: u16 },
-    /// The peer closed the link with one of Rumormill's codes.
+    /// The peer closed the link with a Rumormill close code.
     Closed { link: LinkId, refusal: Refusal },
-    /// The link is gone, and nobody here asked for that.
+    /// The link failed or was closed without a request from this node.
     Down { link: LinkId, failure: Option<LinkFailure>, reason: Cow<'static, str>, is_refused: bool },
 }
 
-/// The driver's end of a link's task.
+/// The driver's handle to a link task.
 #[derive(Debug)]
 pub(crate) struct LinkCommands {
-    /// Frames to write, oldest first.
+    /// The send queue.
     pub(crate) frames: mpsc::Sender<Bytes>,
-    /// Write what waits, then close.
+    /// Requests that the task flush the queue and close the link.
     pub(crate) close: oneshot::Sender<Refusal>,
 }
 
-/// The task's end.
+/// The receiving side of [`LinkCommands`].
 #[derive(Debug)]
 pub(crate) struct Inbox {
     frames: mpsc::Receiver<Bytes>,
@@ -74,10 +75,10 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    /// Comes back when the link is to be closed, or the driver is gone. For a
-    /// link that has not been made yet: it swallows the order.
+    /// Resolves when a close is requested or the driver has stopped. It consumes the request, so use it only
+    /// before the link is established.
     pub(crate) async fn closed(&mut self) {
-        // Closed in order or because the driver is gone: it ends either way.
+        // Both outcomes end the link.
         let _ = (&mut self.close).await;
     }
 }
@@ -88,7 +89,7 @@ pub(crate) fn orders() -> (LinkCommands, Inbox) {
     (LinkCommands { frames, close }, Inbox { frames: frames_end, close: close_end })
 }
 
-/// What ends a link from outside: a network that is cut by a test, or a key that is not in force any more.
+/// External conditions that end a link: an injected network partition, or a credential that becomes invalid.
 #[derive(Debug, Default)]
 pub(crate) struct Cuts {
     pub(crate) wire: Option<Wire>,
@@ -96,7 +97,7 @@ pub(crate) struct Cuts {
 }
 
 impl Cuts {
-    /// Comes back with the reason.
+    /// Resolves with the reason when one of the conditions occurs.
     async fn next(self) -> Cow<'static, str> {
         let wire = async {
             match self.wire {
@@ -111,8 +112,8 @@ impl Cuts {
     }
 }
 
-/// Carries frames until the link ends, and tells the driver how it ended
-/// unless the driver asked for it.
+/// Transfers frames until the link ends. Reports the cause to the driver, unless the driver requested the
+/// close.
 pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
     link: LinkId,
     codec: Codec,
@@ -132,7 +133,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
         let report = match step {
             Step::Received(Ok(frame)) => LinkEvent::Received { link, frame },
             Step::Received(Err(refusal)) => {
-                // Nothing after this can be read; the engine decides what to tell the peer.
+                // The rest of the stream is unreadable. The engine chooses the close code.
                 if reports.send(LinkEvent::Broke { link, refusal }).await.is_ok()
                     && let Ok(refusal) = (&mut inbox.close).await
                 {
@@ -155,17 +156,17 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
             return;
         }
     };
-    // The driver may be gone; then nobody needs to know.
+    // Sending fails only if the driver has stopped.
     let _ = reports.send(LinkEvent::Down { link, failure, reason, is_refused: false }).await;
 }
 
-/// The next thing that a link does.
+/// The result of polling a link.
 enum Step {
     Received(Result<Bytes, Refusal>),
     Sent(u16),
-    /// The driver wants the link closed.
+    /// The driver requested a close.
     Close(Refusal),
-    /// The driver is gone.
+    /// The driver has stopped.
     Abandoned,
     /// The peer closed the link.
     Closed(Option<CloseFrame>),
@@ -173,8 +174,7 @@ enum Step {
     End(Option<LinkFailure>, Cow<'static, str>),
 }
 
-/// Reads and writes at once: a link that stops reading while it writes could
-/// wait for a peer that does the same.
+/// Polls reading and writing together. If a link stopped reading while it wrote, two peers could deadlock.
 fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
     cx: &mut Context<'_>,
     socket: &mut WebSocketStream<T>,
@@ -224,8 +224,8 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
     }
 }
 
-/// Writes what is left and the close frame, then waits for the other end to
-/// read it all: closing at once would make the system throw it away.
+/// Writes the queued frames and the close frame, then waits for the peer to close. Closing the socket
+/// immediately could make the kernel discard unread data.
 async fn finish<T: AsyncRead + AsyncWrite + Unpin>(
     mut socket: WebSocketStream<T>,
     codec: Codec,
@@ -250,7 +250,7 @@ async fn finish<T: AsyncRead + AsyncWrite + Unpin>(
         while connection.read(&mut scratch).await.ok()? > 0 {}
         Some(())
     };
-    // Whatever goes wrong while closing, the connection is dropped after this.
+    // Errors are irrelevant, because the connection is dropped next.
     let _ = timeout(CLOSE_TIMEOUT, closing).await;
 }
 
@@ -302,7 +302,7 @@ const NO_GOODBYE: &str = "the connection ended without a goodbye";
 
 fn end(error: &Error) -> Step {
     match error {
-        // So TLS tells of it, with a link to its manual.
+        // rustls reports a missing `close_notify` this way. Its own message contains a link to its manual.
         Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
             Step::End(socket::failure(error), NO_GOODBYE.into())
         }

@@ -1,21 +1,21 @@
-//! How a link's socket is set up, and what its errors say of the other end.
+//! WebSocket settings for gossip links, and the classification of socket errors.
 
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::wire::FRAME_BYTES_MAX;
 use std::io::{self, ErrorKind};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
-/// Bytes that a link reads or writes at a time. Small, because most frames are,
-/// and every link holds two such buffers.
+/// Size of a link's read buffer and of its write buffer, in bytes. It is small because most frames are small
+/// and every link has both buffers.
 const BUFFER_BYTES: usize = 4 * 1024;
 
-/// Largest frame that a page may send, in bytes. It tells of its own writes only,
-/// and of what it has seen. A guess: room for thirty thousand writers. Frames that
-/// a hundred pages have begun, and do not end, take 100 MB then.
+/// Maximum size of a frame from a browser client, in bytes. Such a client sends only its own writes and its
+/// causal context, and this is enough for a context of 30,000 writers. Incomplete frames from 100 clients can
+/// occupy 100 MB.
 const PAGE_FRAME_BYTES_MAX: usize = 1024 * 1024;
 
-/// The WebSocket settings of a gossip link. The transport lets frames through
-/// that are a little too large, so that the engine can say so.
+/// Returns the WebSocket settings for a gossip link. The limit for nodes is slightly above the protocol's
+/// maximum, so that the engine can report an oversized frame itself.
 pub(crate) fn socket_config(is_page: bool) -> WebSocketConfig {
     let largest = Some(if is_page { PAGE_FRAME_BYTES_MAX } else { FRAME_BYTES_MAX + BUFFER_BYTES });
     WebSocketConfig::default()
@@ -25,7 +25,7 @@ pub(crate) fn socket_config(is_page: bool) -> WebSocketConfig {
         .max_frame_size(largest)
 }
 
-/// What the system says of the other end, if it says anything.
+/// Maps an I/O error to a link failure. Returns `None` if the error implies nothing about the peer.
 pub(super) fn failure(error: &io::Error) -> Option<LinkFailure> {
     match error.kind() {
         ErrorKind::ConnectionRefused => Some(LinkFailure::Refused),

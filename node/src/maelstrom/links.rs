@@ -1,8 +1,8 @@
-//! Links between engines, made of messages that may be late or lost. A link is
-//! dialled with one message and is up with the first frame that comes back.
-//! What goes to one node within [`GATHER`] travels in one message, as Nagle's
-//! algorithm does it for TCP (RFC 896). Nothing is repeated here: what is lost
-//! is the engine's business.
+//! Emulates links between engines on top of Maelstrom messages, which can be delayed or lost.
+//!
+//! One message dials a link, and the first frame received in return establishes it. Everything sent to one
+//! node within [`GATHER`] is batched into one message, similar to Nagle's algorithm (RFC 896). This layer
+//! does not retransmit, because the engine recovers from loss.
 
 use crate::log;
 use rumormill_core::wire::Refusal;
@@ -10,27 +10,26 @@ use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId,
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How long what goes to one node waits for more. Chosen for what Gossip
-/// Glomers counts: at 50 writes a second over 25 nodes five writes share a
-/// message, and with two hops of 100 ms a change still is everywhere well
-/// within its 400 ms.
+/// Batching delay for messages to one node.
+///
+/// It is tuned for the Gossip Glomers benchmark. At 50 writes per second on 25 nodes, five writes share a
+/// message, and a write that takes two hops of 100 ms still reaches all nodes within the 400 ms target.
 pub const GATHER: Duration = Duration::from_millis(80);
 
-/// How long a node that was dialled may take to answer. A guess: many times
-/// the 100 ms that Maelstrom's links usually take each way.
+/// Time limit for a dialled node to respond. It is many times Maelstrom's usual one-way latency of 100 ms.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-/// A part of a message between two nodes. A link is named by whoever dialled
-/// it; `dialed` says whether that is the part's sender.
+/// One item in a batch between two nodes. The dialling node assigns the link number, and `dialed` is `true`
+/// if that node is the sender.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Part {
-    /// "Let there be this link."
+    /// Opens a link.
     Dial { link: u64 },
-    /// A frame of subprotocol `rumormill.v1+json`, as text: a program on the
-    /// way may write JSON anew, but must leave a string alone.
+    /// A frame of the `rumormill.v1+json` subprotocol. It is sent as a string because Maelstrom may re-encode
+    /// JSON values but preserves strings.
     Frame { link: u64, dialed: bool, text: String },
-    /// "There is no such link", or, with a code, "I do not want it any more".
+    /// Closes a link. Without a code, it reports that the link is unknown.
     Close { link: u64, dialed: bool, code: Option<u16>, reason: String },
 }
 
@@ -38,7 +37,7 @@ pub(super) enum Part {
 #[derive(Debug, Default)]
 pub(super) struct Links {
     wires: BTreeMap<LinkId, Wire>,
-    /// Names of links that others dialled, by who and by their number.
+    /// IDs of inbound links, by peer name and the peer's link number.
     accepted: BTreeMap<(String, u64), LinkId>,
     accepted_count: u64,
     leaving: BTreeMap<String, Leaving>,
@@ -47,22 +46,22 @@ pub(super) struct Links {
 #[derive(Debug)]
 struct Wire {
     peer: String,
-    /// The number that whoever dialled gave it.
+    /// The link number that the dialling node assigned.
     number: u64,
-    /// When it counts as not answered, while it is not.
+    /// The dial deadline, or `None` once the link is established.
     dialing_until: Option<Instant>,
 }
 
-/// What is about to leave for one node.
+/// The pending batch for one node.
 #[derive(Debug)]
 struct Leaving {
     at: Instant,
     parts: Vec<Part>,
-    /// The links whose frames are among them, once for each.
+    /// The link of each frame in the batch.
     frames: Vec<LinkId>,
 }
 
-/// Where a node of this name is dialled.
+/// Returns the address that represents the Maelstrom node `node`.
 pub(super) fn address_of(node: &str) -> String {
     format!("ws://{node}/")
 }
@@ -72,7 +71,7 @@ fn node_at(address: &str) -> String {
 }
 
 impl Links {
-    /// Takes in a message from another node.
+    /// Handles a batch from another node.
     pub(super) fn handle(&mut self, from: &str, parts: Vec<Part>, engine: &mut Engine<Store>, now: Instant) {
         for part in parts {
             match part {
@@ -110,7 +109,7 @@ impl Links {
         }
     }
 
-    /// Does what the engine wants done.
+    /// Performs the engine's pending outputs.
     pub(super) fn perform(&mut self, engine: &mut Engine<Store>, now: Instant) {
         while let Some(output) = engine.poll() {
             match output {
@@ -139,13 +138,13 @@ impl Links {
         }
     }
 
-    /// When something has to be done here.
+    /// Returns the earliest dial or batch deadline.
     pub(super) fn deadline(&self) -> Option<Instant> {
         let answers = self.wires.values().filter_map(|wire| wire.dialing_until);
         answers.chain(self.leaving.values().map(|leaving| leaving.at)).min()
     }
 
-    /// Gives up on those who did not answer, and hands out what has waited long enough.
+    /// Fails the dials that have timed out and returns the batches that are due.
     pub(super) fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<(String, Vec<Part>)> {
         let late = |wire: &Wire| wire.dialing_until.is_some_and(|until| until <= now);
         let silent: Vec<LinkId> =
@@ -186,7 +185,7 @@ impl Links {
         engine.handle(Input::LinkUp { link, codec: Codec::Json }, now);
     }
 
-    /// The link of this number, as the other end names it.
+    /// Resolves a link number in a message from `peer` to the local link ID.
     fn named(&self, peer: &str, number: u64, dialed: bool) -> Option<LinkId> {
         if dialed {
             return self.accepted.get(&(peer.to_owned(), number)).copied();

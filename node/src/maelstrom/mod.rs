@@ -1,8 +1,8 @@
-//! The engine behind Maelstrom's line protocol: JSON messages in on stdin, out
-//! on stdout. The third driver beside the sockets' and the simulator's, and as
-//! the others it only translates: what Maelstrom's clients ask for is in
-//! `workloads`, how messages become links in `links`, the messages' form in
-//! `protocol`. Here is the node between them and the loop with its clock.
+//! Runs the engine under Maelstrom, which exchanges JSON lines on stdin and stdout.
+//!
+//! Like the socket driver and the simulator, this driver only translates inputs and outputs. `workloads`
+//! implements the client operations, `links` emulates links, and `protocol` defines the messages. This file
+//! contains the node and its event loop.
 
 mod links;
 mod protocol;
@@ -25,23 +25,23 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use tracing::warn;
 
-/// The cluster's name. Maelstrom keeps its clusters apart by itself.
+/// The cluster name. It can be constant because Maelstrom isolates its clusters.
 const CLUSTER: &str = "maelstrom";
 
-/// Children per node of the tree, unless told otherwise: with 25 nodes no node
-/// is more than two hops from another. Messages that carry several writes pay
-/// for the further links.
+/// Default number of children per node in the broadcast tree. With 25 nodes, every node is then at most two
+/// hops from the writer. Batching offsets the cost of the additional links.
 pub const ARITY: u32 = 5;
 
-/// Lines that were read and wait. A guess; a full queue makes Maelstrom wait.
+/// Capacity of the input queue, in lines. A full queue applies backpressure to Maelstrom.
 const LINES_MAX: usize = 1_024;
 
-/// Speaks Maelstrom's protocol until the input ends. Without a workload, a read
-/// before the first write is answered as a counter's, and as a broadcast's once
-/// Maelstrom has sent a topology.
+/// Serves the Maelstrom protocol until the input ends.
+///
+/// If `workload` is `None`, a read before the first write is treated as a counter read, or as a broadcast
+/// read once Maelstrom has sent a topology.
 ///
 /// # Errors
-/// When the input cannot be read or the output cannot be written.
+/// Fails if reading the input or writing the output fails.
 pub fn run<R>(tuning: Tuning, workload: Option<Workload>, input: R, mut output: impl Write) -> io::Result<()>
 where
     R: BufRead + Send + 'static,
@@ -49,7 +49,7 @@ where
     let clock = Clock::start();
     let mut server = Server::new(tuning, workload, clock.start_ms());
     let (lines, received) = mpsc::sync_channel(LINES_MAX);
-    // The thread ends with the input, or with the first line that nobody wants any more.
+    // The thread exits at the end of the input, or at the first line after the receiver is dropped.
     thread::spawn(move || input.lines().try_for_each(|line| lines.send(line).ok()));
     loop {
         server.tick(clock.now());
@@ -71,19 +71,19 @@ where
     }
 }
 
-/// One of Maelstrom's nodes, without clock or streams.
+/// The state of a Maelstrom node, without a clock or I/O.
 struct Server {
     tuning: Tuning,
     workload: Option<Workload>,
-    /// Which life of the node this is, in milliseconds of Unix time.
+    /// The node's generation: its start time in milliseconds since the Unix epoch.
     life: u64,
     generated: u64,
     node: Option<Node>,
-    /// Lines to be written, each with its end.
+    /// Pending output lines, including their line endings.
     lines: Vec<String>,
 }
 
-/// What there is once Maelstrom has said who is who.
+/// The state that exists after Maelstrom's `init` message.
 struct Node {
     name: String,
     engine: Engine<Store>,
@@ -113,12 +113,12 @@ impl Server {
     fn handle(&mut self, text: &str, now: Instant) {
         let message: Message<serde_json::Value> = match serde_json::from_str(text) {
             Ok(message) => message,
-            // Nobody can be told who sent it.
+            // The sender is unknown, so no error reply is possible.
             Err(error) => return warn!(%error, text, "not a message of Maelstrom's"),
         };
         let Message { src, dest, body } = message;
         if body.get("in_reply_to").is_some() {
-            // Nothing is asked of anyone here, so nobody answers; an answer to it could go on for ever.
+            // This node sends no requests. Replying to a reply could cause an endless loop.
             return;
         }
         let msg_id = body.get("msg_id").and_then(serde_json::Value::as_u64);
@@ -130,7 +130,7 @@ impl Server {
         self.lines.push(line(dest, src, Reply { in_reply_to: msg_id, answer }));
     }
 
-    /// A message of another node. Before this node knows who it is, it is lost.
+    /// Handles a message from another node. Messages that arrive before `init` are dropped.
     fn gossip(&mut self, from: &str, parts: Vec<Part>, now: Instant) {
         if let Some(Node { engine, links, .. }) = &mut self.node {
             links.handle(from, parts, engine, now);
@@ -147,7 +147,7 @@ impl Server {
         };
         let answer = match asked {
             Asked::Topology {} => {
-                // Only this workload has one.
+                // Only the broadcast workload sends a topology.
                 self.workload.get_or_insert(Workload::Broadcast);
                 Answer::TopologyOk
             }
@@ -184,13 +184,14 @@ impl Server {
         }
     }
 
-    /// A node that knows all the others from the start, as Maelstrom tells it: none has to join.
+    /// Starts a node with the complete member list from `init`, so no join is needed.
     fn start(&self, name: String, others: &[String], now: Instant) -> Result<Node, String> {
         let id = |name: &str| NodeId::new(name).map_err(|why| format!("the node's name '{name}' {why}"));
         let address = |name: &str| {
             Address::new(&address_of(name)).map_err(|why| format!("the address of '{name}' {why}"))
         };
-        // Each node's record is the same everywhere, or all would have to tell it to all first.
+        // A fixed generation makes each member record identical on all nodes, so the records need not be
+        // gossiped.
         let generation = Generation(1);
         let mut members = Members::default();
         for other in others.iter().filter(|other| **other != name) {

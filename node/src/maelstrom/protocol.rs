@@ -1,6 +1,6 @@
-//! Maelstrom's messages as types: one JSON object a line, with `src`, `dest`
-//! and a `body`. Types only; what an operation does is in `workloads`, what a
-//! gossip message carries is in `links`.
+//! Maelstrom's message types. Each line is a JSON object with `src`, `dest` and `body`.
+//!
+//! The operations are implemented in `workloads`, and the content of gossip messages is defined in `links`.
 //!
 //! Source: Maelstrom's `doc/protocol.md` and `doc/workloads.md`.
 
@@ -8,21 +8,20 @@ use super::links::Part;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// A line, in or out.
+/// One input or output line.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Message<B> {
-    /// Who sent it: a node or a client.
+    /// The sending node or client.
     pub(super) src: String,
-    /// To whom it goes.
+    /// The receiving node or client.
     pub(super) dest: String,
     pub(super) body: B,
 }
 
-/// What a client or a node asks for. Fields that are not known are ignored, as
-/// the protocol wants it.
+/// A request from a client or a node. Unknown fields are ignored, as the protocol requires.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 pub(super) struct Request {
-    /// To be repeated in the answer.
+    /// The ID to return as `in_reply_to`.
     pub(super) msg_id: Option<u64>,
     #[serde(flatten)]
     pub(super) what: Asked,
@@ -31,28 +30,28 @@ pub(super) struct Request {
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Asked {
-    /// Who this node is, and who else there is.
+    /// Assigns this node's name and lists all nodes.
     Init {
         node_id: String,
         node_ids: Vec<String>,
     },
-    /// Whom Maelstrom proposes as neighbours. The engine has a tree of its own.
+    /// Suggests neighbours. They are ignored, because the engine computes its own tree.
     Topology {},
     Echo {
         echo: Value,
     },
-    /// A number that nobody else gets.
+    /// Requests a globally unique ID.
     Generate {},
     Broadcast {
         message: Value,
     },
-    /// To a set an `element`, to a counter a `delta`.
+    /// Adds `element` to a set or `delta` to a counter.
     Add {
         element: Option<Value>,
         delta: Option<i64>,
     },
     Read {},
-    /// Between nodes.
+    /// Gossip from another node.
     Rumormill {
         parts: Vec<Part>,
     },
@@ -60,14 +59,14 @@ pub(super) enum Asked {
     Unknown,
 }
 
-/// What goes to another node.
+/// A message to another node.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "type", rename = "rumormill")]
 pub(super) struct Gossip {
     pub(super) parts: Vec<Part>,
 }
 
-/// What a client gets.
+/// A reply to a client.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Reply {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -89,12 +88,12 @@ pub(super) enum Answer {
     },
     BroadcastOk,
     AddOk,
-    /// Of the broadcast workload.
+    /// The result of a read in the broadcast workload.
     #[serde(rename = "read_ok")]
     Messages {
         messages: Vec<Value>,
     },
-    /// Of a set or a counter.
+    /// The result of reading a set or a counter.
     #[serde(rename = "read_ok")]
     Reading {
         value: Value,
@@ -105,8 +104,8 @@ pub(super) enum Answer {
     },
 }
 
-/// Maelstrom's error codes, as far as a node here has use for them. All of
-/// them are definite: the operation did not happen.
+/// The Maelstrom error codes that this node uses. All are definite, which means that the operation had no
+/// effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u16)]
 pub(super) enum Code {

@@ -1,6 +1,6 @@
-//! What Maelstrom's operations mean to the engine: a broadcast and a grow-only
-//! set are sets, both counters are a counter. An operation is answered at once
-//! from this node's own state; that is all that these workloads ask for.
+//! Maps Maelstrom's workloads to the store. Broadcast and the grow-only set use a set, and both counter
+//! workloads use a counter. Each operation is answered immediately from local state, which these workloads
+//! allow.
 
 use super::protocol::{Answer, Code};
 use rumormill_core::store::{Key, Value as Stored, WriteError};
@@ -9,20 +9,20 @@ use serde_json::Value;
 use std::fmt;
 use std::str::FromStr;
 
-/// What Maelstrom tests. Only a read depends on it, and only while nothing was
-/// written: an empty set and an untouched counter are asked for alike.
+/// A Maelstrom workload. It affects only reads before the first write, because the read requests for an empty
+/// set and for an unused counter are identical.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Workload {
-    /// `broadcast`: a read lists the messages.
+    /// `broadcast`: a read returns the messages.
     Broadcast,
-    /// `g-set`: a read lists the elements.
+    /// `g-set`: a read returns the elements.
     Set,
-    /// `g-counter` or `pn-counter`: a read is a number.
+    /// `g-counter` or `pn-counter`: a read returns a number.
     Counter,
 }
 
 impl Workload {
-    /// Maelstrom's names for the workloads with a read that this node serves.
+    /// Maelstrom's names for the supported workloads that have a read operation.
     pub const NAMES: [(&'static str, Self); 4] = [
         ("broadcast", Self::Broadcast),
         ("g-set", Self::Set),
@@ -39,7 +39,7 @@ impl Workload {
         Key::new(name).expect("the name is a valid key")
     }
 
-    /// The workload of a cluster that was not told: what has been written, and a counter before that.
+    /// Infers the workload from the keys that have been written. Defaults to a counter.
     fn found(engine: &Engine<Store>) -> Self {
         let written = |workload: &Self| engine.state().get(&workload.key()).next().is_some();
         [Self::Broadcast, Self::Set].into_iter().find(written).unwrap_or(Self::Counter)
@@ -54,7 +54,7 @@ impl FromStr for Workload {
     }
 }
 
-/// A name that is none of [`Workload::NAMES`].
+/// The name is not in [`Workload::NAMES`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UnknownWorkload;
 
