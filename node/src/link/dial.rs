@@ -68,11 +68,11 @@ pub(crate) async fn dial(
         return Err(reason.to_owned().into());
     }
     let port = uri.port_u16().unwrap_or(80);
-    let places = match number {
+    let candidates = match number {
         Some(number) => vec![(number, port).into()],
-        None => resolver::look_up(address.host(), port).await.map_err(|error| in_words(&error))?,
+        None => resolver::look_up(address.host(), port).await.map_err(|error| describe(&error))?,
     };
-    match timeout(CONNECT_TIMEOUT, connect(address, &uri, &places, own, proofs, clock)).await {
+    match timeout(CONNECT_TIMEOUT, connect(address, &uri, &candidates, own, proofs, clock)).await {
         Ok(outcome) => outcome,
         Err(_) => {
             let reason = format!("no answer within {} s", CONNECT_TIMEOUT.as_secs());
@@ -84,19 +84,19 @@ pub(crate) async fn dial(
 async fn connect(
     address: &Address,
     uri: &Uri,
-    places: &[SocketAddr],
+    candidates: &[SocketAddr],
     own: Option<&Address>,
     proofs: Option<&Arc<Proofs>>,
     clock: &Clock,
 ) -> Result<Dialled, Undialled> {
-    let connected = TcpStream::connect(places).await;
+    let connected = TcpStream::connect(candidates).await;
     let stream =
-        connected.map_err(|error| Undialled { failure: failure(&error), ..in_words(&error).into() })?;
+        connected.map_err(|error| Undialled { failure: failure(&error), ..describe(&error).into() })?;
     // Gossip frames are small and latency-sensitive.
-    stream.set_nodelay(true).map_err(|error| in_words(&error))?;
-    let remote = stream.peer_addr().map_err(|error| in_words(&error))?;
+    stream.set_nodelay(true).map_err(|error| describe(&error))?;
+    let remote = stream.peer_addr().map_err(|error| describe(&error))?;
     check_reach(own, address, remote.ip())?;
-    let (stream, introduction) = trust::begin(stream, proofs).await.map_err(|error| in_words(&error))?;
+    let (stream, introduction) = trust::begin(stream, proofs).await.map_err(|error| describe(&error))?;
     let mut request = request(uri)?;
     let offer = introduction.offer();
     let has_key = offer.is_some();
@@ -174,12 +174,12 @@ fn refused(error: Error, has_key: bool) -> String {
             )
         }
         Error::Protocol(error) => format!("it does not speak Rumormill ({error}); is it a Rumormill node?"),
-        Error::Io(error) => in_words(&error),
+        Error::Io(error) => describe(&error),
         error => error.to_string(),
     }
 }
 
-fn in_words(error: &io::Error) -> String {
+fn describe(error: &io::Error) -> String {
     if trust::speaks_no_tls(error) {
         return "it does not speak TLS, so it has no key; start it with this cluster's key file (--key-file)"
             .to_owned();
@@ -203,7 +203,7 @@ mod tests {
 
     /// Covers a seed whose name did not resolve when the join was requested.
     #[test]
-    fn a_name_that_turns_out_to_be_another_machine_is_not_joined_from_a_loopback_address() {
+    fn loopback_node_does_not_join_name_that_resolves_to_remote_host() {
         let address = |text| Address::new(text).expect("a URL");
         let (own, name) = (address("ws://127.0.0.1:7701/gossip"), address("ws://seed.test:7700/gossip"));
         let reached = |remote: &str| check_reach(Some(&own), &name, remote.parse().expect("a number"));

@@ -215,7 +215,7 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => continue,
             Some(Err(Error::Capacity(error))) => Step::Received(Err(too_large(&error))),
             Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) | None => {
-                Step::End(Some(LinkFailure::Closed), NO_GOODBYE.into())
+                Step::End(Some(LinkFailure::Closed), NO_CLOSE_FRAME.into())
             }
             Some(Err(Error::Protocol(error))) => Step::Received(Err(broken(&error.to_string()))),
             Some(Err(Error::Utf8(_))) => Step::Received(Err(broken("text that is not UTF-8"))),
@@ -298,13 +298,13 @@ fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
     }
 }
 
-const NO_GOODBYE: &str = "the connection ended without a goodbye";
+const NO_CLOSE_FRAME: &str = "the connection ended without a goodbye";
 
 fn end(error: &Error) -> Step {
     match error {
         // rustls reports a missing `close_notify` this way. Its own message contains a link to its manual.
         Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
-            Step::End(socket::failure(error), NO_GOODBYE.into())
+            Step::End(socket::failure(error), NO_CLOSE_FRAME.into())
         }
         Error::Io(error) => {
             Step::End(socket::failure(error), format!("the connection broke: {error}").into())

@@ -40,7 +40,7 @@ pub(super) struct Links {
     /// IDs of inbound links, by peer name and the peer's link number.
     accepted: BTreeMap<(String, u64), LinkId>,
     accepted_count: u64,
-    leaving: BTreeMap<String, Leaving>,
+    leaving: BTreeMap<String, Batch>,
 }
 
 #[derive(Debug)]
@@ -54,7 +54,7 @@ struct Wire {
 
 /// The pending batch for one node.
 #[derive(Debug)]
-struct Leaving {
+struct Batch {
     at: Instant,
     parts: Vec<Part>,
     /// The link of each frame in the batch.
@@ -202,10 +202,10 @@ impl Links {
         Some(wire)
     }
 
-    fn leave(&mut self, node: String, part: Part, now: Instant) -> &mut Leaving {
+    fn leave(&mut self, node: String, part: Part, now: Instant) -> &mut Batch {
         let at = now + GATHER;
         let leaving =
-            self.leaving.entry(node).or_insert_with(|| Leaving { at, parts: Vec::new(), frames: Vec::new() });
+            self.leaving.entry(node).or_insert_with(|| Batch { at, parts: Vec::new(), frames: Vec::new() });
         leaving.parts.push(part);
         leaving
     }

@@ -76,7 +76,7 @@ struct Server {
     tuning: Tuning,
     workload: Option<Workload>,
     /// The node's generation: its start time in milliseconds since the Unix epoch.
-    life: u64,
+    generation_ms: u64,
     generated: u64,
     node: Option<Node>,
     /// Pending output lines, including their line endings.
@@ -91,8 +91,8 @@ struct Node {
 }
 
 impl Server {
-    fn new(tuning: Tuning, workload: Option<Workload>, life: u64) -> Self {
-        Self { tuning, workload, life, generated: 0, node: None, lines: Vec::new() }
+    fn new(tuning: Tuning, workload: Option<Workload>, generation_ms: u64) -> Self {
+        Self { tuning, workload, generation_ms, generated: 0, node: None, lines: Vec::new() }
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -154,7 +154,7 @@ impl Server {
             Asked::Echo { echo } => Answer::EchoOk { echo },
             Asked::Generate {} => {
                 self.generated += 1;
-                Answer::GenerateOk { id: format!("{name}-{}-{}", self.life, self.generated) }
+                Answer::GenerateOk { id: format!("{name}-{}-{}", self.generation_ms, self.generated) }
             }
             Asked::Broadcast { message } => workloads::broadcast(engine, &message, now),
             Asked::Add { element, delta } => workloads::add(engine, element.as_ref(), delta, now),
@@ -204,8 +204,8 @@ impl Server {
             tuning: self.tuning,
             ..EngineConfig::new(CLUSTER, own.clone())
         };
-        let store = Store::new(own, Generation(self.life));
-        let seed = RandomState::new().hash_one(self.life);
+        let store = Store::new(own, Generation(self.generation_ms));
+        let seed = RandomState::new().hash_one(self.generation_ms);
         let mut engine =
             Engine::with_members(config, store, members, seed, now).map_err(|error| error.to_string())?;
         let mut links = Links::default();
