@@ -59,12 +59,13 @@ pub(crate) async fn dial(
     clock: &Clock,
 ) -> Result<Dialled, Undialled> {
     if wire.is_some_and(Wire::is_cut) {
-        return Err("the network is cut by a test".to_owned().into());
+        return Err("blocked by an injected network partition".to_owned().into());
     }
     let (url, number) = pinned(address.as_str());
     let uri: Uri = url.parse().map_err(|error| format!("not a URL: {error}"))?;
     if uri.scheme_str() != Some("ws") {
-        let reason = "nodes speak TLS by their key and not by the URL, so none begins with wss://";
+        let reason =
+            "wss:// is not supported; use ws://, which uses TLS automatically if a cluster key is set";
         return Err(reason.to_owned().into());
     }
     let port = uri.port_u16().unwrap_or(80);
@@ -75,7 +76,7 @@ pub(crate) async fn dial(
     match timeout(CONNECT_TIMEOUT, connect(address, &uri, &candidates, own, proofs, clock)).await {
         Ok(outcome) => outcome,
         Err(_) => {
-            let reason = format!("no answer within {} s", CONNECT_TIMEOUT.as_secs());
+            let reason = format!("no response within {} s", CONNECT_TIMEOUT.as_secs());
             Err(Undialled { failure: Some(LinkFailure::NoAnswer), reason, is_refused: false })
         }
     }
@@ -108,7 +109,7 @@ async fn connect(
     let ahead = clock.compare(response.headers(), asked).map(|ahead_us| (remote, ahead_us));
     let no_key = |NoKey| Undialled {
         is_refused: true,
-        ..Undialled::from("whoever answers there has none of this cluster's keys".to_owned())
+        ..Undialled::from("the peer has none of this cluster's keys".to_owned())
     };
     let bond = introduction.check(response.headers()).map_err(no_key)?;
     Ok(Dialled { socket, codec: negotiated(&response)?, bond, ahead })
@@ -139,7 +140,7 @@ fn negotiated(response: &Response) -> Result<Codec, String> {
     Codec::ALL
         .into_iter()
         .find(|codec| Some(codec.subprotocol()) == chosen)
-        .ok_or_else(|| "it speaks WebSocket, but not Rumormill's subprotocols".to_owned())
+        .ok_or_else(|| "the peer supports WebSocket but no Rumormill subprotocol".to_owned())
 }
 
 fn refused(error: Error, has_key: bool) -> String {
@@ -149,31 +150,34 @@ fn refused(error: Error, has_key: bool) -> String {
         Error::Http(response)
             if response.status() == StatusCode::FORBIDDEN && response.headers().contains_key(KEY) =>
         {
-            "the cluster there wants a certificate beside the key; let its CA sign one for this node (--tls-cert, --tls-key)"
+            "the peer requires a certificate in addition to the cluster key; use one signed by the \
+             cluster's CA (--tls-cert, --tls-key)"
                 .to_owned()
         }
         Error::Http(response)
             if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&response.status()) =>
         {
             if has_key && response.status() == StatusCode::UNAUTHORIZED {
-                "the node there was started without a key; start it again with this cluster's key file (--key-file)"
+                "the peer was started without a key; restart it with this cluster's key file (--key-file)"
             } else if has_key {
-                "no key matched there; give all nodes the same key file and the same cluster name"
+                "no key matched on the peer; use the same key file and the same cluster name on all nodes"
             } else {
-                "the cluster there has a key; start this node with the same key file (--key-file)"
+                "the peer requires a cluster key; start this node with the same key file (--key-file)"
             }
             .to_owned()
         }
         Error::Http(response) if response.status() == StatusCode::SERVICE_UNAVAILABLE => {
-            "it has no room for another connection (HTTP 503)".to_owned()
+            "the peer is at its connection limit (HTTP 503)".to_owned()
         }
         Error::Http(response) => {
             format!(
-                "it answered HTTP {} instead of opening a link; is it a Rumormill node?",
+                "the peer responded with HTTP {} instead of a WebSocket upgrade; is it a Rumormill node?",
                 response.status()
             )
         }
-        Error::Protocol(error) => format!("it does not speak Rumormill ({error}); is it a Rumormill node?"),
+        Error::Protocol(error) => {
+            format!("the WebSocket handshake failed ({error}); is it a Rumormill node?")
+        }
         Error::Io(error) => describe(&error),
         error => error.to_string(),
     }
@@ -181,17 +185,19 @@ fn refused(error: Error, has_key: bool) -> String {
 
 fn describe(error: &io::Error) -> String {
     if trust::speaks_no_tls(error) {
-        return "it does not speak TLS, so it has no key; start it with this cluster's key file (--key-file)"
+        return "the peer does not use TLS, so it has no cluster key; start it with this cluster's key file \
+             (--key-file)"
             .to_owned();
     }
     if trust::is_uncertified(error) {
-        return "it shows no certificate that this node's CA has signed (--tls-ca); let that one sign the other node's, too"
+        return "the peer's certificate is not signed by this node's CA (--tls-ca); issue the peer a \
+             certificate from that CA"
             .to_owned();
     }
     match error.kind() {
         io::ErrorKind::ConnectionRefused => "connection refused; is a node running there?".to_owned(),
         io::ErrorKind::ConnectionReset | io::ErrorKind::UnexpectedEof => {
-            "the connection ended during the handshake; is it a Rumormill node?".to_owned()
+            "the connection closed during the handshake; is it a Rumormill node?".to_owned()
         }
         _ => error.to_string(),
     }
@@ -209,7 +215,7 @@ mod tests {
         let reached = |remote: &str| check_reach(Some(&own), &name, remote.parse().expect("a number"));
         assert_eq!(reached("127.0.0.1"), Ok(()));
         // A documentation address (RFC 5737), which is never local.
-        let why = reached("192.0.2.1").expect_err("it would find itself there");
+        let why = reached("192.0.2.1").expect_err("a remote peer cannot reach a loopback address");
         assert!(
             why.contains("cannot reach this one at ws://127.0.0.1:7701") && why.contains("--advertise"),
             "{why}"

@@ -106,8 +106,8 @@ impl Cuts {
             }
         };
         tokio::select! {
-            () = wire => "the network was cut by a test".into(),
-            () = ended(self.bond) => "the key or token that opened it is not in force any more".into(),
+            () = wire => "disconnected by an injected network partition".into(),
+            () = ended(self.bond) => "the key or token of this connection is no longer valid".into(),
         }
     }
 }
@@ -298,7 +298,7 @@ fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
     }
 }
 
-const NO_CLOSE_FRAME: &str = "the connection ended without a goodbye";
+const NO_CLOSE_FRAME: &str = "the connection closed without a close frame";
 
 fn end(error: &Error) -> Step {
     match error {
@@ -307,10 +307,10 @@ fn end(error: &Error) -> Step {
             Step::End(socket::failure(error), NO_CLOSE_FRAME.into())
         }
         Error::Io(error) => {
-            Step::End(socket::failure(error), format!("the connection broke: {error}").into())
+            Step::End(socket::failure(error), format!("the connection failed: {error}").into())
         }
         Error::ConnectionClosed | Error::AlreadyClosed => {
-            Step::End(Some(LinkFailure::Closed), "the connection ended".into())
+            Step::End(Some(LinkFailure::Closed), "the connection closed".into())
         }
         error => Step::End(None, error.to_string().into()),
     }

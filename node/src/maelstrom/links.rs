@@ -84,7 +84,7 @@ impl Links {
                         engine.handle(Input::Received { link: id, frame: text.into() }, now);
                     }
                     None => {
-                        let reason = "there is no such link".to_owned();
+                        let reason = "unknown link".to_owned();
                         let close = Part::Close { link, dialed: !dialed, code: None, reason };
                         self.leave(from.to_owned(), close, now);
                     }
@@ -151,7 +151,7 @@ impl Links {
             self.wires.iter().filter(|(_, wire)| late(wire)).map(|(id, _)| *id).collect();
         for link in silent {
             self.forget(link);
-            let reason = format!("no answer within {} s", ANSWER_WITHIN.as_micros() / 1_000_000);
+            let reason = format!("no response within {} s", ANSWER_WITHIN.as_micros() / 1_000_000);
             engine.handle(Input::LinkDown { link, reason: reason.into() }, now);
         }
         self.perform(engine, now);

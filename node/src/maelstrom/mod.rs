@@ -114,7 +114,7 @@ impl Server {
         let message: Message<serde_json::Value> = match serde_json::from_str(text) {
             Ok(message) => message,
             // The sender is unknown, so no error reply is possible.
-            Err(error) => return warn!(%error, text, "not a message of Maelstrom's"),
+            Err(error) => return warn!(%error, text, "ignoring an invalid Maelstrom message"),
         };
         let Message { src, dest, body } = message;
         if body.get("in_reply_to").is_some() {
@@ -142,7 +142,7 @@ impl Server {
             return self.init(node_id, &node_ids, now);
         }
         let Some(Node { name, engine, links }) = &mut self.node else {
-            let text = "this node does not know yet who it is: init comes first".to_owned();
+            let text = "the node is not initialised; send init first".to_owned();
             return Answer::Error { code: Code::TemporarilyUnavailable, text };
         };
         let answer = match asked {
@@ -160,7 +160,7 @@ impl Server {
             Asked::Add { element, delta } => workloads::add(engine, element.as_ref(), delta, now),
             Asked::Read {} => workloads::read(engine, self.workload),
             Asked::Init { .. } | Asked::Rumormill { .. } | Asked::Unknown => {
-                Answer::Error { code: Code::NotSupported, text: "this node has no such operation".to_owned() }
+                Answer::Error { code: Code::NotSupported, text: "unsupported operation".to_owned() }
             }
         };
         links.perform(engine, now);
@@ -172,7 +172,7 @@ impl Server {
             if node.name == name {
                 return Answer::InitOk;
             }
-            let text = format!("this node is {} already", node.name);
+            let text = format!("the node is already initialised as {}", node.name);
             return Answer::Error { code: Code::PreconditionFailed, text };
         }
         match self.start(name, others, now) {
@@ -186,7 +186,7 @@ impl Server {
 
     /// Starts a node with the complete member list from `init`, so no join is needed.
     fn start(&self, name: String, others: &[String], now: Instant) -> Result<Node, String> {
-        let id = |name: &str| NodeId::new(name).map_err(|why| format!("the node's name '{name}' {why}"));
+        let id = |name: &str| NodeId::new(name).map_err(|why| format!("the node name '{name}' {why}"));
         let address = |name: &str| {
             Address::new(&address_of(name)).map_err(|why| format!("the address of '{name}' {why}"))
         };

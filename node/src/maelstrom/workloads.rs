@@ -61,7 +61,7 @@ pub struct UnknownWorkload;
 impl fmt::Display for UnknownWorkload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = Workload::NAMES.map(|(name, _)| name);
-        write!(f, "must be one of {}; echo and unique-ids need none", names.join(", "))
+        write!(f, "must be one of {}; omit it for echo and unique-ids", names.join(", "))
     }
 }
 
@@ -86,7 +86,7 @@ pub(super) fn add(
         }
         _ => Err(Answer::Error {
             code: Code::MalformedRequest,
-            text: "an add has either an element, for a set, or a delta, for a counter".to_owned(),
+            text: "add requires either an element (for a set) or a delta (for a counter)".to_owned(),
         }),
     };
     done.map_or_else(|refused| refused, |()| Answer::AddOk)
