@@ -1,18 +1,18 @@
-//! Where nodes are, as people write it: `host:port`, `http://…` or `ws://…`.
-//! Turns it into the one form that the engine gossips. It resolves nothing.
+//! Parses node addresses (`host:port`, `http://…` or `ws://…`) into the canonical form that the engine
+//! gossips. This module does not resolve host names.
 
 use hyper::Uri;
 use rumormill_core::Address;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-/// The path of the gossip socket on a node.
+/// The path of a node's gossip WebSocket.
 pub const GOSSIP_PATH: &str = "/gossip";
 
-/// The path of the observer socket.
+/// The path of a node's observer WebSocket.
 pub(crate) const OBSERVE_PATH: &str = "/observe";
 
-/// Text that is no address of a node; says what was wrong.
+/// An error from parsing a node address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidAddress {
     text: String,
@@ -28,9 +28,8 @@ impl fmt::Display for InvalidAddress {
 
 impl std::error::Error for InvalidAddress {}
 
-/// The gossip address that a person means: `host:port`, the URL of a node's
-/// dashboard (`http://host:port`), or the gossip address itself
-/// (`ws://host:port/gossip`).
+/// Parses `host:port`, a dashboard URL (`http://host:port`) or a gossip URL (`ws://host:port/gossip`) into a
+/// gossip address.
 ///
 /// ```
 /// let address = rumormill_node::join_address("http://127.0.0.1:7700/")?;
@@ -39,8 +38,8 @@ impl std::error::Error for InvalidAddress {}
 /// ```
 ///
 /// # Errors
-/// When the text has another scheme, no host, or is no URL at all: no node could
-/// ever dial it. Whether TLS is spoken follows from the nodes' keys.
+/// Fails if `text` is not a URL, has an unsupported scheme or an invalid port, or has no host that peers
+/// could dial. `https` and `wss` are rejected because the cluster key, not the scheme, enables TLS.
 pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
     let invalid = |why: &str| InvalidAddress { text: text.to_owned(), why: why.to_owned() };
     let trimmed = text.trim();
@@ -62,12 +61,12 @@ pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
     if authority.as_str().contains('@') {
         return Err(invalid("it holds a user name"));
     }
-    // Whose zone only one machine knows (RFC 4007, section 6).
+    // A zone index is meaningful only on one machine (RFC 4007, section 6).
     let number = authority.host().trim_matches(['[', ']']).split('%').next().and_then(|ip| ip.parse().ok());
     if number.is_some_and(is_link_local) {
         return Err(invalid("a link-local address means something on its own machine only; use another one"));
     }
-    // The parser lets anything follow a host's colon.
+    // The URI parser does not validate the port.
     let is_bare = authority.port().is_none() && authority.as_str() == authority.host();
     if !is_bare && matches!(authority.port_u16(), None | Some(0)) {
         return Err(invalid("its port is not a number from 1 to 65535"));
@@ -79,25 +78,27 @@ pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
     Address::new(&format!("ws://{authority}{path}")).map_err(|error| invalid(&format!("it {error}")))
 }
 
-/// Does the address need a zone, such as `%eth0`?
+/// Returns `true` if the address needs a zone index such as `%eth0`.
 pub(crate) fn is_link_local(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
 }
 
-/// Does a host, as a URL has it, stand for this machine only?
+/// Returns `true` if the host part of a URL is a loopback address or `localhost`.
 pub(crate) fn is_loopback(host: &str) -> bool {
     let host = host.trim_matches(['[', ']']);
     host == "localhost" || host.parse().is_ok_and(|number: IpAddr| number.to_canonical().is_loopback())
 }
 
-/// The same address, to be dialled at one of the numbers that its name stands
-/// for. The name stays, because proxies go by it; a fragment is never sent.
+/// Pins `address` to one of the IP addresses that its host name resolves to.
+///
+/// The IP address is stored in the URL fragment, which is never sent. The host name is kept because proxies
+/// route by it.
 pub(crate) fn at(address: &Address, number: IpAddr) -> Option<Address> {
     let (url, _) = pinned(address.as_str());
     Address::new(&format!("{url}#{number}")).ok()
 }
 
-/// An address without the number, and the number.
+/// Splits an address into its URL and its pinned IP address, if any.
 pub(crate) fn pinned(address: &str) -> (&str, Option<IpAddr>) {
     match address.split_once('#') {
         Some((address, number)) => (address, number.parse().ok()),
@@ -105,7 +106,7 @@ pub(crate) fn pinned(address: &str) -> (&str, Option<IpAddr>) {
     }
 }
 
-/// An address in numbers, if it has them.
+/// Returns the socket address if `address` is pinned or its host is an IP literal.
 pub(crate) fn place(address: &Address) -> Option<SocketAddr> {
     let (url, number) = pinned(address.as_str());
     let uri: Uri = url.parse().ok()?;
@@ -113,21 +114,21 @@ pub(crate) fn place(address: &Address) -> Option<SocketAddr> {
     Some(SocketAddr::new(number, uri.port_u16().unwrap_or(80)))
 }
 
-/// Other machines would find themselves where this node says that it is.
+/// This node advertises a loopback address, which a seed on another machine cannot reach.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a node on another machine, {join}, cannot reach this one at {advertise}")]
 pub struct OutOfReach {
-    /// Where this node says that it is.
+    /// This node's advertised address.
     pub advertise: Address,
-    /// The node on another machine that it was to join.
+    /// The address of the remote seed.
     pub join: Address,
 }
 
-/// Can the nodes at these addresses reach this one where it says that it is?
+/// Checks that the nodes at `join` can reach the advertised address.
 pub(crate) fn check_reach(advertise: &Address, join: &[Address]) -> Result<(), OutOfReach> {
     let is_elsewhere = |address: &&Address| {
         let number = place(address).map(|place| place.ip());
-        // An address can be bound on the machine that has it only.
+        // Binding succeeds only for a local address.
         number.is_some_and(|number| !number.is_loopback() && UdpSocket::bind((number, 0)).is_err())
     };
     match join.iter().filter(|_| is_loopback(advertise.host())).find(is_elsewhere) {

@@ -1,8 +1,9 @@
-//! A node's clocks. One only ever grows, also while the machine sleeps: all that
-//! takes time goes by it, and it begins with the Unix time at the node's start.
-//! The other is the machine's, which people and programs set: what is stamped
-//! goes by that. Nothing else in this crate tells the engine the time. What the
-//! clocks of other nodes said is kept here as well, to show whose clock is wrong.
+//! The clocks of a node.
+//!
+//! The monotonic clock drives all timers. It starts at the Unix time of the node's start and advances during
+//! system suspend. The wall clock, which can be adjusted, provides the timestamps of writes. This module is
+//! the engine's only source of time. It also records the clock offsets of peers, which show whose clock is
+//! wrong.
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
@@ -12,10 +13,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// In the answer that opens a link: what the machine's clock says there, in microseconds of Unix time.
+/// The header of a link's handshake response that carries the server's wall clock, in microseconds since the
+/// Unix epoch.
 const CLOCK: HeaderName = HeaderName::from_static("rumormill-clock");
 
-/// The clocks of how many other nodes are remembered. A guess: enough for a median that a few wrong ones do not move.
+/// Number of peer clock offsets to keep. It is enough for a median that tolerates a few wrong clocks.
 const PEERS_MAX: usize = 15;
 
 #[derive(Debug, Clone, Copy)]
@@ -29,12 +31,12 @@ impl Clock {
         Self { unix_us: unix().as_micros(), started: since_boot() }
     }
 
-    /// The engine's time.
+    /// Returns the monotonic time that the engine uses.
     pub(crate) fn now(&self) -> Instant {
         Instant::from_micros(self.unix_us.saturating_add(micros(self.uptime())))
     }
 
-    /// Milliseconds of Unix time at the start: the life of a node that starts with this clock.
+    /// Returns the start time in milliseconds since the Unix epoch. A node uses it as its generation.
     pub(crate) fn start_ms(&self) -> u64 {
         self.unix_us / 1_000
     }
@@ -43,15 +45,16 @@ impl Clock {
         since_boot().saturating_sub(self.started)
     }
 
-    /// How far another machine's clock is ahead of this one, in microseconds. It was read between `asked` and now, so half of
-    /// that may be wrong. None if the answer does not say.
+    /// Estimates how far a peer's clock is ahead of this one, in microseconds. The peer read its clock
+    /// between `asked` and now, so the error is at most half of that interval. Returns `None` if the response
+    /// has no valid clock header.
     pub(crate) fn compare(&self, answer: &HeaderMap, asked: Instant) -> Option<i64> {
         let told: i64 = answer.get(CLOCK)?.to_str().ok()?.parse().ok()?;
         let (asked, now) = (asked.as_micros(), self.now().as_micros());
         Some(told.saturating_sub(asked.midpoint(now).cast_signed()))
     }
 
-    /// The runtime's name for a moment of the engine's.
+    /// Converts an engine instant to a tokio instant.
     pub(crate) fn runtime_instant(&self, at: Instant) -> tokio::time::Instant {
         tokio::time::Instant::now() + Duration::from_micros(at.since(self.now()).as_micros())
     }
@@ -59,45 +62,45 @@ impl Clock {
 
 pub(crate) use system::since_boot;
 
-/// How late what is over may end after the machine has slept. A guess.
+/// Maximum delay of an expired timer after the machine resumes from suspend.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
 
-/// Comes back at this time since the machine was started. The runtime's own clock stands still while the machine sleeps.
+/// Sleeps until `end`, measured from boot. It wakes periodically because tokio's clock stops during suspend.
 pub(crate) async fn sleep_until(end: Duration) {
     while since_boot() < end {
         tokio::time::sleep(end.saturating_sub(since_boot()).min(LOOK_EVERY)).await;
     }
 }
 
-/// What the machine's clock says.
+/// Returns the wall-clock time.
 pub(crate) fn unix() -> Instant {
     unix_at(SystemTime::now())
 }
 
-/// A moment of the machine's clock, as Unix time.
+/// Converts a system time to Unix time.
 pub(crate) fn unix_at(at: SystemTime) -> Instant {
     Instant::from_micros(micros(at.duration_since(UNIX_EPOCH).unwrap_or_default()))
 }
 
-/// Tells whoever opens a link what the machine's clock says.
+/// Adds the wall-clock time to the headers of a link's handshake response.
 pub(crate) fn tell(answer: &mut HeaderMap) {
     answer.insert(CLOCK, HeaderValue::from(unix().as_micros()));
 }
 
-/// How far the clocks of other nodes were ahead of this node's [`Clock`] when a link to them was last made, in microseconds.
+/// How far each peer's clock was ahead of this node's [`Clock`] when it was last dialled, in microseconds.
 #[derive(Debug, Default)]
 pub(crate) struct PeerClocks(VecDeque<(SocketAddr, i64)>);
 
 impl PeerClocks {
-    /// Takes note of the clock at an address.
+    /// Records the clock offset of the peer at `address`.
     pub(crate) fn note(&mut self, address: SocketAddr, ahead_us: i64) {
         self.0.retain(|(known, _)| *known != address);
         self.0.truncate(PEERS_MAX - 1);
         self.0.push_front((address, ahead_us));
     }
 
-    /// What most of them agree on; where two stand in the middle, that which is nearer to this node's own clock: of two
-    /// others one may be wrong. None if none was read.
+    /// Returns the median offset, or `None` if there are no samples. For an even count, it returns the middle
+    /// value that is closer to zero, because one of two peers may be wrong.
     pub(crate) fn median(&self) -> Option<i64> {
         let mut ahead: Vec<i64> = self.0.iter().map(|(_, ahead_us)| *ahead_us).collect();
         ahead.sort_unstable();
@@ -115,7 +118,7 @@ mod system {
     use rustix::time::{ClockId, clock_gettime};
     use std::time::Duration;
 
-    /// Time since the machine was started, asleep or awake.
+    /// Returns the time since boot, including time in suspend.
     pub(crate) fn since_boot() -> Duration {
         let read = clock_gettime(ClockId::Boottime);
         Duration::new(read.tv_sec.unsigned_abs(), u32::try_from(read.tv_nsec).unwrap_or_default())
@@ -129,24 +132,25 @@ mod system {
 
     static BEGINNING: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-    /// Time since this program first asked; some systems do not count while they sleep.
+    /// Returns the time since the first call. On some systems this excludes time in suspend.
     pub(crate) fn since_boot() -> Duration {
         BEGINNING.elapsed()
     }
 }
 
-/// As whom a node writes: another number than that of its life, since two lives can begin in the same millisecond.
+/// Returns the node's initial writer number: its start time with random low bits. The start time alone is not
+/// unique, because two generations can start in the same millisecond.
 pub(crate) fn first_writer(clock: &Clock) -> Generation {
     let drawn = RandomState::new().hash_one(clock.start_ms()) & ((1 << DRAWN_BITS) - 1);
     Generation((clock.start_ms() << DRAWN_BITS) | drawn)
 }
 
-/// Does a node write under this number in the life that began then?
+/// Returns `true` if the writer number belongs to the generation `life`.
 pub(crate) fn is_of_life(writer: Generation, life: Generation) -> bool {
     writer.0 >> DRAWN_BITS == life.0
 }
 
-/// How much of a writer's number is drawn; the rest is the moment of the start.
+/// Number of random bits in a writer number. The remaining bits are the start time.
 const DRAWN_BITS: u32 = 15;
 
 #[cfg(test)]
@@ -165,7 +169,7 @@ mod tests {
         join.iter().fold(builder, |builder, url| builder.join(url)).start().await.expect("it starts")
     }
 
-    /// Somebody sets the clock of a node's machine.
+    /// Simulates a forward step of the node's wall clock.
     async fn set_ahead(node: &NodeHandle) {
         let ahead = || unix_at(SystemTime::now() + HOURS);
         node.call(move |driver| driver.machine_clock = ahead).await.expect("it runs");

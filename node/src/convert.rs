@@ -1,5 +1,4 @@
-//! What an engine holds, in the words of the API. Pure: nothing here changes
-//! anything or waits for anything.
+//! Pure conversions from engine state to API types.
 
 use rumormill_api::exact::{self, Json};
 use rumormill_api::{EntryView, Gone, MemberView, ReportView, ServiceView};
@@ -11,7 +10,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The version of this program, as the API and the metrics say it.
+/// The crate version, as reported by the API and the metrics.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 pub(crate) fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
@@ -65,15 +64,16 @@ fn report(engine: &Engine<Store>, at: Instant, said: &Report) -> ReportView {
     }
 }
 
-/// The entries whose key starts with `prefix`, by key, beginning after a key, and where to go on if there
-/// are more than `limit`. The entries of one key are never torn apart.
+/// Returns one page of the entries whose key starts with `prefix` and sorts after `after`, in key order. If
+/// more than `limit` entries match, it also returns the cursor for the next page. The entries of one key are
+/// never split across pages.
 pub(crate) fn page(
     engine: &Engine<Store>,
     prefix: &str,
     after: Option<&str>,
     limit: usize,
 ) -> (Vec<Entry>, Option<String>) {
-    // Whatever starts with the prefix stands together, so a page costs what is on it, not what stands before or behind.
+    // Keys with a common prefix are contiguous, so the cost depends only on the size of the page.
     let entries = engine.state().iter_from(after.map_or(prefix, |after| after.max(prefix)));
     let entries = entries.take_while(|entry| entry.key.as_str().starts_with(prefix));
     let (mut page, mut last) = (Vec::new(), None);
@@ -87,22 +87,23 @@ pub(crate) fn page(
     (page, None)
 }
 
-/// What stands under a key; where two nodes gave it two kinds at once, the register.
+/// Returns the entry for a key. If concurrent writes gave the key several kinds, the register takes
+/// precedence.
 pub(crate) fn entry(engine: &Engine<Store>, key: &Key) -> Option<Entry> {
     engine.state().get(key).next().map(|reading| view(key, &reading))
 }
 
-/// All that stands under a key, by kind.
+/// Returns all entries for a key, ordered by kind.
 pub(crate) fn entries_of(engine: &Engine<Store>, key: &Key) -> Vec<Entry> {
     engine.state().get(key).map(|reading| view(key, &reading)).collect()
 }
 
-/// The entry of one kind under a key.
+/// Returns the entry of the given kind for a key.
 pub(crate) fn entry_of(engine: &Engine<Store>, key: &Key, kind: Kind) -> Option<Entry> {
     engine.state().get(key).find(|reading| reading.kind() == kind).map(|reading| view(key, &reading))
 }
 
-/// How these read now, and which of them are gone.
+/// Returns the current entries for `keys`, and the list of those that no longer exist.
 pub(crate) fn changed(
     engine: &Engine<Store>,
     keys: impl Iterator<Item = (Key, Kind)>,
@@ -117,10 +118,10 @@ pub(crate) fn changed(
     (entries, gone)
 }
 
-/// An entry as it is told over HTTP: with every digit of its numbers.
+/// An entry as the HTTP API sends it, with numbers at full precision.
 pub(crate) type Entry = exact::EntryView;
 
-/// The same for programs, which count with numbers as the machine has them.
+/// Converts an entry to the library's type, whose numbers are limited to machine precision.
 pub(crate) fn plain(entry: Entry) -> EntryView {
     let Entry { key, kind, value, author, stamp_us, expires_us, version } = entry;
     let value = serde_json::from_str(value.0.get()).unwrap_or_default();
@@ -152,7 +153,7 @@ fn view(key: &Key, reading: &Reading<'_>) -> Entry {
         expires_us: None,
         version: String::new(),
     };
-    // Each node counts by its own clock when the entry ends, so that is no part of its version.
+    // The expiry time depends on each node's clock, so it is excluded from the version.
     view.version = version(&view);
     view.expires_us = expires_us;
     view
@@ -162,13 +163,13 @@ fn raw(value: &impl Serialize) -> Box<RawValue> {
     to_raw_value(value).expect("values encode")
 }
 
-/// A name for what is read: the same wherever the same is read.
+/// Returns a hash of the entry, which is equal on all nodes that read the same entry.
 fn version(view: &Entry) -> String {
     let text = serde_json::to_vec(view).expect("an entry always encodes");
     hash(xxh3_64(&text))
 }
 
-/// A hash as the API writes it.
+/// Formats a hash for the API.
 pub(crate) fn hash(hash: u64) -> String {
     format!("{hash:016x}")
 }

@@ -1,8 +1,9 @@
-//! From names to nodes: a join address may be a name that stands for many
-//! nodes (a headless service, a round-robin record), and for this one among
-//! them. Names are looked up for as long as the node runs, because what they
-//! stand for changes, and a young name may stand for too few: whoever started
-//! then would stay apart for ever. Whom to join is the engine's business.
+//! DNS-based discovery of seed nodes.
+//!
+//! The host name in a join address may resolve to many nodes, including this one (a headless service or a
+//! round-robin record). Names are resolved periodically for the lifetime of the node. Their records change,
+//! and a new name may be incomplete at first, which would otherwise leave early nodes isolated permanently.
+//! The engine decides which of the seeds to join.
 
 use crate::address::{at, place};
 use crate::driver::{Caller, Listener};
@@ -17,19 +18,17 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::debug;
 
-/// How often a node that is alone looks names up again. A guess: records of
-/// services live for 5 to 30 s.
+/// Resolution interval while the node has no active peers. Service records typically have a TTL of 5 to 30 s.
 const LOOK_UP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// And how often one that has company does, as a multiple of that.
+/// Resolution interval while the node has active peers, as a multiple of [`LOOK_UP_INTERVAL`].
 const LOOK_UP_RARELY: u32 = 4;
 
-/// Most nodes that one name may stand for; of more, these many come first by
-/// number, for every node the same. A guess: more than enough to meet somebody,
-/// who then tells of the rest.
+/// Maximum number of addresses used per name. The lowest are kept, so that all nodes choose the same ones.
+/// One reachable seed is enough to learn the other members.
 const NUMBERS_MAX: usize = 256;
 
-/// An address that names a host by name, and the port on it.
+/// A join address whose host is a name, and its port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Name {
     address: Address,
@@ -37,7 +36,7 @@ pub(crate) struct Name {
     port: u16,
 }
 
-/// The address as a name to look up; none if it is a number already.
+/// Returns the name to resolve, or `None` if the host is an IP literal.
 pub(crate) fn name(address: &Address) -> Option<Name> {
     let uri: Uri = address.as_str().parse().ok()?;
     let host = address.host().to_owned();
@@ -48,10 +47,10 @@ pub(crate) fn name(address: &Address) -> Option<Name> {
     Some(Name { address: address.clone(), host, port })
 }
 
-/// Finds out all that a name stands for, or why that cannot be found out. A value, so that a test can say it.
+/// Resolves a name to all of its addresses. It is a function pointer so that tests can replace it.
 pub(crate) type LookUp = fn(Name) -> BoxFuture<'static, Result<Vec<Address>, String>>;
 
-/// What the system says.
+/// Resolves a name with the system resolver.
 pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, String>> {
     Box::pin(async move {
         let found = resolver::look_up(&name.host, name.port).await;
@@ -59,7 +58,8 @@ pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, Str
     })
 }
 
-/// All that a name stands for now; nothing if that cannot be found out, because it will be tried again.
+/// Resolves a name. On failure it logs a warning and returns no addresses, because the lookup is retried
+/// later.
 async fn look_up_now(name: &Name, look_up: LookUp) -> Vec<Address> {
     look_up(name.clone()).await.unwrap_or_else(|error| {
         let host = &name.host;
@@ -73,15 +73,15 @@ fn numbers(name: &Name, found: impl Iterator<Item = SocketAddr>) -> Vec<Address>
     numbers.into_iter().take(NUMBERS_MAX).filter_map(|number| at(&name.address, number)).collect()
 }
 
-/// A name to join through, and those of its addresses that the engine was told.
+/// A seed name and those of its addresses that have been passed to the engine.
 #[derive(Debug)]
 pub(crate) struct Sought {
     name: Name,
     joined: Vec<Address>,
 }
 
-/// The addresses to begin with: each name's numbers, or the name itself where
-/// it stands for nothing yet. And the names, to be sought from then on.
+/// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to [`follow`]. A
+/// name that does not resolve yet is used as a seed itself.
 pub(crate) async fn begin(join: Vec<Address>, look_up: LookUp) -> (Vec<Address>, Vec<Sought>) {
     let looked_up = join.into_iter().map(|address| async move {
         let Some(name) = name(&address) else { return (vec![address], None) };
@@ -94,8 +94,8 @@ pub(crate) async fn begin(join: Vec<Address>, look_up: LookUp) -> (Vec<Address>,
     (addresses.concat(), names.into_iter().flatten().collect())
 }
 
-/// Looks names up again and again until the node stops. It then joins through
-/// what they stand for now, and no longer through what they stood for.
+/// Resolves the names periodically until the node stops. New addresses are added as seeds, and addresses that
+/// have disappeared are removed.
 pub(crate) async fn follow<L: Listener<Store>>(
     mut names: Vec<Sought>,
     look_up: LookUp,
@@ -146,7 +146,7 @@ fn is_alone(engine: &Engine<Store>) -> bool {
     !others.any(|member| member.status.is_active())
 }
 
-/// Where members are, as far as that is known in numbers.
+/// Returns the socket addresses of the active members that have one.
 fn places(engine: &Engine<Store>) -> BTreeSet<SocketAddr> {
     let active = engine.members().iter().filter(|member| member.status.is_active());
     active.filter_map(|member| place(member.address.as_ref()?)).collect()
@@ -159,7 +159,7 @@ mod tests {
     use crate::{Node, NodeHandle};
     use std::sync::Mutex;
 
-    /// What the name stands for in the test below.
+    /// The addresses that the test resolver returns.
     static STANDS_FOR: Mutex<Vec<Address>> = Mutex::new(Vec::new());
 
     fn stands_for(nodes: &[&NodeHandle]) {
@@ -180,7 +180,7 @@ mod tests {
         }
     }
 
-    /// prometheus/alertmanager #1449, #1661.
+    /// Regression test for the problem in prometheus/alertmanager #1449 and #1661.
     #[tokio::test]
     async fn nodes_that_started_while_a_name_stood_for_too_few_find_the_others_later() {
         let b1 = start("b1").await;

@@ -1,5 +1,5 @@
-//! Replacing a file atomically: the new text goes to a temporary file in the same folder, which is then renamed. Readers
-//! see the old file or the new one, also after a crash.
+//! Atomic file replacement. The new content is written to a temporary file in the same directory, which is
+//! then renamed. Readers see either the old or the new file, even after a crash.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -10,22 +10,23 @@ pub const PRIVATE: u32 = 0o600;
 
 /// A temporary file. It is removed when dropped.
 #[derive(Debug)]
+#[doc(alias("temporary file", "atomic write"))]
 pub struct Draft {
     path: PathBuf,
 }
 
 impl Draft {
-    /// Writes `text` to `path`, which no other process may be using. The file gets the owner and mode of `original`.
-    /// Where there is no such file, it gets `mode`, less the umask.
+    /// Writes `text` to `path`, which no other process may be using. The file gets the owner and mode of
+    /// `original`. If there is no original file, it gets `mode`, masked by the umask.
     ///
     /// # Errors
-    /// When the file cannot be written, or cannot be given to that owner. Nothing is left behind.
+    /// Fails if the file cannot be written or its owner cannot be set. The temporary file is then removed.
     pub fn write(path: PathBuf, text: &str, original: Option<&Path>, mode: u32) -> io::Result<Self> {
         let original = match original.map(fs::metadata).transpose() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             original => original?,
         };
-        // A process that was killed may have left one.
+        // A killed process may have left a stale file.
         let _ = fs::remove_file(&path);
         let mut file = create(&path, if original.is_some() { PRIVATE } else { mode })?;
         let draft = Self { path };
@@ -39,18 +40,18 @@ impl Draft {
         Ok(draft)
     }
 
-    /// Where the text can be read.
+    /// Returns the path of the temporary file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Puts it in the place of a file in the same folder.
+    /// Renames the temporary file to `target`, which must be in the same directory.
     ///
     /// # Errors
-    /// When the system refuses. The old file stays.
+    /// Fails if the rename fails. The old file is then unchanged.
     pub fn replace(self, target: &Path) -> io::Result<()> {
         fs::rename(&self.path, target)?;
-        // Not every system can sync a folder. There a power cut may bring the old file back.
+        // Some systems cannot sync a directory. On those, a power failure may restore the old file.
         let _ = File::open(target.with_file_name(".")).and_then(|folder| folder.sync_all());
         Ok(())
     }
@@ -58,7 +59,7 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        // It is gone already if it was renamed.
+        // The file no longer exists if it was renamed.
         let _ = fs::remove_file(&self.path);
     }
 }
@@ -71,7 +72,7 @@ fn create(path: &Path, mode: u32) -> io::Result<File> {
     options.write(true).create_new(true).open(path)
 }
 
-/// Whoever could read the old file can read the new one: often a program does so by its group.
+/// Copies the owner and group, so that programs that could read the old file can read the new one.
 #[cfg(unix)]
 fn copy_owner(old: &fs::Metadata, new: &File) -> io::Result<()> {
     use std::os::unix::fs::{MetadataExt, fchown};

@@ -1,17 +1,17 @@
-//! Faults of the network, switched on by tests: cuts between nodes of one
-//! process. Support for tests; a node that is not given a [`Faults`] has none.
-//! It decides only whether two nodes may talk, never what they say.
+//! Fault injection for tests: network partitions between nodes in one process.
+//!
+//! A node is affected only if its builder was given a [`Faults`]. Faults block links entirely and never alter
+//! messages.
 
 use rumormill_core::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
-/// A network that several nodes of one process share, and that can be cut.
+/// A partitionable network that several nodes in one process share.
 ///
-/// Give the same one to every builder ([`crate::NodeBuilder::faults`]). A cut
-/// between two nodes breaks the links that they have and refuses new ones,
-/// until [`Faults::heal`].
+/// Pass the same value to every builder ([`crate::NodeBuilder::faults`]). A partition between two nodes
+/// closes their links and blocks new ones until [`Faults::heal`] is called.
 #[derive(Debug, Clone)]
 pub struct Faults {
     shared: Arc<Shared>,
@@ -19,9 +19,9 @@ pub struct Faults {
 
 #[derive(Debug)]
 struct Shared {
-    /// Who listens where.
+    /// Node names by listen address.
     names: Mutex<BTreeMap<String, NodeId>>,
-    /// Pairs that may not talk, the lesser name first.
+    /// Pairs of partitioned nodes, with the smaller name first.
     cuts: watch::Sender<BTreeSet<(NodeId, NodeId)>>,
 }
 
@@ -32,14 +32,15 @@ impl Default for Faults {
 }
 
 impl Faults {
-    /// A network without faults.
+    /// Creates a network without partitions.
     pub fn new() -> Self {
         let shared = Shared { names: Mutex::default(), cuts: watch::Sender::new(BTreeSet::new()) };
         Self { shared: Arc::new(shared) }
     }
 
-    /// Cuts every node of one side from every node of the other. Names that no
-    /// node has are fine: the cut holds for a node that takes the name later.
+    /// Partitions every node in `one_side` from every node in `other_side`. The partition also applies to
+    /// nodes that start later with one of these names.
+    #[doc(alias = "partition")]
     pub fn cut(&self, one_side: &[NodeId], other_side: &[NodeId]) {
         self.shared.cuts.send_modify(|cuts| {
             for one in one_side {
@@ -48,7 +49,7 @@ impl Faults {
         });
     }
 
-    /// Ends all cuts.
+    /// Removes all partitions.
     pub fn heal(&self) {
         self.shared.cuts.send_modify(BTreeSet::clear);
     }
@@ -57,7 +58,7 @@ impl Faults {
         self.names().insert(address.to_owned(), name.clone());
     }
 
-    /// The connection between a node and an address, as far as it is known who is there.
+    /// Returns the path between `from` and the node at `address`, or `None` if no node is registered there.
     pub(crate) fn wire(&self, from: &NodeId, address: &str) -> Option<Wire> {
         let to = self.names().get(address).cloned()?;
         Some(Wire { pair: pair(from, &to), cuts: self.shared.cuts.subscribe() })
@@ -68,7 +69,7 @@ impl Faults {
     }
 }
 
-/// The connection between two nodes.
+/// The network path between two nodes.
 #[derive(Debug)]
 pub(crate) struct Wire {
     pair: (NodeId, NodeId),
@@ -80,7 +81,7 @@ impl Wire {
         self.cuts.borrow().contains(&self.pair)
     }
 
-    /// Comes back when the connection is cut; never, if it never is.
+    /// Resolves when the two nodes are partitioned.
     pub(crate) async fn cut(&mut self) {
         let Self { pair, cuts } = self;
         if cuts.wait_for(|cuts| cuts.contains(pair)).await.is_err() {

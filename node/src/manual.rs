@@ -1,6 +1,7 @@
-//! The simplest gossip there is: a few nodes that share one string
-//! and send only when they are told to, over real sockets. It shows that the
-//! driver carries any state; it has no API, no dashboard and no rounds.
+//! A minimal gossip cluster for demonstrations. A few nodes share one string over real sockets, and gossip
+//! only on request.
+//!
+//! It shows that the driver works with any state type. It has no HTTP API, dashboard or periodic rounds.
 
 use crate::address::GOSSIP_PATH;
 use crate::builder::StartError;
@@ -21,16 +22,16 @@ use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 
-/// The cluster's name.
+/// The cluster name.
 const CLUSTER: &str = "manual";
 
-/// Events that wait to be read by whoever sends. One exchange has about ten.
+/// Capacity of the event queue. One exchange produces about ten events.
 const HEARD_MAX: usize = 1_024;
 
-/// How long one exchange may take.
+/// Time limit for one exchange.
 pub const EXCHANGE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
-/// A fixed set of nodes with one string each.
+/// A fixed set of nodes, each with a replica of one string.
 #[derive(Debug)]
 pub struct ManualCluster {
     nodes: Vec<ManualNode>,
@@ -45,29 +46,30 @@ struct ManualNode {
     serving: Arc<Semaphore>,
 }
 
-/// Something that a node of the cluster did.
+/// An event from one node of the cluster.
 #[derive(Debug, Clone)]
+#[doc(alias = "NodeEvent")]
 pub struct Heard {
-    /// Which node.
+    /// The node that emitted the event.
     pub node: NodeId,
-    /// What it did.
+    /// The engine event.
     pub event: Event,
-    /// Its string then.
+    /// The node's string at the time of the event.
     pub value: String,
 }
 
-/// What came of a send.
+/// The outcome of [`ManualCluster::send`].
 #[derive(Debug, Clone)]
 pub struct Exchange {
-    /// To whom it went.
+    /// The peer that the node chose.
     pub peer: NodeId,
-    /// What the two nodes did, in order.
+    /// The events of both nodes, in order.
     pub steps: Vec<Heard>,
-    /// Did it end within [`EXCHANGE_TIMEOUT`]?
+    /// Whether the exchange finished within [`EXCHANGE_TIMEOUT`].
     pub complete: bool,
 }
 
-/// Passes on what a node does.
+/// Forwards a node's events to the cluster's queue.
 #[derive(Debug)]
 struct Ear {
     node: NodeId,
@@ -77,17 +79,17 @@ struct Ear {
 impl Listener<Text> for Ear {
     fn on_event(&mut self, event: Event, engine: &Engine<Text>, _now: Instant) {
         let heard = Heard { node: self.node.clone(), event, value: engine.state().value().to_owned() };
-        // Between two sends nobody reads, and nothing happens that anyone waits for.
+        // The queue is read only during an exchange, so events between exchanges may be dropped.
         let _ = self.heard.try_send(heard);
     }
 }
 
 impl ManualCluster {
-    /// Starts one node per name and address. They know each other from the
-    /// start and share the empty string.
+    /// Starts one node for each name and address. The nodes start with a complete member list and the empty
+    /// string.
     ///
     /// # Errors
-    /// When nobody can listen at one of the addresses, or other machines would reach it; then none runs.
+    /// Fails if an address cannot be bound or is not a loopback address. No node is started in that case.
     pub async fn start(places: &[(NodeId, SocketAddr)]) -> Result<Self, StartError> {
         let clock = Clock::start();
         let generation = Generation(clock.start_ms());
@@ -138,15 +140,15 @@ impl ManualCluster {
         Ok(Self { nodes, heard })
     }
 
-    /// The nodes with where they listen, in order.
+    /// Returns the nodes' names and listen addresses, in order.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = (&NodeId, SocketAddr)> {
         self.nodes.iter().map(|node| (&node.id, node.local))
     }
 
-    /// Every node's string, in order.
+    /// Returns each node's string, in order.
     ///
     /// # Errors
-    /// When a node has stopped.
+    /// Fails if a node has stopped.
     pub async fn values(&self) -> Result<Vec<String>, Stopped> {
         let mut values = Vec::new();
         for node in &self.nodes {
@@ -155,10 +157,10 @@ impl ManualCluster {
         Ok(values)
     }
 
-    /// Sets the string at one node. Nothing is sent.
+    /// Sets the string on the node at index `at`, without sending anything.
     ///
     /// # Errors
-    /// When the node has stopped. The inner error: the text is too long; then nothing changed.
+    /// Fails if the node has stopped. The inner error means that the string is too long and was not set.
     pub async fn set(&self, at: usize, text: &str) -> Result<Result<(), TextTooLong>, Stopped> {
         let text = text.to_owned();
         self.nodes[at]
@@ -169,11 +171,11 @@ impl ManualCluster {
             .await
     }
 
-    /// Makes one node send to one random other, and follows the exchange to
-    /// its end. None in a cluster of one.
+    /// Makes the node at index `at` gossip with a random peer, and waits for the exchange to finish. Returns
+    /// `None` in a single-node cluster.
     ///
     /// # Errors
-    /// When a node has stopped.
+    /// Fails if a node has stopped.
     pub async fn send(&mut self, at: usize) -> Result<Option<Exchange>, Stopped> {
         while self.heard.try_recv().is_ok() {}
         let sender = &self.nodes[at];
@@ -194,14 +196,14 @@ impl ManualCluster {
         Ok(Some(Exchange { peer, steps, complete }))
     }
 
-    /// Stops all nodes; their ports are free afterwards.
+    /// Stops all nodes and waits until their ports are released.
     pub async fn shutdown(&self) {
         for node in &self.nodes {
             node.caller.stop();
         }
         for node in &self.nodes {
             node.caller.ended().await;
-            // An error is what is waited for: the server has closed it.
+            // The server closes the semaphore when it exits, so the error is the expected result.
             let _ = node.serving.acquire().await;
         }
     }
@@ -216,8 +218,7 @@ impl ManualNode {
     }
 }
 
-/// Collects what the two nodes do until the exchange is over: the peer has
-/// nothing to learn, or has learned it. False if the link broke.
+/// Collects the events of both nodes until the receiver is up to date. Returns `false` if the link failed.
 async fn follow(
     heard: &mut mpsc::Receiver<Heard>,
     sender: &ManualNode,
@@ -237,7 +238,8 @@ async fn follow(
             Event::Received { from, kind, .. } if node == sender.id && from == receiver.id => match kind {
                 MessageKind::InSync => true,
                 MessageKind::Digest => {
-                    // A node answers before it does anything else, so after this call it has answered.
+                    // The driver handles the digest before the next call, so any response has been sent once
+                    // this call returns.
                     sender.call(|_| ()).await?;
                     early.extend(drained(heard));
                     !early
@@ -265,7 +267,7 @@ fn drained(heard: &mut mpsc::Receiver<Heard>) -> impl Iterator<Item = Heard> {
     std::iter::from_fn(|| heard.try_recv().ok())
 }
 
-/// Nothing happens by itself: the first round comes after an hour.
+/// Returns settings that disable automatic gossip in practice, by delaying rounds and probes for an hour.
 fn by_hand() -> Tuning {
     Tuning {
         strategy: Strategy::Random,

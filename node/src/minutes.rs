@@ -1,5 +1,5 @@
-//! What a node did in each minute of the last day, for whoever asks in the morning what happened in the night. It only keeps
-//! counts, and a bounded number of them.
+//! Per-minute statistics for the last 24 hours, for diagnosing past incidents. The history is bounded and
+//! contains only counts.
 
 use rumormill_api::MinuteView;
 use rumormill_core::{CloseCode, Duration, Engine, Instant, State as _, Store};
@@ -7,19 +7,19 @@ use std::collections::VecDeque;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// How many are kept: a day.
+/// Number of minutes to keep (one day).
 const KEPT_MAX: usize = 24 * 60;
 
-/// The minutes of one node.
+/// The per-minute history of one node.
 #[derive(Debug)]
 pub(crate) struct Minutes {
     ends_at: Instant,
-    /// The counts at the end of the last one.
+    /// The counters at the end of the previous minute.
     before: Counts,
     kept: VecDeque<MinuteView>,
 }
 
-/// Counts that only grow.
+/// Cumulative counters.
 #[derive(Debug, Clone, Copy)]
 struct Counts {
     writes: u64,
@@ -51,12 +51,13 @@ impl Minutes {
         Self { ends_at: now + MINUTE, before: Counts::of(engine), kept: VecDeque::new() }
     }
 
-    /// When the present one ends.
+    /// Returns the end of the current minute.
     pub(crate) fn deadline(&self) -> Instant {
         self.ends_at
     }
 
-    /// Notes the present one if it is over. One in which the machine slept is longer.
+    /// Records the current minute if it has ended. An interval that includes a system suspend is longer than
+    /// a minute.
     pub(crate) fn tick(&mut self, engine: &Engine<Store>, now: Instant) {
         if now < self.ends_at {
             return;
@@ -80,7 +81,7 @@ impl Minutes {
         (self.before, self.ends_at) = (counts, now + MINUTE);
     }
 
-    /// All that are kept, oldest first.
+    /// Returns the history, oldest first.
     pub(crate) fn all(&self) -> Vec<MinuteView> {
         self.kept.iter().copied().collect()
     }

@@ -1,5 +1,8 @@
-//! What names of hosts stand for. Where one of two name servers is dead, the C library asks it first all the same, and each
-//! look-up takes five seconds. So a look-up may take longer than that, and what a name stood for last does until it is done.
+//! Host name resolution with a fallback cache.
+//!
+//! If the first of two name servers is down, the C library still queries it first, and every lookup takes
+//! five seconds. The timeout is therefore longer than that, and the previous result is used while a slow
+//! lookup is in progress.
 
 use std::collections::HashMap;
 use std::io;
@@ -9,19 +12,20 @@ use std::time::Duration;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-/// How long a look-up may take. Three dead name servers take the C library fifteen seconds.
+/// Time limit for a lookup. With three unresponsive name servers, the C library takes 15 s.
 const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(16);
 
-/// How long one waits for it where the name was looked up before. A guess: resolvers answer in milliseconds.
+/// How long to wait for a lookup before using a cached result. A healthy resolver responds within
+/// milliseconds.
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// Most names that are remembered; beyond it all begin anew. A guess: some for each member.
+/// Maximum number of cached names, which allows several per member. A full cache is cleared.
 const NAMES_MAX: usize = 32_768;
 
-/// What names stood for when they were last looked up.
+/// The most recent result for each name.
 static KNOWN: LazyLock<Mutex<HashMap<String, Vec<IpAddr>>>> = LazyLock::new(Mutex::default);
 
-/// All that a name stands for.
+/// Resolves `host` to all of its addresses.
 pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let of = |numbers: Vec<IpAddr>| numbers.into_iter().map(|number| (number, port).into()).collect();
     if let Ok(number) = host.trim_matches(['[', ']']).parse::<IpAddr>() {
@@ -29,7 +33,7 @@ pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>
     }
     let name = host.to_owned();
     let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    // It goes on where nobody waits for it any more, for the next time.
+    // The lookup is spawned so that it still updates the cache after the caller stops waiting.
     let looking = tokio::spawn(async move {
         let found: Vec<IpAddr> = lookup_host((name.as_str(), port)).await?.map(|found| found.ip()).collect();
         let mut known = known();
@@ -48,7 +52,7 @@ pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>
     }
 }
 
-/// Connects to the first of these that answers.
+/// Resolves `host` and connects to the first address that accepts.
 pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     TcpStream::connect(&look_up(host, port).await?[..]).await
 }

@@ -1,15 +1,14 @@
-//! How many files the process may have open: each link is one, and systems
-//! allow a program few unless it asks. It asks; it decides nothing else.
+//! Reads and raises the limit on open files. Each link uses a file descriptor, and default limits are low.
 
-/// Raises the limit on open files as far as the system lets this process do
-/// that by itself (the "hard" limit of `ulimit -Hn`), and returns what holds
-/// then; none where there is no limit, or nobody can tell. Programs with many
-/// nodes call it once, before they start them; `rumormill` does.
+/// Raises the soft limit on open files to the hard limit (`ulimit -Hn`).
+///
+/// Returns the resulting limit, or `None` if it is unlimited or unknown. A program that runs many nodes
+/// should call this once before it starts them, as the `rumormill` binary does.
 pub fn raise_limit() -> Option<u64> {
     system::raise_limit()
 }
 
-/// How many files this process may have open; none where there is no limit, or nobody can tell.
+/// Returns the limit on open files, or `None` if it is unlimited or unknown.
 pub(crate) fn limit() -> Option<u64> {
     system::limit()
 }
@@ -24,7 +23,7 @@ mod system {
 
     pub(super) fn raise_limit() -> Option<u64> {
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-        // Where that is refused, fewer files must do: the node waits with further connections then.
+        // On failure the old limit remains, and the node delays new connections when it is reached.
         match setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
             Ok(()) => maximum,
             Err(_) => current,

@@ -1,17 +1,18 @@
-//! Tags and services through the handle: what this node says of itself, and what
-//! the cluster knows of all of them. (Riak Core's node watcher.) What a service's
-//! health means for who is asked is the caller's business.
+//! The service discovery methods of [`NodeHandle`], modelled on Riak Core's node watcher.
+//!
+//! A node publishes its own tags and services, and can list those of the whole cluster. The caller decides
+//! how health affects its choice of a service instance.
 
 use crate::convert;
 use crate::handle::{NodeHandle, Stopped};
 use rumormill_api::ServiceView;
 use rumormill_core::{InvalidMetadata, Service, Tags};
 
-/// Why a service was not published. Nothing changed.
+/// An error from publishing a service or tags. Nothing was changed.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PublishError {
-    /// Something is not allowed, or there is too much of it.
+    /// The metadata is invalid or exceeds a limit.
     #[error(transparent)]
     Invalid(#[from] InvalidMetadata),
     /// The node has stopped.
@@ -20,10 +21,11 @@ pub enum PublishError {
 }
 
 impl NodeHandle {
-    /// Tells the cluster of a service of this node, or how it does now. It lasts
-    /// until it is withdrawn, or the node is forgotten; while the node is down,
-    /// so is the service. One with a time to live is down after it, unless it is
-    /// published again.
+    /// Registers a service of this node, or updates it.
+    ///
+    /// The service remains registered until it is withdrawn or the node is removed from the cluster. It is
+    /// reported as down while the node is down. A service with a TTL is also reported as down if it is not
+    /// published again within the TTL.
     ///
     /// ```
     /// # use rumormill_node::Node;
@@ -40,7 +42,9 @@ impl NodeHandle {
     /// ```
     ///
     /// # Errors
-    /// When something in it is not allowed, the node has as many services as it may, or it has stopped.
+    /// Fails if the service is invalid, if the node already has the maximum number of services, or if the
+    /// node has stopped.
+    #[doc(alias = "register")]
     pub async fn publish(&self, service: Service) -> Result<(), PublishError> {
         self.call(move |driver| {
             let now = driver.now();
@@ -50,16 +54,16 @@ impl NodeHandle {
         Ok(())
     }
 
-    /// Keeps the HTTP API from publishing or withdrawing services of these names, because this program looks after them.
-    /// They replace the names of an earlier call.
+    /// Prevents the HTTP API from publishing or withdrawing services with these names, because the calling
+    /// program manages them. Each call replaces the previous list.
     pub fn reserve_services(&self, names: impl IntoIterator<Item = String>) {
         self.0.reserved.send_replace(names.into_iter().collect());
     }
 
-    /// Gives this node other tags.
+    /// Replaces this node's tags.
     ///
     /// # Errors
-    /// When a tag is not allowed, there are too many, or the node has stopped.
+    /// Fails if a tag is invalid, if there are too many tags, or if the node has stopped.
     pub async fn set_tags(&self, tags: Tags) -> Result<(), PublishError> {
         self.call(move |driver| {
             let now = driver.now();
@@ -69,10 +73,11 @@ impl NodeHandle {
         Ok(())
     }
 
-    /// Takes a service of this node back. False if there is none of that name.
+    /// Deregisters a service of this node. Returns `false` if there is no service with that name.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// Fails if the node has stopped.
+    #[doc(alias = "deregister")]
     pub async fn withdraw(&self, name: &str) -> Result<bool, Stopped> {
         let name = name.to_owned();
         self.call(move |driver| {
@@ -82,10 +87,10 @@ impl NodeHandle {
         .await
     }
 
-    /// All services of all members that are remembered, by node and name.
+    /// Returns the services of all known members, ordered by node and service name.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// Fails if the node has stopped.
     pub async fn services(&self) -> Result<Vec<ServiceView>, Stopped> {
         self.call(|driver| convert::services(&driver.engine)).await
     }

@@ -1,9 +1,9 @@
-//! Names that people mistype: which of the names that there are was meant.
+//! "Did you mean" suggestions for mistyped names.
 
-/// How alike two names must be for one to be a slip of the other, of 1. A guess.
+/// Minimum Jaro-Winkler similarity (0 to 1) for a suggestion.
 const ALIKE: f64 = 0.82;
 
-/// The name that was probably meant, if one is near enough.
+/// Returns the candidate that is most similar to `name`, if it is similar enough.
 ///
 /// ```
 /// use rumormill_node::suggest::suggest;

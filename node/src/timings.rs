@@ -1,25 +1,23 @@
-//! How long things took, as histograms that `/metrics` shows. Durations come
-//! in as arguments; nothing here looks at a clock.
+//! Latency histograms for `/metrics`. Callers pass in the times, so this module does not read a clock.
 
 use prometheus::{Histogram, HistogramOpts};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Instant, Kind, NodeId, Store};
 use std::time::Duration;
 
-/// Upper bounds in seconds, from a hop on a local network to a repair after a
-/// partition. A guess.
+/// Bucket bounds in seconds, ranging from one hop on a LAN to anti-entropy repair after a partition.
 const SPREAD_SECONDS: [f64; 13] =
     [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 30.0];
 
-/// Upper bounds in seconds, from a probe's answer to a large delta. A guess.
+/// Bucket bounds in seconds, ranging from a probe response to a large delta.
 const MERGE_SECONDS: [f64; 10] = [5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 1e-2, 1e-1];
 
 /// The histograms of one node.
 #[derive(Debug, Clone)]
 pub(crate) struct Timings {
-    /// From a write elsewhere until it could be read here.
+    /// Time from a write on another node until it is readable on this one.
     pub(crate) propagation: Histogram,
-    /// What the engine took for one message: to decode, merge, and note what follows.
+    /// Time that the engine spends on one message: decoding, merging and queueing the resulting messages.
     pub(crate) merge: Histogram,
     started: Instant,
 }
@@ -43,8 +41,8 @@ impl Timings {
         Self { propagation, merge, started }
     }
 
-    /// A key reads differently because of another node. What was written before
-    /// this node started says nothing about spreading.
+    /// Records the propagation time of a remote change to a register. Writes from before this node started
+    /// are ignored, because their age does not measure propagation.
     pub(crate) fn arrived(&self, key: &Key, kind: Kind, from: Option<&NodeId>, store: &Store, now: Instant) {
         if from.is_none() || kind != Kind::Register {
             return;

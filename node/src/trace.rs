@@ -1,19 +1,20 @@
-//! The recent trace of a node. Messages and rounds are most of it, so they are forgotten first.
+//! A bounded buffer of a node's recent events. Messages and rounds are the most frequent events, so they are
+//! evicted first.
 
 use rumormill_core::{Event, TraceEvent, TraceRecord};
 use std::collections::VecDeque;
 
-/// Records of the recent trace that are kept. A guess: some seconds of a busy
-/// node, a quarter of a megabyte.
+/// Maximum number of trace records. This is a few seconds of events on a busy node, or about 250 KB.
 pub const RECENT_MAX: usize = 2_048;
 
-/// Most records that outlast the messages of their time. A guess: several failures with all that follows from them.
+/// Maximum number of non-routine records that outlive the surrounding messages. It covers several failures
+/// and their consequences.
 const OLDER_MAX: usize = RECENT_MAX / 4;
 
 /// At most [`RECENT_MAX`] records, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Trace {
-    /// Without messages and rounds.
+    /// Older records, without messages and rounds.
     older: VecDeque<TraceRecord>,
     newer: VecDeque<TraceRecord>,
     forgotten: u64,
@@ -35,7 +36,7 @@ impl Trace {
         self.older.len() + self.newer.len() == RECENT_MAX
     }
 
-    /// The records, after one that says how many are forgotten.
+    /// Returns the records. If any were evicted, the first record gives their number.
     pub(crate) fn records(&self) -> Vec<TraceRecord> {
         let mut kept = self.older.iter().chain(&self.newer).cloned().peekable();
         let first = kept.peek().filter(|_| self.forgotten > 0).cloned();
@@ -44,7 +45,7 @@ impl Trace {
     }
 }
 
-/// Is it a message or a round?
+/// Returns `true` for message and round events.
 pub(crate) fn is_routine(event: &TraceEvent) -> bool {
     matches!(event, TraceEvent::Node(Event::Round { .. } | Event::Sent { .. } | Event::Received { .. }))
 }

@@ -1,7 +1,7 @@
-//! Following a node as a [`Stream`]: its keys ([`Watch`]) and its members
-//! ([`MemberEvents`]). A slow follower holds up nobody and misses only steps in
-//! between, never the newest state. What there is to follow is
-//! in `events`.
+//! Streams of key changes ([`Watch`]) and membership changes ([`MemberEvents`]).
+//!
+//! A slow subscriber never blocks the node. It may miss intermediate states, but always receives the latest
+//! one. The subscriptions themselves are implemented in `events`.
 
 use crate::convert::plain;
 use crate::events::{Begun, Change, Preamble, Start, Subscription};
@@ -14,23 +14,23 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::sync::mpsc;
 
-/// Events that wait for one follower before further ones are coalesced by key
-/// or member. A guess.
+/// Number of events queued for one subscriber. Further events are coalesced by key or member.
 pub const WATCH_QUEUE_MAX: usize = 64;
 
 impl NodeHandle {
-    /// Follows the keys that start with `prefix`; the empty one follows all.
-    /// What changes after this returns is seen; a deleted or expired key comes
-    /// without an entry.
+    /// Watches the keys that start with `prefix`. An empty prefix matches all keys.
+    ///
+    /// The watch covers changes made after this method returns. The event for a deleted or expired key has no
+    /// entry.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// Fails if the node has stopped.
     pub async fn watch(&self, prefix: &str) -> Result<Watch, Stopped> {
         Ok(self.watch_from(prefix, Start::Now).await?.1)
     }
 
-    /// As [`NodeHandle::watch`], but first what is there already comes, key by
-    /// key, so that nothing can fall between reading and following.
+    /// Like [`NodeHandle::watch`], but first yields an event for each existing entry. This avoids the race
+    /// between reading the keys and starting a watch.
     ///
     /// ```
     /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
@@ -49,12 +49,12 @@ impl NodeHandle {
     /// ```
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// Fails if the node has stopped.
     pub async fn watch_all(&self, prefix: &str) -> Result<Watch, Stopped> {
         Ok(self.watch_from(prefix, Start::Current).await?.1)
     }
 
-    /// A watch, and what is said before its first event.
+    /// Starts a watch at `start`. Also returns the preamble to send before its first event.
     pub(crate) async fn watch_from(&self, prefix: &str, start: Start) -> Result<(Preamble, Watch), Stopped> {
         let wanted = prefix.to_owned();
         let begun = self.call(move |driver| driver.listener.watch(&wanted, &start, &driver.engine)).await?;
@@ -62,19 +62,20 @@ impl NodeHandle {
         Ok((told, Watch::start(begun, prefix, self.clone())))
     }
 
-    /// Follows the members' statuses, this node's own included, from now on.
+    /// Subscribes to future status changes of all members, including this node.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// Fails if the node has stopped.
     pub async fn member_events(&self) -> Result<MemberEvents, Stopped> {
         let subscription = self.call(|driver| driver.listener.watch_members()).await?;
         Ok(MemberEvents::start(subscription, self.clone()))
     }
 }
 
-/// Changes of the keys with a prefix, as they come: [`Watch::next`], or as a
-/// [`Stream`]. Of a key that changes faster than it is watched only the newest
-/// state comes; nothing that is current is ever left out. Ends with the node.
+/// A stream of changes to the keys with a given prefix. Use [`Watch::next`] or the [`Stream`] implementation.
+///
+/// If a key changes faster than the stream is read, intermediate states are skipped, but the latest state is
+/// always delivered. The stream ends when the node stops.
 #[derive(Debug)]
 pub struct Watch {
     events: mpsc::Receiver<exact::WatchEvent>,
@@ -102,12 +103,12 @@ impl Watch {
         Self { events }
     }
 
-    /// The next change; none when the node has stopped.
+    /// Waits for the next change. Returns `None` when the node has stopped.
     pub async fn next(&mut self) -> Option<WatchEvent> {
         self.events.recv().await.map(for_programs)
     }
 
-    /// The same changes, as they are told over HTTP.
+    /// Returns the changes in the form that the HTTP API sends.
     pub(crate) fn told(mut self) -> impl Stream<Item = exact::WatchEvent> {
         poll_fn(move |cx| self.events.poll_recv(cx))
     }
@@ -126,9 +127,10 @@ fn for_programs(event: exact::WatchEvent) -> WatchEvent {
     WatchEvent { id, at_us, from, key, kind, entry: entry.map(plain) }
 }
 
-/// Members that come, go, fall and return: [`MemberEvents::next`], or as a
-/// [`Stream`]. Of a member that changes faster than it is followed only the
-/// newest status comes, beside the one that was last told. Ends with the node.
+/// A stream of member status changes. Use [`MemberEvents::next`] or the [`Stream`] implementation.
+///
+/// If a member changes faster than the stream is read, its changes are coalesced into one event with the last
+/// reported status and the latest status. The stream ends when the node stops.
 #[derive(Debug)]
 pub struct MemberEvents {
     events: mpsc::Receiver<MemberEvent>,
@@ -149,7 +151,7 @@ impl MemberEvents {
         Self { events }
     }
 
-    /// The next event; none when the node has stopped.
+    /// Waits for the next event. Returns `None` when the node has stopped.
     pub async fn next(&mut self) -> Option<MemberEvent> {
         self.events.recv().await
     }
@@ -163,7 +165,7 @@ impl Stream for MemberEvents {
     }
 }
 
-/// Comes back when something has changed. False if the follower or the node is gone.
+/// Waits for a change. Returns `false` if the subscriber was dropped or the node has stopped.
 async fn is_changed<T>(subscription: &Subscription, node: &NodeHandle, follower: &mpsc::Sender<T>) -> bool {
     tokio::select! {
         () = subscription.changed() => true,
@@ -172,7 +174,7 @@ async fn is_changed<T>(subscription: &Subscription, node: &NodeHandle, follower:
     }
 }
 
-/// Hands on, at the follower's pace. None if it is gone.
+/// Sends events to the subscriber, with backpressure. Returns `None` if the subscriber was dropped.
 async fn hand_on<T>(events: Vec<T>, follower: &mpsc::Sender<T>) -> Option<()> {
     for event in events {
         follower.send(event).await.ok()?;
@@ -180,7 +182,8 @@ async fn hand_on<T>(events: Vec<T>, follower: &mpsc::Sender<T>) -> Option<()> {
     Some(())
 }
 
-/// Hands on how these keys read now. None if the follower or the node is gone.
+/// Sends the current state of the changed keys. Returns `None` if the subscriber was dropped or the node has
+/// stopped.
 async fn changed(
     node: &NodeHandle,
     changes: &[Change],
@@ -194,7 +197,8 @@ async fn changed(
     Some(())
 }
 
-/// Hands on all that is there. Only whoever has read the last of it stands at the place where the watch began.
+/// Sends a snapshot of the matching entries. Only the last event carries the resume ID `place`, so that a
+/// subscriber cannot resume after an incomplete snapshot.
 async fn everything(
     node: &NodeHandle,
     prefix: &str,
