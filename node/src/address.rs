@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn every_way_to_write_a_node() {
+    fn all_address_forms_are_normalised() {
         check("127.0.0.1:7700", Ok("ws://127.0.0.1:7700/gossip"));
         check("http://host:1/", Ok("ws://host:1/gossip"));
         check("host", Ok("ws://host/gossip"));
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_node() {
+    fn invalid_addresses_are_rejected() {
         check("", Err("it is empty"));
         check("ftp://host", Err("scheme"));
         check("https://host", Err("TLS"));

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn stamps_follow_a_clock_that_is_set_and_timers_do_not() {
+    async fn wall_clock_step_affects_timestamps_but_not_timers() {
         let node = start("set", &[]).await;
         let stamp = async || node.set("k", 1).await.expect("it runs").stamp_us.expect("a register");
         node.set_for("lock", "mine", HOURS / 2).await.expect("it runs");
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn writes_from_the_future_are_one_warning() {
+    async fn future_timestamps_are_logged_once() {
         let (mut log, writer) = io::pipe().expect("the system has one");
         let subscriber =
             tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(Arc::new(writer));
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn one_wrong_clock_among_several_does_not_count() {
+    fn median_offset_ignores_one_wrong_clock() {
         let mut clocks = PeerClocks::default();
         assert_eq!(clocks.median(), None);
         let at = |port| SocketAddr::from(([127, 0, 0, 1], port));

@@ -160,16 +160,15 @@ mod tests {
     use std::sync::Mutex;
 
     /// The addresses that the test resolver returns.
-    static STANDS_FOR: Mutex<Vec<Address>> = Mutex::new(Vec::new());
+    static RECORDS: Mutex<Vec<Address>> = Mutex::new(Vec::new());
 
-    fn stands_for(nodes: &[&NodeHandle]) {
-        *STANDS_FOR.lock().expect("nobody panics") =
-            nodes.iter().map(|node| node.address().clone()).collect();
+    fn set_records(nodes: &[&NodeHandle]) {
+        *RECORDS.lock().expect("nobody panics") = nodes.iter().map(|node| node.address().clone()).collect();
     }
 
     async fn start(name: &str) -> NodeHandle {
         let mut builder = Node::builder().name(name).listen("127.0.0.1:0").join("http://seed.test");
-        builder.look_up = Some(|_| Box::pin(async { Ok(STANDS_FOR.lock().expect("nobody panics").clone()) }));
+        builder.look_up = Some(|_| Box::pin(async { Ok(RECORDS.lock().expect("nobody panics").clone()) }));
         builder.start().await.expect("it starts")
     }
 
@@ -182,14 +181,14 @@ mod tests {
 
     /// Regression test for the problem in prometheus/alertmanager #1449 and #1661.
     #[tokio::test]
-    async fn nodes_that_started_while_a_name_stood_for_too_few_find_the_others_later() {
+    async fn nodes_merge_after_seed_name_gains_addresses() {
         let b1 = start("b1").await;
-        stands_for(&[&b1]);
+        set_records(&[&b1]);
         let b2 = start("b2").await;
         meets(&b1, &b2).await;
-        stands_for(&[]);
+        set_records(&[]);
         let a = start("a").await;
-        stands_for(&[&a]);
+        set_records(&[&a]);
         meets(&b2, &a).await;
         meets(&a, &b1).await;
     }
@@ -207,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_stands_for_all_its_numbers() {
+    fn name_resolves_to_sorted_unique_addresses() {
         let name = name(&address("ws://nodes.example/gossip")).expect("a name");
         let found = ["10.0.0.2:80", "10.0.0.1:80", "10.0.0.2:80", "[::1]:80"];
         let found = found.map(|found| found.parse().expect("an address")).into_iter();

@@ -42,7 +42,7 @@ pub struct ManualCluster {
 struct ManualNode {
     id: NodeId,
     local: SocketAddr,
-    caller: Caller<Text, Ear>,
+    caller: Caller<Text, EventForwarder>,
     serving: Arc<Semaphore>,
 }
 
@@ -71,12 +71,12 @@ pub struct Exchange {
 
 /// Forwards a node's events to the cluster's queue.
 #[derive(Debug)]
-struct Ear {
+struct EventForwarder {
     node: NodeId,
     heard: mpsc::Sender<Heard>,
 }
 
-impl Listener<Text> for Ear {
+impl Listener<Text> for EventForwarder {
     fn on_event(&mut self, event: Event, engine: &Engine<Text>, _now: Instant) {
         let heard = Heard { node: self.node.clone(), event, value: engine.state().value().to_owned() };
         // The queue is read only during an exchange, so events between exchanges may be dropped.
@@ -117,7 +117,7 @@ impl ManualCluster {
             let config = EngineConfig {
                 address: Some(address(&local)),
                 generation,
-                tuning: by_hand(),
+                tuning: manual_tuning(),
                 first_round: FirstRound::After(INTERVAL_MAX),
                 tracing: true,
                 ..EngineConfig::new(CLUSTER, id.clone())
@@ -125,8 +125,8 @@ impl ManualCluster {
             let text = Text::new(id.clone(), generation);
             let seed = generation.0.wrapping_add(seed as u64);
             let engine = Engine::with_members(config, text, members.clone(), seed, clock.now())?;
-            let ear = Ear { node: id.clone(), heard: sender.clone() };
-            let (driver, caller, acceptor) = Driver::new(engine, clock, ear, None);
+            let forwarder = EventForwarder { node: id.clone(), heard: sender.clone() };
+            let (driver, caller, acceptor) = Driver::new(engine, clock, forwarder, None);
             tokio::spawn(driver.run());
             let serving = Arc::new(Semaphore::new(0));
             let (stop, done) = (caller.clone(), serving.clone());
@@ -212,7 +212,7 @@ impl ManualCluster {
 impl ManualNode {
     async fn call<T: Send + 'static>(
         &self,
-        call: impl FnOnce(&mut Driver<Text, Ear>) -> T + Send + 'static,
+        call: impl FnOnce(&mut Driver<Text, EventForwarder>) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
         self.caller.call(call).await.ok_or(Stopped)
     }
@@ -268,7 +268,7 @@ fn drained(heard: &mut mpsc::Receiver<Heard>) -> impl Iterator<Item = Heard> {
 }
 
 /// Returns settings that disable automatic gossip in practice, by delaying rounds and probes for an hour.
-fn by_hand() -> Tuning {
+fn manual_tuning() -> Tuning {
     Tuning {
         strategy: Strategy::Random,
         mode: Mode::Push,

@@ -94,7 +94,7 @@ mod tests {
     use rumormill_core::{EngineConfig, Generation, NodeId, Value};
 
     #[test]
-    fn a_day_of_minutes_is_kept_and_each_has_its_own_counts() {
+    fn history_keeps_one_day_of_per_minute_deltas() {
         let id = NodeId::new("a").expect("valid");
         let (store, begun) = (Store::new(id.clone(), Generation(1)), Instant::from_micros(1_000_000));
         let mut engine = Engine::new(EngineConfig::new("test", id), store, 1, begun).expect("valid");

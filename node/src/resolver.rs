@@ -17,7 +17,7 @@ const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(16);
 
 /// How long to wait for a lookup before using a cached result. A healthy resolver responds within
 /// milliseconds.
-const PATIENCE: Duration = Duration::from_millis(300);
+const CACHED_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Maximum number of cached names, which allows several per member. A full cache is cleared.
 const NAMES_MAX: usize = 32_768;
@@ -44,8 +44,8 @@ pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>
         io::Result::Ok(found)
     });
     let before = known().get(host).cloned();
-    let patience = if before.is_some() { PATIENCE } else { LOOK_UP_TIMEOUT };
-    match (timeout(patience, looking).await, before) {
+    let limit = if before.is_some() { CACHED_TIMEOUT } else { LOOK_UP_TIMEOUT };
+    match (timeout(limit, looking).await, before) {
         (Ok(found), _) => found.map_err(io::Error::other)?.map(of),
         (Err(_), Some(before)) => Ok(of(before)),
         (Err(_), None) => Err(io::Error::new(io::ErrorKind::TimedOut, "the name servers do not answer")),

@@ -1,7 +1,7 @@
 //! "Did you mean" suggestions for mistyped names.
 
 /// Minimum Jaro-Winkler similarity (0 to 1) for a suggestion.
-const ALIKE: f64 = 0.82;
+const SIMILARITY_MIN: f64 = 0.82;
 
 /// Returns the candidate that is most similar to `name`, if it is similar enough.
 ///
@@ -12,7 +12,7 @@ const ALIKE: f64 = 0.82;
 /// ```
 pub fn suggest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase().replace('-', "_");
-    let alike = names.into_iter().map(|other| (strsim::jaro_winkler(&name, other), other));
-    let (alike, near) = alike.max_by(|one, other| one.0.total_cmp(&other.0))?;
-    (alike >= ALIKE).then_some(near)
+    let similarity = names.into_iter().map(|other| (strsim::jaro_winkler(&name, other), other));
+    let (similarity, near) = similarity.max_by(|one, other| one.0.total_cmp(&other.0))?;
+    (similarity >= SIMILARITY_MIN).then_some(near)
 }

@@ -105,7 +105,7 @@ impl Watch {
 
     /// Waits for the next change. Returns `None` when the node has stopped.
     pub async fn next(&mut self) -> Option<WatchEvent> {
-        self.events.recv().await.map(for_programs)
+        self.events.recv().await.map(to_public)
     }
 
     /// Returns the changes in the form that the HTTP API sends.
@@ -118,11 +118,11 @@ impl Stream for Watch {
     type Item = WatchEvent;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<WatchEvent>> {
-        self.events.poll_recv(cx).map(|event| event.map(for_programs))
+        self.events.poll_recv(cx).map(|event| event.map(to_public))
     }
 }
 
-fn for_programs(event: exact::WatchEvent) -> WatchEvent {
+fn to_public(event: exact::WatchEvent) -> WatchEvent {
     let exact::WatchEvent { id, at_us, from, key, kind, entry } = event;
     WatchEvent { id, at_us, from, key, kind, entry: entry.map(plain) }
 }
@@ -143,7 +143,7 @@ impl MemberEvents {
             while is_changed(&subscription, &node, &sender).await {
                 let mut events: Vec<MemberEvent> = subscription.take().members.into_values().collect();
                 events.sort_by_key(|event| event.at_us);
-                if hand_on(events, &sender).await.is_none() {
+                if forward(events, &sender).await.is_none() {
                     return;
                 }
             }
@@ -166,18 +166,18 @@ impl Stream for MemberEvents {
 }
 
 /// Waits for a change. Returns `false` if the subscriber was dropped or the node has stopped.
-async fn is_changed<T>(subscription: &Subscription, node: &NodeHandle, follower: &mpsc::Sender<T>) -> bool {
+async fn is_changed<T>(subscription: &Subscription, node: &NodeHandle, subscriber: &mpsc::Sender<T>) -> bool {
     tokio::select! {
         () = subscription.changed() => true,
         () = node.0.caller.ended() => false,
-        () = follower.closed() => false,
+        () = subscriber.closed() => false,
     }
 }
 
 /// Sends events to the subscriber, with backpressure. Returns `None` if the subscriber was dropped.
-async fn hand_on<T>(events: Vec<T>, follower: &mpsc::Sender<T>) -> Option<()> {
+async fn forward<T>(events: Vec<T>, subscriber: &mpsc::Sender<T>) -> Option<()> {
     for event in events {
-        follower.send(event).await.ok()?;
+        subscriber.send(event).await.ok()?;
     }
     Some(())
 }
@@ -187,12 +187,12 @@ async fn hand_on<T>(events: Vec<T>, follower: &mpsc::Sender<T>) -> Option<()> {
 async fn changed(
     node: &NodeHandle,
     changes: &[Change],
-    follower: &mpsc::Sender<exact::WatchEvent>,
+    subscriber: &mpsc::Sender<exact::WatchEvent>,
 ) -> Option<()> {
     for slice in changes.chunks(SLICE) {
         let slice = slice.to_vec();
         let events = node.call(move |driver| driver.listener.events(&slice, &driver.engine)).await.ok()?;
-        hand_on(events, follower).await?;
+        forward(events, subscriber).await?;
     }
     Some(())
 }
@@ -203,7 +203,7 @@ async fn everything(
     node: &NodeHandle,
     prefix: &str,
     place: &str,
-    follower: &mpsc::Sender<exact::WatchEvent>,
+    subscriber: &mpsc::Sender<exact::WatchEvent>,
 ) -> Option<()> {
     let mut after = None;
     loop {
@@ -220,7 +220,7 @@ async fn everything(
         if let (None, Some(last)) = (&next, events.last_mut()) {
             last.id = Some(place.to_owned());
         }
-        hand_on(events, follower).await?;
+        forward(events, subscriber).await?;
         if next.is_none() {
             return Some(());
         }
