@@ -22,7 +22,7 @@ pub struct InvalidAddress {
 impl fmt::Display for InvalidAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { text, why } = self;
-        write!(f, "'{text}' is not the address of a node: {why}; write it like http://127.0.0.1:7700")
+        write!(f, "invalid node address '{text}': {why}; use the form http://127.0.0.1:7700")
     }
 }
 
@@ -52,19 +52,20 @@ pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
         Some("http" | "ws") => {}
         Some("https" | "wss") => {
             return Err(invalid(
-                "nodes speak TLS by their key and not by the URL, so none begins with https:// or wss://",
+                "https:// and wss:// are not supported, because TLS is used automatically if a cluster key \
+                 is set",
             ));
         }
         _ => return Err(invalid("its scheme is not http or ws")),
     }
-    let authority = uri.authority().ok_or_else(|| invalid("it names no host"))?;
+    let authority = uri.authority().ok_or_else(|| invalid("it has no host"))?;
     if authority.as_str().contains('@') {
-        return Err(invalid("it holds a user name"));
+        return Err(invalid("it contains a user name"));
     }
     // A zone index is meaningful only on one machine (RFC 4007, section 6).
     let number = authority.host().trim_matches(['[', ']']).split('%').next().and_then(|ip| ip.parse().ok());
     if number.is_some_and(is_link_local) {
-        return Err(invalid("a link-local address means something on its own machine only; use another one"));
+        return Err(invalid("link-local addresses are valid only on their own machine"));
     }
     // The URI parser does not validate the port.
     let is_bare = authority.port().is_none() && authority.as_str() == authority.host();

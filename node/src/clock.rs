@@ -224,7 +224,7 @@ mod tests {
         clocks.note(at(3), 10);
         assert_eq!(clocks.median(), Some(20));
         clocks.note(at(1), 0);
-        assert_eq!(clocks.median(), Some(10), "it was set right");
+        assert_eq!(clocks.median(), Some(10), "the clock was corrected");
         (10..110).for_each(|port| clocks.note(at(port), 5));
         assert_eq!((clocks.0.len(), clocks.median()), (PEERS_MAX, Some(5)));
     }

@@ -63,7 +63,13 @@ pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, Str
 async fn look_up_now(name: &Name, look_up: LookUp) -> Vec<Address> {
     look_up(name.clone()).await.unwrap_or_else(|error| {
         let host = &name.host;
-        warn_once!("look up", host, host, error, "cannot look the name up; trying again in the background");
+        warn_once!(
+            "look up",
+            host,
+            host,
+            error,
+            "failed to resolve the seed name; retrying in the background"
+        );
         Vec::new()
     })
 }
@@ -127,7 +133,7 @@ pub(crate) async fn follow<L: Listener<Store>>(
                 let new = found.into_iter().filter(|address| !kept.contains(address) && !is_member(address));
                 let new: Vec<Address> = new.collect();
                 for address in &new {
-                    debug!(%address, "the name stands for this address now; asking to join there");
+                    debug!(%address, "the seed name resolved to a new address; joining");
                     let now = driver.now();
                     driver.engine.join(address.clone(), now);
                 }
@@ -163,12 +169,14 @@ mod tests {
     static RECORDS: Mutex<Vec<Address>> = Mutex::new(Vec::new());
 
     fn set_records(nodes: &[&NodeHandle]) {
-        *RECORDS.lock().expect("nobody panics") = nodes.iter().map(|node| node.address().clone()).collect();
+        *RECORDS.lock().expect("the lock is not poisoned") =
+            nodes.iter().map(|node| node.address().clone()).collect();
     }
 
     async fn start(name: &str) -> NodeHandle {
         let mut builder = Node::builder().name(name).listen("127.0.0.1:0").join("http://seed.test");
-        builder.look_up = Some(|_| Box::pin(async { Ok(RECORDS.lock().expect("nobody panics").clone()) }));
+        builder.look_up =
+            Some(|_| Box::pin(async { Ok(RECORDS.lock().expect("the lock is not poisoned").clone()) }));
         builder.start().await.expect("it starts")
     }
 

@@ -80,6 +80,7 @@ fn copy_owner(old: &fs::Metadata, new: &File) -> io::Result<()> {
     if (old.uid(), old.gid()) == (made.uid(), made.gid()) {
         return Ok(());
     }
-    fchown(new, Some(old.uid()), Some(old.gid()))
-        .map_err(|error| io::Error::new(error.kind(), format!("its owner and group cannot be kept: {error}")))
+    fchown(new, Some(old.uid()), Some(old.gid())).map_err(|error| {
+        io::Error::new(error.kind(), format!("failed to preserve the owner and group: {error}"))
+    })
 }

@@ -100,7 +100,7 @@ mod tests {
         let mut engine = Engine::new(EngineConfig::new("test", id), store, 1, begun).expect("valid");
         let mut minutes = Minutes::new(&engine, begun);
         minutes.tick(&engine, begun + Duration::from_secs(59));
-        assert_eq!(minutes.all(), [], "it is not over");
+        assert_eq!(minutes.all(), [], "the first minute has not ended");
         let mut now = begun;
         for count in 0..KEPT_MAX as u64 + 2 {
             now = now + MINUTE;

@@ -48,7 +48,7 @@ pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>
     match (timeout(limit, looking).await, before) {
         (Ok(found), _) => found.map_err(io::Error::other)?.map(of),
         (Err(_), Some(before)) => Ok(of(before)),
-        (Err(_), None) => Err(io::Error::new(io::ErrorKind::TimedOut, "the name servers do not answer")),
+        (Err(_), None) => Err(io::Error::new(io::ErrorKind::TimedOut, "the DNS lookup timed out")),
     }
 }
 

@@ -30,12 +30,13 @@ impl Timings {
         };
         let propagation = histogram(
             "propagation_seconds",
-            "From a register's write on another node until it was read here, by the two nodes' clocks.",
+            "Time from a register write on another node until it is readable on this node, including clock \
+             skew.",
             &SPREAD_SECONDS,
         );
         let merge = histogram(
             "merge_seconds",
-            "What the engine took to take in one message: to decode it and merge what it brought.",
+            "Time that the engine spent decoding and merging one message.",
             &MERGE_SECONDS,
         );
         Self { propagation, merge, started }
