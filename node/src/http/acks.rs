@@ -1,5 +1,5 @@
-//! Waiting for other nodes: a write that was made here is asked for at other members, by their API, until enough of them
-//! say that they have it.
+//! Write acknowledgements. After a local write, this module polls the HTTP API of other members until enough
+//! of them have received it.
 
 use super::peers;
 use crate::handle::{NodeHandle, Stopped};
@@ -10,20 +10,22 @@ use rumormill_core::{NodeId, Status, Writer};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// Most nodes that a write can wait for. A guess: each is asked, again and again.
+/// Maximum number of acknowledgements that a write can wait for. The limit is low because each node is polled
+/// repeatedly.
 pub(super) const ACKS_MAX: u32 = 16;
 
-/// How long a write waits for them.
+/// Time limit for collecting acknowledgements.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How soon a node that does not have a write is asked again. A guess: a few times what a write takes to arrive.
+/// Polling interval for a node that does not have the write yet. It is a few times the usual propagation
+/// delay.
 const ASK_AGAIN: Duration = Duration::from_millis(20);
 
-/// How many more nodes are asked than are needed, for some may be slow. A guess.
+/// Number of additional nodes to poll, in case some are slow.
 const SPARE: usize = 2;
 
-/// How many other nodes say that they have all that this node has written by now. Comes back when they are as many as
-/// wanted, or after two seconds.
+/// Returns the number of other nodes that confirm having all of this node's writes so far. Returns as soon as
+/// `wanted` nodes have confirmed, or after [`ACKS_TIMEOUT`].
 pub(super) async fn wait(node: &NodeHandle, wanted: u32) -> Result<u32, Stopped> {
     let until = Instant::now() + PATIENCE;
     let (writer, writes, mut others) = node
@@ -36,7 +38,7 @@ pub(super) async fn wait(node: &NodeHandle, wanted: u32) -> Result<u32, Stopped>
             (engine.state().writer().clone(), engine.state().sequence(), others)
         })
         .await?;
-    // Others each time, so that none has all the questions.
+    // Rotate the selection to spread the polling load.
     let first = writes as usize % others.len().max(1);
     others.rotate_left(first);
     others.truncate(wanted as usize + SPARE);
@@ -51,7 +53,8 @@ pub(super) async fn wait(node: &NodeHandle, wanted: u32) -> Result<u32, Stopped>
     Ok(reached)
 }
 
-/// Comes back when another node has all these writes, or if it cannot be asked.
+/// Polls `other` until it has the first `writes` writes of `writer`. Returns `false` if no client can be
+/// created for it.
 async fn has(node: &NodeHandle, other: &NodeId, writer: &Writer, writes: u32) -> bool {
     let Ok(client) = peers::client(node, other, Role::Read).await else { return false };
     let path = format!("seen/{}/{}", writer.node, writer.generation.0);

@@ -1,4 +1,4 @@
-//! The part of the API that tells where to send work: the owners of a key, and members and services as they change.
+//! API routes for request routing: key ownership, and a stream of members and services.
 
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
@@ -31,7 +31,7 @@ pub(super) fn router() -> OpenApiRouter<NodeHandle> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct OwnersQuery {
-    /// How many nodes; one, if left out.
+    /// The number of owners to return. Defaults to 1.
     #[param(value_type = Option<u32>, minimum = 1)]
     n: Option<NonZeroUsize>,
 }
@@ -42,9 +42,9 @@ impl OwnersQuery {
     }
 }
 
-/// Names the healthy nodes that a key belongs to, by rendezvous hashing.
+/// Returns the healthy nodes that own a key, selected by rendezvous hashing.
 ///
-/// This is a preference and no lock: nodes that see different members name different owners.
+/// Ownership is advisory and is not a lock: nodes with different member lists return different owners.
 #[utoipa::path(get, path = "/owners/{*key}", tag = "cluster", params(
     ("key" = String, Path, description = "The key, percent-encoded. It need not be in the store"),
     OwnersQuery,
@@ -60,7 +60,7 @@ async fn owners(
     Ok(Json(OwnerList { owners: node.owners(&key, query.count()).await? }))
 }
 
-/// Follows the owners of a key, as server-sent events.
+/// Streams the owners of a key as server-sent events.
 #[utoipa::path(get, path = "/watch/owners/{*key}", tag = "cluster", params(
     ("key" = String, Path, description = "The key, percent-encoded. It need not be in the store"),
     OwnersQuery,
@@ -79,7 +79,7 @@ async fn watch_owners(
     Ok(sse::respond(lists.map(|owners| change(OwnerList { owners })), grant, &admission))
 }
 
-/// Follows members, their tags and their services, as server-sent events.
+/// Streams the members, with their tags and services, as server-sent events.
 #[utoipa::path(get, path = "/watch/cluster", tag = "cluster", responses(
     (status = 200, description = "A `change` with all of them at once, and again after changes, ten a second at most", body = ClusterView, content_type = "text/event-stream"),
 ))]

@@ -1,5 +1,7 @@
-//! Codes that open the dashboard once. A link with a token in it would open it for whoever finds the link later; so it
-//! holds a code, which is good for a short time, at one node, and once. The page exchanges it for a token.
+//! One-time login codes for the dashboard.
+//!
+//! A URL that contained a token would work for anyone who found it later. A login URL therefore contains a
+//! code that is short-lived, single-use and valid at one node only. The dashboard exchanges it for a token.
 
 use crate::trust::random;
 use data_encoding::BASE64URL_NOPAD;
@@ -8,19 +10,20 @@ use std::fmt;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// What every code begins with, which tells it from a token.
+/// The prefix that distinguishes a code from a token.
 pub(super) const CODE_PREFIX: &str = "rmc1.";
 
-/// For how long a code is good if nobody says.
+/// Default lifetime of a code.
 pub(super) const CODE_LIFETIME: Duration = Duration::from_secs(60);
 
-/// For how long one may be good at most.
+/// Maximum lifetime of a code.
 pub(super) const CODE_LIFETIME_MAX: Duration = Duration::from_secs(3_600);
 
-/// Most codes that wait to be used; after that the oldest goes. A guess.
+/// Maximum number of unused codes. Beyond it, the oldest is evicted.
 const CODES_MAX: usize = 64;
 
-/// The codes that nobody has used yet, and until when they are good, on the clock that goes on while the machine sleeps.
+/// The unused codes with their roles and expiry times. The times are on the boot clock, which advances during
+/// system suspend.
 #[derive(Default)]
 pub(super) struct Codes(Mutex<Vec<(String, Role, Duration)>>);
 
@@ -31,7 +34,7 @@ impl fmt::Debug for Codes {
 }
 
 impl Codes {
-    /// Makes one.
+    /// Issues a code for `role`.
     pub(super) fn make(&self, role: Role, lifetime: Duration, now: Duration) -> String {
         let secret = random::bytes::<16>();
         let code = format!("{CODE_PREFIX}{}", BASE64URL_NOPAD.encode(&secret));
@@ -44,7 +47,7 @@ impl Codes {
         code
     }
 
-    /// Uses one up. None if it is none, was used, or its time is over.
+    /// Redeems a code. Returns `None` if it is unknown, already used or expired.
     pub(super) fn take(&self, code: &str, now: Duration) -> Option<Role> {
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let at = codes.iter().position(|(known, ..)| known == code)?;

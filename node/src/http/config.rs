@@ -1,4 +1,4 @@
-//! `/api/v1/config`: what may change while a node runs, shown, changed and described.
+//! `/api/v1/config`: reads, changes and describes the settings that can change at run time.
 
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
@@ -18,14 +18,14 @@ use utoipa::{PartialSchema, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-/// The field of the configuration that says what is logged.
+/// The name of the setting that contains the log filter.
 const LOG: &str = "log";
 
 pub(super) fn router() -> OpenApiRouter<NodeHandle> {
     OpenApiRouter::new().routes(routes!(config, patch_config))
 }
 
-/// Shows what may change while the node runs.
+/// Returns the settings that can change at run time.
 #[utoipa::path(get, path = "/config", tag = "cluster", responses(
     (status = 200, description = "The configuration as it is now", body = Configuration),
 ))]
@@ -33,13 +33,13 @@ async fn config(State(node): State<NodeHandle>) -> Result<Json<Map<String, Value
     Ok(Json(configuration(&node).await?))
 }
 
-/// What may change while the node runs, as it is now.
+/// Returns the current run-time settings.
 pub(super) async fn configuration(node: &NodeHandle) -> Result<Map<String, Value>, Failure> {
     let tuning = node.tuning().await?;
     Ok(shown(tuning, node.log_filter()))
 }
 
-/// The tuning, and what is logged if that may change.
+/// Encodes the tuning as a JSON object, with the log filter if that is adjustable.
 fn shown(tuning: Tuning, log: Option<String>) -> Map<String, Value> {
     let Ok(Value::Object(mut fields)) = serde_json::to_value(tuning) else {
         unreachable!("a tuning encodes to a JSON object");
@@ -48,7 +48,7 @@ fn shown(tuning: Tuning, log: Option<String>) -> Map<String, Value> {
     fields
 }
 
-/// Changes what the body names; all of it or nothing.
+/// Changes the settings in the request body. Either all changes are applied or none.
 #[utoipa::path(patch, path = "/config", tag = "cluster", request_body = Configuration, responses(
     (status = 200, description = "The configuration as it is now", body = Configuration),
 ))]
@@ -59,7 +59,7 @@ async fn patch_config(
     Ok(Json(configure(&node, changes).await?))
 }
 
-/// Changes what is named; all of it or nothing.
+/// Applies all of `changes`, or none if any is invalid.
 pub(super) async fn configure(
     node: &NodeHandle,
     mut changes: Map<String, Value>,
@@ -77,7 +77,7 @@ pub(super) async fn configure(
         other => Err(invalid(format!("'{LOG}' cannot be {other}: it is text, \"{}\" now", known[LOG]))),
     });
     let log = log.transpose()?;
-    // Limits are checked before the log is changed, so that all of it happens or nothing.
+    // Validate the tuning before changing the log filter, so that the update is all or nothing.
     let wanted = changes.clone();
     node.call(move |driver| patched(driver.engine.config().tuning, wanted)?.check().map_err(Failure::from))
         .await??;
@@ -116,14 +116,14 @@ fn invalid(detail: String) -> Failure {
     problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-value", "Not a value for it", detail)
 }
 
-/// The tuning with fields that were each checked.
+/// Returns `tuning` with `changes` applied. The caller has validated each field.
 fn patched(tuning: Tuning, changes: Map<String, Value>) -> Result<Tuning, Failure> {
     let mut fields = shown(tuning, None);
     fields.extend(changes);
     serde_json::from_value(Value::Object(fields)).map_err(|error| invalid(error.to_string()))
 }
 
-/// What may change while a node runs: a name for what [`described`] describes.
+/// A placeholder in the OpenAPI document for the schema that [`described`] generates.
 #[derive(Debug)]
 pub(crate) struct Configuration;
 
@@ -135,7 +135,7 @@ impl PartialSchema for Configuration {
 
 impl ToSchema for Configuration {}
 
-/// [`Tuning`], described from its defaults, so that a new field describes itself.
+/// Generates the schema of [`Tuning`] from its default values, so that new fields appear automatically.
 pub(super) fn described() -> Value {
     let mut schema = json!({
         "type": "object",
@@ -168,7 +168,7 @@ fn property(name: &str, default: &Value) -> Value {
     property
 }
 
-/// The words that a type is written with, as its parser lists them.
+/// Returns the valid values of an enum, extracted from its parse error.
 fn words<T: FromStr<Err = UnknownWord>>() -> Vec<String> {
     let Err(refused) = T::from_str("") else { return Vec::new() };
     let refused = refused.to_string();

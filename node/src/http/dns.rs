@@ -1,4 +1,4 @@
-//! The route that tells of the node's name server.
+//! The API route for the status of the node's DNS server.
 
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use rumormill_api::DnsView;
 
-/// Shows where the node answers DNS queries, and what it leaves out.
+/// Returns the address of the node's DNS server and the names that it cannot serve.
 #[utoipa::path(get, path = "/dns", tag = "cluster", responses(
     (status = 200, description = "The name server", body = DnsView),
     (status = 404, description = "The node has none"),

@@ -1,6 +1,9 @@
-//! The node's one door: TLS for whoever has a key, plain HTTP for this machine and for probes. The first byte of a
-//! connection tells which it is. This file finds out who asks, by key, token or code; what he may do is `grant`'s business,
-//! and where there is no key, `origin` has the rule.
+//! Connection setup and authentication.
+//!
+//! A node serves TLS and plain HTTP on one port, and distinguishes them by the first byte. TLS is for clients
+//! that have the cluster key, and plain HTTP is for local clients and health probes. This module
+//! authenticates requests by key, token or login code. `grant` handles authorisation, and `origin` defines
+//! the access rules for a cluster without a key.
 
 use super::codes::{CODE_PREFIX, Codes};
 use super::grant::Grant;
@@ -21,27 +24,30 @@ use std::time::{Duration, SystemTime};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// How long a client may take until TLS is agreed upon. A guess: several round trips on any network.
+/// Time limit for the TLS handshake. It allows several round trips on any network.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a page may go on that was opened with a code. A guess: a working day.
+/// Lifetime of the token that a login code is exchanged for. It covers a working day.
 const PAGE_LIFETIME: Duration = Duration::from_secs(12 * 3_600);
 
-/// By which keys connections to a node can begin.
+/// The source of the keys that a listener accepts.
 #[derive(Debug, Clone)]
 pub(crate) enum Lock {
-    /// Those of its cluster.
+    /// The node's cluster keys.
     Cluster(Arc<Proofs>),
-    /// The node has none. But commands on its machine may have found some since it was started, and say nothing to a node that
-    /// does not prove them: where they find them, and the name of the cluster.
+    /// The path of the local client key file, and the cluster name.
+    ///
+    /// The node has no key, but a key file may have been created since it started. The CLI then uses that
+    /// file and refuses to talk to a node that cannot prove the same key.
     Commands(PathBuf, String),
 }
 
-/// What a command and a node without a key have proved to each other.
+/// The keys from the local client key file that a keyless node uses for one connection.
 #[derive(Debug, Clone)]
 struct Found(Arc<Proofs>);
 
-/// Opens a connection, in TLS if that is how it begins. What comes with it goes into each of its requests.
+/// Sets up an accepted connection, with TLS if the client starts a handshake. The returned extensions are
+/// added to each of its requests.
 pub(super) async fn open(stream: TcpStream, lock: Option<&Lock>) -> io::Result<(Stream, Extensions)> {
     let opening = async {
         let (mut first, mut extensions) = ([0], Extensions::new());
@@ -64,24 +70,24 @@ pub(super) async fn open(stream: TcpStream, lock: Option<&Lock>) -> io::Result<(
     timeout(HANDSHAKE_TIMEOUT, opening).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-/// Who got in.
+/// An admitted client.
 #[derive(Debug)]
 pub(super) struct Guest {
     pub(super) asker: Asker,
     pub(super) grant: Grant,
-    /// What proves to him that this node has the key, too.
+    /// The server's key proof, to be sent in the response.
     pub(super) proof: Option<HeaderValue>,
 }
 
-/// What proxies add to a request.
+/// Headers that indicate that a proxy forwarded the request.
 const FORWARDED: [&str; 4] = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
-/// Who may come in.
+/// Authenticates requests.
 #[derive(Debug, Clone)]
 pub(crate) struct Door {
-    /// This node; none where nobody comes in by a token.
+    /// This node's name, or `None` if the listener accepts no tokens.
     node: Option<NodeId>,
-    /// None where the cluster has no key.
+    /// `None` if the cluster has no key.
     proofs: Option<Arc<Proofs>>,
     protection: Protection,
     codes: Arc<Codes>,
@@ -92,7 +98,8 @@ impl Door {
         Self { node, proofs, protection, codes: Arc::default() }
     }
 
-    /// May the request come in? `nodes` are the addresses of the members, if it comes to that.
+    /// Admits or rejects a request. `nodes` returns the members' addresses and is called only if they are
+    /// needed.
     pub(super) async fn admit(
         &self,
         access: &Access,
@@ -104,10 +111,10 @@ impl Door {
         }
         if let Some(Found(proofs)) = request.extensions.get() {
             let guest = by_key(proofs, request).ok_or(Refusal::Key)??;
-            // A member without a key in a cluster with one would let everybody in.
+            // A keyless member would give anyone access to a cluster that has a key.
             return if request.uri.path() == GOSSIP_PATH { Err(Refusal::Keyless) } else { Ok(guest) };
         }
-        // Whoever made a way from elsewhere to a node without a key may not have meant to give it away.
+        // A proxy in front of a keyless node probably exposes it by accident.
         let is_forwarded = FORWARDED.iter().any(|name| request.headers.contains_key(*name));
         if self.protection == Protection::Loopback && is_forwarded {
             return Err(Refusal::Forwarded);
@@ -115,22 +122,23 @@ impl Door {
         Ok(Guest { asker: access.admit(request, nodes).await?, grant: Grant::ALL, proof: None })
     }
 
-    /// A code that opens the dashboard once; none where nothing is needed for that.
+    /// Issues a one-time login code for the dashboard. Returns `None` if the cluster has no key, because no
+    /// login is needed.
     pub(super) fn code(&self, role: Role, lifetime: Duration) -> Option<String> {
         self.proofs.as_ref().map(|_| self.codes.make(role, lifetime, clock::since_boot()))
     }
 
-    /// What lets in at another node whoever came in here by a token, until that one ends.
+    /// Derives from `token` a token that is valid only at `node` and has the same lifetime.
     pub(super) fn pass(&self, token: &str, node: &NodeId) -> Option<String> {
         self.proofs.as_ref()?.token_for(token, node)
     }
 
-    /// A badge for a page that wants to take part.
+    /// Issues a badge for a browser client.
     pub(super) fn badge(&self) -> String {
         badge::draw(self.proofs.as_deref())
     }
 
-    /// The name on the badge that a page shows, if it is good.
+    /// Returns the name in the badge that a browser client presents, if the badge is valid.
     pub(super) fn guest(&self, upgrade: &Upgrade) -> Option<NodeId> {
         upgrade.offered().find_map(|word| badge::check(word, self.proofs.as_deref()))
     }
@@ -142,7 +150,7 @@ impl Door {
         if request.extensions.get::<Binding>().is_none() && !access.is_for_here(request) {
             return Err(Refusal::Plain);
         }
-        // A page cannot come by a token that is not its own, so it does not matter where it is from.
+        // Browsers never attach a token automatically, so the origin need not be checked.
         let origin = request.headers.get(header::ORIGIN);
         let asker = origin.map_or(Asker::Own, |origin| Asker::Page(origin.clone()));
         Ok(Guest { asker, grant: self.grant(proofs, request)?, proof: None })
@@ -164,17 +172,18 @@ impl Door {
     }
 }
 
-/// Whoever shows that he has a key, if he tries to.
+/// Authenticates a request by its key proof. Returns `None` if it carries no proof.
 fn by_key(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Guest, Refusal>> {
     let (binding, offer) = (request.extensions.get::<Binding>()?, request.headers.get(KEY)?);
     let Some((proof, bond)) = proofs.answer(offer, binding) else { return Some(Err(Refusal::Key)) };
-    // A node that asks for somebody else names what that one may do, and has no other rights then.
+    // A node that proxies a request sends the original client's role and is limited to that role.
     let role = request.headers.get(ROLE).and_then(|role| role.to_str().ok()?.parse().ok());
     let grant = Grant { role, bond: Some(bond), has_key: true, token: None, is_new: false };
     Some(Ok(Guest { asker: Asker::Own, grant, proof: Some(proof) }))
 }
 
-/// The token or code of a request. Pages cannot send headers with a socket, so there it stands among the subprotocols.
+/// Returns the token or login code of a request. Browsers cannot set headers on a WebSocket, so they send it
+/// in the list of subprotocols.
 fn credential(request: &Parts) -> Option<&str> {
     let authorization = request.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let bearer = authorization.and_then(|value| {

@@ -1,7 +1,7 @@
-//! `/gossip`: where other nodes connect. It opens the socket and hands it to
-//! the driver; whether the link is welcome is the engine's business. Where the
-//! cluster has a CA, a node has to have a certificate from there; a page has to
-//! have a badge.
+//! `/gossip`: the WebSocket endpoint for peers.
+//!
+//! The handler passes the socket to the driver, and the engine decides whether to keep the link. If a CA is
+//! configured, a node must present a certificate that the CA signed. A browser client must present a badge.
 
 use super::door::Door;
 use super::problem::{Failure, problem};
@@ -18,10 +18,10 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use rumormill_core::{CloseCode, Codec};
 
-/// The subprotocols in the order of [`Codec::ALL`].
+/// The subprotocols, in the order of [`Codec::ALL`].
 const SPOKEN: &[&str] = &["rumormill.v1", "rumormill.v1+json"];
 
-/// What a page hears that has no name yet, or one that is not proved here. A close frame has room for 123 bytes.
+/// The close reason for a browser client without a valid badge. It must fit in a close frame (123 bytes).
 const NO_BADGE: &str =
     "a page needs a badge: offer the one from the first message of /observe as a subprotocol";
 
@@ -43,7 +43,7 @@ async fn gossip(
     }
     let codec = Codec::ALL[upgrade.chosen];
     let (remote, bond, has_key) = (upgrade.remote(), upgrade.bond(), upgrade.grant().has_key);
-    // Browsers always say where a page is from; nodes never do.
+    // Browsers always send `Origin`, and nodes never do.
     let is_guest = is_page || !has_key;
     if !is_guest && binding.is_some_and(|binding| !binding.is_certified()) {
         let detail = "nodes of this cluster need a certificate that its CA has signed, beside the key: let it sign one for \
@@ -53,7 +53,7 @@ async fn gossip(
     let guest = door.guest(&upgrade).filter(|_| is_guest);
     let mut answer = upgrade.open(socket_config(is_guest), async move |mut socket| {
         if is_guest && guest.is_none() {
-            // Only an open socket can tell a page anything.
+            // A browser exposes a close reason to the page, but not the body of a failed handshake.
             return close(&mut socket, CloseCode::NameTaken, NO_BADGE).await;
         }
         acceptor.accept(Accepted { socket, codec, remote, bond, guest }).await;

@@ -1,6 +1,8 @@
-//! Whom a node answers that has no key: programs, and the pages that it or its configuration knows. A page cannot forge
-//! `Origin`, which says where it came from, nor `Host`, which says by what name its browser found the node. This file
-//! holds the rule about the two. What is asked, and what is answered, it does not know.
+//! Protection against cross-origin requests and DNS rebinding for nodes without a cluster key.
+//!
+//! Such a node serves non-browser clients, its own dashboard and the origins in its configuration. The rules
+//! use two headers that a web page cannot forge: `Origin`, which identifies the page, and `Host`, which is
+//! the name that the browser used for the node. This module also defines the reasons for rejecting a request.
 
 use super::problem::{Failure, problem};
 use crate::address::{GOSSIP_PATH, OBSERVE_PATH};
@@ -16,17 +18,18 @@ use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
 use tracing::warn;
 
-/// Longest name of a host (RFC 1035, section 2.3.4).
+/// Maximum length of a host name in bytes (RFC 1035, section 2.3.4).
 const NAME_BYTES_MAX: usize = 253;
 
-/// Most refusals that are logged. A guess: whoever asks under ever new names must not fill the log.
+/// Maximum number of distinct rejections that are logged, so that a client cannot flood the log by varying
+/// its headers.
 const LOGGED_MAX: usize = 64;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 const SEC_FETCH_DEST: HeaderName = HeaderName::from_static("sec-fetch-dest");
 
-/// A host as URLs name it: a number, or a name in lower case and without a dot at its end.
+/// The host of a URL: an IP address, or a lowercase name without a trailing dot.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Host {
     Number(IpAddr),
@@ -34,7 +37,7 @@ enum Host {
 }
 
 impl Host {
-    /// Reads `host` or `host:port`, as a `Host` header or a URL holds it.
+    /// Parses `host` or `host:port` from a `Host` header or a URL.
     fn with_port(text: &str) -> Option<(Self, Option<u16>)> {
         let (host, port) = match text.strip_prefix('[') {
             Some(rest) => {
@@ -66,7 +69,7 @@ impl Host {
         Some(text.parse().map_or_else(|_| Self::Name(text.to_ascii_lowercase()), Self::Number))
     }
 
-    /// Does it always stand for the machine that asks?
+    /// Returns `true` for a loopback address or `localhost`.
     fn is_loopback(&self) -> bool {
         match self {
             Self::Number(number) => number.to_canonical().is_loopback(),
@@ -85,7 +88,7 @@ impl fmt::Display for Host {
     }
 }
 
-/// Text that is no origin, or no name of a host; says what was wrong.
+/// An error from parsing an origin or a host name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{text}' {why}")]
 pub struct InvalidOrigin {
@@ -93,7 +96,7 @@ pub struct InvalidOrigin {
     why: &'static str,
 }
 
-/// Where a page came from (RFC 6454): scheme, host and port.
+/// A web origin (RFC 6454): scheme, host and port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Origin {
     is_secure: bool,
@@ -102,7 +105,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// The origin of the page that a node serves which gossips at this address.
+    /// Returns the origin of the dashboard that the node with this gossip address serves.
     pub(crate) fn of_node(address: &str) -> Option<Self> {
         let (scheme, rest) = address.split_once("://")?;
         let place = rest.split(['/', '#', '?']).next()?;
@@ -126,7 +129,7 @@ impl FromStr for Origin {
         let (scheme, place) = text.split_once("://").unwrap_or_default();
         let is_secure = scheme.eq_ignore_ascii_case("https");
         let is_web = is_secure || scheme.eq_ignore_ascii_case("http");
-        // As it is copied from a browser's address bar.
+        // Accept the trailing slash that a browser's address bar adds.
         let place = place.strip_suffix('/').unwrap_or(place);
         let why =
             "is no origin of a page: write scheme, host and port and no more, like https://gossip.example";
@@ -142,7 +145,7 @@ impl fmt::Display for Origin {
     }
 }
 
-/// The name of a host, by which browsers may find a node.
+/// A host name under which clients may reach a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostName(Host);
 
@@ -155,56 +158,57 @@ impl FromStr for HostName {
     }
 }
 
-/// The rule, with what a node's configuration says.
+/// The access rules from a node's configuration.
 #[derive(Debug, Default)]
 pub(crate) struct Access {
-    /// Whose pages may ask, beside the node's own.
+    /// Allowed origins in addition to the node's own.
     origins: Vec<Origin>,
-    /// What the node is called, beside numbers and `localhost`.
+    /// Allowed host names in addition to IP addresses and `localhost`.
     names: BTreeSet<Host>,
-    /// Those among them that the configuration lists.
+    /// The subset of `names` that comes from the `hosts` setting.
     hosts: BTreeSet<Host>,
     logged: Mutex<BTreeSet<Refusal>>,
 }
 
-/// Who asks, if it may.
+/// The kind of client that sent an admitted request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Asker {
-    /// A program, or a page that the node itself served.
+    /// A non-browser client, or a page that this node served.
     Own,
-    /// A page from elsewhere, with its origin as the browser wrote it.
+    /// A cross-origin page, with its unmodified `Origin` header.
     Page(HeaderValue),
 }
 
-/// Why a request is not answered.
+/// The reason that a request was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Refusal {
-    /// The request does not say, or not clearly, whom it is for.
+    /// The `Host` header is missing, repeated or malformed.
     Host,
-    /// The name is not the node's: it may be an attacker's, made to stand for this machine (DNS rebinding).
+    /// The host name is not one of the node's names, which may indicate DNS rebinding.
     Name(String),
-    /// A page from elsewhere.
+    /// The origin is not allowed.
     Origin(Origin),
-    /// A page from nowhere: a sandboxed frame, a file.
+    /// The origin is opaque or invalid, as for a sandboxed frame or a local file.
     NoOrigin,
-    /// A part of a page from elsewhere, such as a picture or a script. Browsers do not say where that is.
+    /// A cross-origin subresource request, such as for an image or script. Browsers send no `Origin` with
+    /// these.
     Part,
-    /// Whoever asks has none of the cluster's keys. Nothing more is said.
+    /// The client proved none of the cluster keys. The response gives no further detail.
     Key,
-    /// A member of a cluster with a key wants a node without one as another member.
+    /// A node that has a cluster key tried to gossip with this keyless node.
     Keyless,
-    /// The token is worth nothing.
+    /// The token is invalid.
     Token(BadToken),
-    /// The code is none, or was used.
+    /// The login code is unknown, expired or already used.
     Code,
-    /// It comes from elsewhere, and there is no key to tell friends by.
+    /// A proxy forwarded the request, and the node has no key to authenticate it with.
     Forwarded,
-    /// Where there is a key, nobody else's machine is answered without TLS.
+    /// The cluster has a key, so remote clients must use TLS.
     Plain,
 }
 
 impl Access {
-    /// `addresses` are those of nodes in the configuration, this one among them.
+    /// Creates the rules. `addresses` are the node addresses in the configuration, including this node's own.
     pub(crate) fn new(
         origins: Vec<Origin>,
         hosts: Vec<HostName>,
@@ -217,10 +221,11 @@ impl Access {
         Self { origins, names, hosts, logged: Mutex::default() }
     }
 
-    /// Who asks? `nodes` are the addresses of the members, if it comes to that.
+    /// Classifies the client of a request. `nodes` returns the members' addresses and is called only if they
+    /// are needed.
     ///
     /// # Errors
-    /// When it may not.
+    /// Fails if the rules do not allow the request.
     pub(crate) async fn admit(
         &self,
         request: &Parts,
@@ -228,7 +233,8 @@ impl Access {
     ) -> Result<Asker, Refusal> {
         let mut origins = request.headers.get_all(header::ORIGIN).iter();
         let Some(sent) = origins.next() else {
-            // Browsers send an origin with every socket, so this is a program, which may know the node by any name.
+            // Browsers send `Origin` with every WebSocket, so this is not a browser and may use any host
+            // name.
             if is_socket(request) {
                 return Ok(Asker::Own);
             }
@@ -245,13 +251,14 @@ impl Access {
         if is_known { Ok(Asker::Page(sent.clone())) } else { Err(Refusal::Origin(origin)) }
     }
 
-    /// Whom the request is for, if that is this node. A program that speaks HTTP/1.0 need not say so.
+    /// Returns the target host and port of a request, and fails if the host is not this node. HTTP/1.0
+    /// requests may omit it.
     fn host(&self, request: &Parts) -> Result<Option<(Host, Option<u16>)>, Refusal> {
         let mut hosts = request.headers.get_all(header::HOST).iter();
         let (first, second) = (hosts.next(), hosts.next());
         let text = match (request.uri.authority(), first) {
             _ if second.is_some() => return Err(Refusal::Host),
-            // What stands in the request's first line counts (RFC 9112, section 3.2.2).
+            // The authority in the request line takes precedence (RFC 9112, section 3.2.2).
             (Some(authority), _) => authority.as_str(),
             (None, Some(host)) => host.to_str().map_err(|_| Refusal::Host)?,
             (None, None) if request.version < Version::HTTP_11 => return Ok(None),
@@ -266,8 +273,9 @@ impl Access {
         }
     }
 
-    /// Is it for this machine, or for a name by which a proxy hands requests on? Then it came from here or through a
-    /// tunnel; whoever makes that up gains nothing by it.
+    /// Returns `true` if the request is addressed to a loopback host or to a name in the `hosts` setting. It
+    /// then comes from this machine, a tunnel or a proxy. A client gains no permissions by forging the
+    /// header.
     pub(super) fn is_for_here(&self, request: &Parts) -> bool {
         match self.host(request) {
             Ok(Some((host, _))) => host.is_loopback() || self.hosts.contains(&host),
@@ -275,15 +283,15 @@ impl Access {
         }
     }
 
-    /// Is it the origin of the page that the node serves at this host?
+    /// Returns `true` if `origin` is that of the dashboard that the node serves at this host.
     fn is_own(&self, origin: &Origin, (host, port): &(Host, Option<u16>)) -> bool {
-        // Nodes do not speak TLS; a proxy before one may, if the node was told the name.
+        // Nodes serve the dashboard over plain HTTP. Only a proxy with a configured name can add TLS.
         (!origin.is_secure || self.names.contains(host))
             && origin.host == *host
             && origin.port == port.unwrap_or(default_port(origin.is_secure))
     }
 
-    /// Logs a refusal, the first time.
+    /// Logs a rejection, unless it was logged before.
     pub(crate) fn log(&self, refusal: &Refusal, node: Option<&NodeId>) {
         let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.len() < LOGGED_MAX && logged.insert(refusal.clone()) {
@@ -334,7 +342,7 @@ impl fmt::Display for Refusal {
 }
 
 impl Refusal {
-    /// Is it for what was shown, and not for where it comes from?
+    /// Returns `true` if the request was rejected for its credentials rather than its origin.
     pub(super) fn is_of_credential(&self) -> bool {
         matches!(self, Self::Key | Self::Token(_) | Self::Code | Self::Plain)
     }
@@ -356,13 +364,15 @@ impl From<Refusal> for Failure {
     }
 }
 
-/// Does it ask for one of the sockets?
+/// Returns `true` for a WebSocket upgrade on one of the node's socket paths.
 fn is_socket(request: &Parts) -> bool {
     [GOSSIP_PATH, OBSERVE_PATH].contains(&request.uri.path()) && request.headers.contains_key(header::UPGRADE)
 }
 
-/// Does a page from elsewhere load this as a part of itself? Following a link to the dashboard is no such thing. A frame is:
-/// browsers do not show in it what forbids that, but may tell whether there was an answer.
+/// Returns `true` if a cross-origin page loads this request as a subresource.
+///
+/// Top-level navigation does not count. Frames do: browsers refuse to render the response, but the embedding
+/// page may still detect that there was one.
 fn is_part(request: &Parts) -> bool {
     let is = |name, word: &str| {
         let mut values = request.headers.get_all(name).iter();
@@ -375,7 +385,7 @@ fn is_part(request: &Parts) -> bool {
     request.headers.contains_key(SEC_FETCH_SITE) && !is_from_here && !is_opened
 }
 
-/// Did another node on the browser's own machine serve the page?
+/// Returns `true` if `origin` is the dashboard of another member on the browser's own machine.
 async fn is_node(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<Address>) -> bool {
     let is_same = |node: Origin| {
         let has_name = [&origin.host, &node.host].iter().any(|host| matches!(host, Host::Name(_)));
@@ -386,14 +396,14 @@ async fn is_node(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<Address>) -> 
         && nodes().await.iter().filter_map(|address| Origin::of_node(address.as_str())).any(is_same)
 }
 
-/// The addresses of a node's members that have not left. A page outlives the node that served it, and goes on through the
-/// others.
+/// Returns the addresses of all members that have not left. Down members are included, because a dashboard
+/// outlives the node that served it and reconnects through the others.
 pub(crate) async fn nodes(node: &NodeHandle) -> Vec<Address> {
     let nodes = node.call(|driver| {
         let members = driver.engine.members().iter().filter(|member| member.status != Status::Left);
         members.filter_map(|member| member.address.clone()).collect()
     });
-    // A node that has stopped has none.
+    // A stopped node has no members.
     nodes.await.unwrap_or_default()
 }
 
@@ -402,7 +412,8 @@ mod tests {
     use super::*;
     use axum::http::Request;
 
-    /// What a node on 127.0.0.1:7700 says to a request whose head this is, if another one on 7701 is up.
+    /// Returns the verdict of a node on 127.0.0.1:7700 for a request head. Another member listens on port
+    /// 7701.
     async fn said(access: &Access, head: &str) -> Result<Asker, Refusal> {
         let mut lines = head.split('|').map(str::trim);
         let mut line = lines.next().expect("a first line").split(' ');
@@ -445,7 +456,7 @@ mod tests {
         const OWN: Result<Asker, Refusal> = Ok(Asker::Own);
         let plain = access(&[], &[], &["ws://127.0.0.1:7700/gossip"]);
         let cases = [
-            // Programs, which send no origin.
+            // Non-browser clients send no origin.
             ("GET / | host: 127.0.0.1:7700", OWN),
             ("PUT / | host: localhost:7700", OWN),
             ("GET / | host: LOCALHOST", OWN),
@@ -462,7 +473,7 @@ mod tests {
             ("GET / | host: localhost, evil.example", Err(Refusal::Host)),
             ("GET / | host: ", Err(Refusal::Host)),
             ("GET / | host: [localhost]", Err(Refusal::Host)),
-            // A name that was made to stand for this machine.
+            // DNS rebinding.
             ("GET / | host: evil.example:7700", unknown("evil.example")),
             ("GET / | host: Evil.Example.", unknown("evil.example")),
             ("GET / | host: localhost.evil.example", unknown("localhost.evil.example")),
@@ -474,12 +485,12 @@ mod tests {
                 "GET /gossip | upgrade: websocket | host: evil.example | origin: http://evil.example",
                 unknown("evil.example"),
             ),
-            // Only programs open sockets without an origin; they may know the node by any name.
+            // Only non-browser clients open WebSockets without an origin. They may use any host name.
             ("GET /gossip | upgrade: websocket | host: nodes.example", OWN),
             ("GET /observe | upgrade: websocket", OWN),
             ("GET /observe | host: nodes.example", unknown("nodes.example")),
             ("GET /metrics | upgrade: websocket | host: nodes.example", unknown("nodes.example")),
-            // The node's own page.
+            // The node's own dashboard.
             ("PUT / | host: 127.0.0.1:7700 | origin: http://127.0.0.1:7700", OWN),
             ("PUT / | host: localhost | origin: http://localhost", OWN),
             ("PUT / | host: localhost:80 | origin: http://localhost", OWN),
@@ -487,7 +498,7 @@ mod tests {
             ("PUT / | host: [::1]:7700 | origin: http://[0:0::1]:7700", OWN),
             ("PUT / | host: 127.0.0.1:9 | origin: http://127.0.0.1:9", OWN),
             ("PUT / | host: localhost | origin: https://localhost", foreign("https://localhost")),
-            // That of another node on this machine.
+            // The dashboard of another node on this machine.
             ("PUT / | host: 127.0.0.1:7700 | origin: http://127.0.0.1:7701", page("http://127.0.0.1:7701")),
             ("PUT / | host: 127.0.0.1:7700 | origin: http://localhost:7701", page("http://localhost:7701")),
             ("PUT / | host: 127.0.0.1:7700 | origin: http://[::1]:7701", foreign("http://[::1]:7701")),
@@ -500,7 +511,7 @@ mod tests {
                 foreign("http://127.0.0.1:7702"),
             ),
             ("PUT / | host: 127.0.0.1:7700 | origin: http://10.0.0.1:7702", foreign("http://10.0.0.1:7702")),
-            // Others.
+            // Other origins.
             ("GET / | host: 127.0.0.1 | origin: https://evil.example", foreign("https://evil.example")),
             ("GET / | host: 127.0.0.1 | origin: HTTPS://Evil.Example:443", foreign("https://evil.example")),
             ("GET / | host: 127.0.0.1 | origin: null", Err(Refusal::NoOrigin)),
@@ -515,7 +526,7 @@ mod tests {
                 "GET / | host: 127.0.0.1 | origin: http://127.0.0.1 https://evil.example",
                 Err(Refusal::NoOrigin),
             ),
-            // What a page loads without saying where it came from.
+            // Subresource requests, which have no origin.
             ("GET / | host: 127.0.0.1 | sec-fetch-site: same-origin", OWN),
             ("GET / | host: 127.0.0.1 | sec-fetch-site: none", OWN),
             ("GET / | host: 127.0.0.1 | sec-fetch-site: same-site", Err(Refusal::Part)),
@@ -555,7 +566,7 @@ mod tests {
             ("GET / | host: NODES.example", Ok(Asker::Own)),
             ("GET / | host: gossip.example", Ok(Asker::Own)),
             ("GET / | host: n2:7700", unknown("n2")),
-            // A proxy that hands on the name, and one that does not.
+            // A proxy that preserves the host name, and one that rewrites it.
             ("PUT / | host: proxied.example | origin: https://proxied.example", Ok(Asker::Own)),
             ("PUT / | host: proxied.example:443 | origin: https://proxied.example", Ok(Asker::Own)),
             (

@@ -1,7 +1,9 @@
-//! The dashboard's files: from a folder, read when they are asked for, so that a node needs no memory for them; or built
-//! into the program (cargo feature `dashboard`). Beside a file, or instead of it, may lie what its build made of it for a
-//! connection: `NAME.br` and `NAME.gz`. This file picks among them, and writes into the page itself which node serves it. It
-//! unpacks what a client does not take as it lies there, and compresses nothing.
+//! Serves the dashboard's static files.
+//!
+//! The files are either read from a directory on each request, which uses no memory in between, or embedded
+//! in the binary (cargo feature `dashboard`). The build may provide precompressed variants, `NAME.br` and
+//! `NAME.gz`, in addition to or instead of a file. This module selects a variant, and decompresses it if the
+//! client accepts none. It never compresses. It also inserts the serving node's name into `index.html`.
 
 use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
@@ -13,54 +15,54 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The file that is the page itself.
+/// The dashboard's entry point.
 const INDEX: &str = "index.html";
 
-/// What a file may be compressed with, best first, and how the names of such files end.
+/// Supported content codings and their file extensions, in order of preference.
 const CODINGS: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
 
 const FOREVER: HeaderValue = HeaderValue::from_static("public, max-age=31536000, immutable");
 const CHECK_FIRST: HeaderValue = HeaderValue::from_static("no-cache");
 
-/// The page of a node that has none; it says how to get one.
+/// The page that a node without a dashboard serves. It explains how to build one.
 const NO_PAGE: &[u8] = include_bytes!("../../assets/no-page.html");
 
 const NOT_FOUND: &str = "<!doctype html><meta charset=utf-8><title>Not found - Rumormill</title>\
 <p>This node serves no such page. <a href=\"/\">Open the dashboard</a></p>";
 
-/// The files that are built in, by name.
+/// The embedded files, by name.
 #[cfg(feature = "dashboard")]
 use rumormill_page::FILES as BUILT_IN;
 #[cfg(not(feature = "dashboard"))]
 static BUILT_IN: &[(&str, &[u8])] = &[];
 
-/// Where the files are.
+/// The source of the dashboard's files.
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Page {
-    /// In the program, if there.
+    /// Embedded in the binary, if the `dashboard` feature is enabled.
     #[default]
     BuiltIn,
     Folder(PathBuf),
 }
 
 impl Page {
-    /// A folder with a page in it.
+    /// Returns the directory as a source, or `None` if it contains no `index.html`.
     pub(crate) fn folder(path: &Path) -> Option<Self> {
         path.join(INDEX).is_file().then(|| Self::Folder(path.to_owned()))
     }
 
-    /// Answers a request for a file.
+    /// Responds to a request for a file.
     pub(crate) async fn serve(self, node: NodeId, path: &str, request: &HeaderMap) -> Response {
         let name = if path == "/" { INDEX } else { path.strip_prefix('/').unwrap_or_default() }.to_owned();
         let codings = accepted(request);
-        // Reading may have to wait for a disk, and the node's thread has other things to do.
+        // Disk reads can block, so they must not run on the node's thread.
         let found =
             tokio::task::spawn_blocking(move || self.find(&name, &codings, &node).map(|file| (name, file)));
         let Some((name, (coding, content))) = found.await.ok().flatten() else {
             let html = HeaderValue::from_static("text/html; charset=utf-8");
             return (StatusCode::NOT_FOUND, [(header::CONTENT_TYPE, html)], NOT_FOUND).into_response();
         };
-        // Each coding has other bytes, and so a tag of its own.
+        // Hashing the encoded content gives each coding its own ETag.
         let tag = format!("\"{:016x}\"", xxh3_64(&content));
         let keep = if has_hash(&name) { FOREVER } else { CHECK_FIRST };
         let mut response = if knows(request, &tag) {
@@ -81,7 +83,7 @@ impl Page {
         response
     }
 
-    /// A file in the best coding that there is, and which that is.
+    /// Returns the best available coding of a file and its content.
     fn find(
         &self,
         name: &str,
@@ -98,7 +100,7 @@ impl Page {
         packed.or_else(|| Some((None, self.plain(name)?)))
     }
 
-    /// A file as it was before anybody packed it.
+    /// Returns the uncompressed content of a file.
     fn plain(&self, name: &str) -> Option<Bytes> {
         self.read(name).or_else(|| {
             let packed = self.read(&format!("{name}.br"))?;
@@ -109,7 +111,7 @@ impl Page {
     }
 
     fn read(&self, name: &str) -> Option<Bytes> {
-        // No part is empty, hidden, or the folder above.
+        // Reject empty, hidden and parent path segments.
         let is_part = |part: &str| {
             let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
             !part.is_empty() && !part.starts_with('.') && part.bytes().all(is_plain)
@@ -127,15 +129,15 @@ impl Page {
     }
 }
 
-/// Lets no other page show an answer inside itself, and no browser take it for something else.
+/// Adds headers that forbid framing and MIME sniffing.
 pub(super) fn protect(headers: &mut HeaderMap) {
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("frame-ancestors 'none'"));
-    // For browsers that do not know the line above.
+    // Fallback for browsers that do not support `frame-ancestors`.
     headers.insert(header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
 }
 
-/// Reads a file, unless a link leads out of the folder.
+/// Reads a file. Fails if a symbolic link leads outside `folder`.
 fn read_within(folder: &Path, name: &str) -> io::Result<Vec<u8>> {
     let folder = folder.canonicalize()?;
     let file = folder.join(name).canonicalize()?;
@@ -145,7 +147,7 @@ fn read_within(folder: &Path, name: &str) -> io::Result<Vec<u8>> {
     fs::read(file)
 }
 
-/// The page with a line that says which node serves it.
+/// Inserts a `meta` tag with the serving node's name into the page.
 fn marked(page: &[u8], node: &NodeId) -> Bytes {
     const HEAD: &[u8] = b"<head>";
     let Some(at) = page.windows(HEAD.len()).position(|text| text.eq_ignore_ascii_case(HEAD)) else {
@@ -160,13 +162,14 @@ fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;")
 }
 
-/// The codings that the client prefers to none, the most wanted first (RFC 9110, section 12.5.3).
+/// Returns the codings that the client prefers to `identity`, most preferred first (RFC 9110, section
+/// 12.5.3).
 fn accepted(request: &HeaderMap) -> Vec<(&'static str, &'static str)> {
     let wanted: Vec<(String, f32)> = words(request, header::ACCEPT_ENCODING)
         .map(|word| {
             let (name, weight) = word.split_once(';').unwrap_or((word, "q=1"));
             let weight = weight.trim().strip_prefix(['q', 'Q']).and_then(|weight| weight.strip_prefix('='));
-            // What reads badly is not wanted.
+            // A malformed weight counts as zero.
             (name.trim().to_ascii_lowercase(), weight.and_then(|weight| weight.parse().ok()).unwrap_or(0.0))
         })
         .collect();
@@ -181,19 +184,19 @@ fn accepted(request: &HeaderMap) -> Vec<(&'static str, &'static str)> {
     codings
 }
 
-/// Does the client have what has this tag? (RFC 9110, section 13.1.2)
+/// Returns `true` if `If-None-Match` matches `tag` (RFC 9110, section 13.1.2).
 fn knows(request: &HeaderMap, tag: &str) -> bool {
     words(request, header::IF_NONE_MATCH).any(|known| known == "*" || known.trim_start_matches("W/") == tag)
 }
 
-/// The words of a header that is a list.
+/// Returns the items of a comma-separated header.
 fn words(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
     values.flat_map(|value| value.split(',')).map(str::trim)
 }
 
-/// Does the name of the file or of its folder hold a hash of the content: `app-0123456789abcdef.js`? Trunk leaves out its
-/// leading zeros.
+/// Returns `true` if the path contains a content hash, as in `app-0123456789abcdef.js`. The length varies
+/// because Trunk omits leading zeros.
 fn has_hash(name: &str) -> bool {
     let is_hash =
         |part: &str| (12..=16).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_hexdigit());

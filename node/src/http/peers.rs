@@ -1,7 +1,8 @@
-//! What an observer sees through a node of other members: the node asks them by their API, as any program would, and
-//! hands on what they say. So an observer needs to reach one node only. It asks members alone, at the addresses that
-//! the cluster knows. Of what an observer made up it passes on two things only: a configuration, which the member checks,
-//! and a key, which is parsed here first.
+//! Proxies an observer's queries to other members, so that the observer needs to reach only one node.
+//!
+//! The node calls each member's HTTP API like any other client. It contacts only members, at the addresses in
+//! the member list. Only two kinds of observer input are forwarded: settings, which the member validates, and
+//! keys, which are parsed here first.
 
 use super::config;
 use crate::client::{Client, ClientError, query_value};
@@ -22,22 +23,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// How long a member may take. A guess: an observer waits for it.
+/// Time limit for a member's response. It is short because an observer is waiting.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// How often this node's clock and a member's are read: what took the shortest counts, as in NTP.
+/// Number of samples per clock comparison. As in NTP, the one with the shortest round trip is used.
 const CLOCK_READINGS: usize = 3;
 
-/// Clocks that differ by more than a hundred years tell no time: what follows from them would be nonsense, or more than
-/// a number holds.
+/// Maximum plausible clock offset (100 years). A larger one would give meaningless results or overflow.
 const APART_MAX_US: u64 = 100 * 366 * 24 * 3_600 * 1_000_000;
 
-/// Shows what a member sees.
+/// Runs a query on the member `at`.
 pub(super) async fn query(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role) -> Reply {
     shown(if at == node.id() { own(node, query).await } else { elsewhere(node, at, query, role).await })
 }
 
-/// Changes the configuration of a member.
+/// Changes the settings of the member `at`.
 pub(super) async fn configure(
     node: &NodeHandle,
     at: &NodeId,
@@ -96,7 +96,8 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
         }),
         PeerQuery::Arrival { key, after_us } => {
             let records = node.trace().await.map_err(stopped)?;
-            // An observer knows this node's clock roughly only: of several writes the last is the one it means.
+            // The observer knows this node's clock only approximately, so assume that it means the latest
+            // write.
             let own_writes = records.iter().rev().filter(|record| is_own_write(record));
             json(&arrival(own_writes, &key, after_us, ClockRead { ahead_us: Some(0), within_us: 0 }))
         }
@@ -126,7 +127,7 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
         }
         PeerQuery::Versions { key } => {
             let key = parsed(&key)?;
-            // Keys are sorted, so what stands under this one comes first.
+            // Keys are sorted, so an exact match comes first.
             let path = format!("keys?prefix={}&limit=1", query_value(key.as_str()));
             let exact::KeyList { mut keys, .. } = in_time(at, client.get(&path)).await?;
             keys.retain(|entry| entry.key == key.as_str());
@@ -147,7 +148,7 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
     }
 }
 
-/// Up to which write this node has all that a run of a node has written.
+/// Returns the sequence number up to which this node has all writes of `writer` in the generation `run`.
 pub(super) async fn seen_here(
     node: &NodeHandle,
     writer: NodeId,
@@ -162,7 +163,7 @@ pub(super) async fn seen_here(
     .await
 }
 
-/// What is known of a member's clock, against this node's.
+/// The estimated offset of a member's clock from this node's, and its error bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ClockRead {
     ahead_us: Option<i64>,
@@ -170,14 +171,14 @@ struct ClockRead {
 }
 
 impl ClockRead {
-    /// A moment of this node's clock on the member's: rather too early than too late, since what had happened must not be
-    /// missed because of a clock.
+    /// Converts a time on this node's clock to the earliest possible time on the member's clock, so that
+    /// clock error cannot hide an event.
     fn earliest(self, at_us: u64) -> u64 {
         at_us.saturating_add_signed(self.ahead_us.unwrap_or_default()).saturating_sub(self.within_us)
     }
 }
 
-/// What a clock showed between a question and its answer.
+/// A clock sample, taken at some point between a request and its response.
 #[derive(Debug, Clone, Copy)]
 struct Reading {
     at_us: u64,
@@ -190,14 +191,14 @@ impl Reading {
         Self { at_us, asked, took: asked.elapsed() }
     }
 
-    /// When the clock showed this, as near as can be told: half of what it took may be wrong.
+    /// Returns the estimated time of the sample. The error is at most half of the round trip.
     fn middle(&self) -> Instant {
         self.asked + self.took / 2
     }
 }
 
-/// Reads a member's clock. What it says lies somewhere between the question and the answer, so its middle is wrong by
-/// half of the round trip at most. This node's own clock is asked for as well, and a busy node takes its time.
+/// Estimates the offset of a member's clock. Reading this node's own clock also goes through the driver and
+/// can be slow under load, so both samples contribute to the error bound.
 async fn clock(node: &NodeHandle, client: &Client) -> Result<ClockRead, String> {
     let mut best = ClockRead { ahead_us: None, within_us: 0 };
     for _ in 0..CLOCK_READINGS {
@@ -215,8 +216,8 @@ async fn clock(node: &NodeHandle, client: &Client) -> Result<ClockRead, String> 
     Ok(best)
 }
 
-/// How far a member's clock is ahead of this node's, and by how much that may be wrong: each of both was read
-/// somewhere within its reading.
+/// Computes how far the member's clock is ahead of this node's. The error bound is half of the sum of both
+/// round trips.
 fn compared(own: Reading, told: Reading) -> Result<ClockRead, String> {
     let within_us = micros((own.took + told.took) / 2).max(1);
     if told.at_us == 0 {
@@ -233,7 +234,8 @@ fn compared(own: Reading, told: Reading) -> Result<ClockRead, String> {
     Ok(ClockRead { ahead_us: Some(told.at_us.wrapping_sub(here).cast_signed()), within_us })
 }
 
-/// The first change of a key that a trace tells after a moment on the observed node's clock.
+/// Finds the first change of a key in `records` at or after `after_us`, which is a time on the observed
+/// node's clock.
 fn arrival<'a>(
     mut records: impl Iterator<Item = &'a TraceRecord>,
     wanted: &str,
@@ -265,7 +267,8 @@ fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// The API of a member, which stands beside its gossip socket, for somebody who may do so much.
+/// Returns a client for the HTTP API of the member `at`, limited to `role`. The API has the same address as
+/// the gossip socket.
 pub(super) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result<Client, String> {
     let id = at.clone();
     let known = node.call(move |driver| {
@@ -286,22 +289,23 @@ async fn in_time<T>(at: &NodeId, asked: impl Future<Output = Result<T, ClientErr
     }
 }
 
-/// What happened at a member after a moment of its clock. An older one tells all that it remembers.
+/// Fetches a member's trace after a time on its clock. Older versions ignore the parameter and return the
+/// whole trace.
 async fn trace_of(client: &Client, at: &NodeId, after_us: u64) -> Result<Vec<TraceRecord>, String> {
     in_time(at, client.get(&format!("trace?after_us={after_us}"))).await
 }
 
-/// A key as an observer sent it, or why it is none.
+/// Parses a key from an observer.
 fn parsed(key: &str) -> Result<Key, String> {
     Key::new(key).map_err(|error| error.to_string())
 }
 
-/// What is read under one key, by kind.
+/// Returns the versions of a key's entries, by kind.
 fn versions(entries: Vec<exact::EntryView>) -> BTreeMap<Kind, String> {
     entries.into_iter().map(|entry| (entry.kind, entry.version)).collect()
 }
 
-/// The newest records after a moment, of those that are wanted.
+/// Returns the newest records after `after_us` that satisfy `is_wanted`.
 fn newest(
     records: Vec<TraceRecord>,
     after_us: u64,
@@ -328,7 +332,7 @@ mod tests {
         TraceRecord { at: Instant::from_micros(at_us), node: None, event }
     }
 
-    /// Begun so long after a first moment, and so long under way.
+    /// Returns a sample that starts `begun_us` after `first` and takes `took_us`.
     fn reading(first: super::Instant, at_us: u64, begun_us: u64, took_us: u64) -> Reading {
         let [begun, took] = [begun_us, took_us].map(Duration::from_micros);
         Reading { at_us, asked: first + begun, took }
@@ -344,8 +348,8 @@ mod tests {
         assert_eq!(ahead(0, 1_000_100), Ok((Some(0), 100)));
         assert_eq!(ahead(0, 1_005_100), Ok((Some(5_000), 100)));
         assert_eq!(ahead(0, 995_100), Ok((Some(-5_000), 100)));
-        // Both clocks are equal, and this node needed 40 ms to tell its own: by the middle of that nothing is wrong, and
-        // wherever within the 40 ms it was read, the truth lies within what is said.
+        // The clocks agree, but reading the local one took 40 ms. A sample in the middle gives a zero offset,
+        // and a sample anywhere else in that interval stays within the error bound.
         assert_eq!(ahead(40_000, 1_020_100), Ok((Some(0), 20_100)));
         for early_or_late in [1_000_100, 1_040_100] {
             let (ahead_us, within_us) = ahead(40_000, early_or_late).unwrap();

@@ -1,5 +1,5 @@
-//! What is asked of a node, for whoever runs it: how long answers take, by method and code, and at `debug` a line in the log for
-//! each. Neither holds what a request carries.
+//! Request metrics and access logging: a latency histogram by method and status code, and one log line per
+//! request at the `debug` level. Neither includes request bodies or headers.
 
 use axum::http::{Method, StatusCode, Uri};
 use prometheus::{HistogramOpts, HistogramVec};
@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::debug;
 
-/// Upper bounds in seconds, from a read of one key to a write that waits for other nodes. A guess.
+/// Bucket bounds in seconds, ranging from a single read to a write that waits for acknowledgements.
 const SECONDS: [f64; 9] = [0.0005, 0.001, 0.0025, 0.01, 0.05, 0.25, 1.0, 2.5, 15.0];
 
-/// Who is at the other end of a request's connection.
+/// The remote address of a request's connection.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Remote(pub(crate) SocketAddr);
 
-/// The answers that a node has given.
+/// The latency histogram of a node's HTTP responses.
 #[derive(Debug, Clone)]
 pub(crate) struct Requests(Arc<HistogramVec>);
 
@@ -29,7 +29,7 @@ impl Requests {
         ))
     }
 
-    /// Notes an answer.
+    /// Records a response.
     pub(super) fn note(
         &self,
         from: Option<SocketAddr>,
@@ -38,7 +38,7 @@ impl Requests {
         code: StatusCode,
         took: Duration,
     ) {
-        // Anybody can ask by a method of his own making, and each would be kept for ever.
+        // Clients can invent methods, so unknown ones share a label to bound the cardinality.
         let is_known = [
             Method::GET,
             Method::HEAD,
@@ -54,7 +54,7 @@ impl Requests {
         debug!(from, %method, path = uri.path(), code = code.as_u16(), took_us = took.as_micros() as u64, "answered");
     }
 
-    /// As Prometheus collects it.
+    /// Returns the histogram for registration with Prometheus.
     pub(super) fn collector(&self) -> HistogramVec {
         (*self.0).clone()
     }

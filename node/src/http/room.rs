@@ -1,6 +1,8 @@
-//! A room: a port of its own, without TLS, at which pages on other machines take part in a cluster. It has the page's files,
-//! and behind a token a name for each page and the gossip sockets. It has no other route, and the token is known here alone:
-//! so it opens nothing at any node, and ends with the room.
+//! Audience mode: a separate plaintext port through which browsers on other machines join a cluster.
+//!
+//! The port serves the dashboard's files. Under a secret path it also serves badges and the nodes' gossip
+//! sockets, and it has no other routes. The token in that path is known only to the room, so it grants no
+//! access to a node's own port and expires with the room.
 
 use super::door::Door;
 use super::page::{self, Page};
@@ -15,19 +17,22 @@ use rumormill_api::room::Seat;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-/// Lets pages take part that know its token. They are members that speak for themselves only: they read all keys and can
-/// write any. Nobody new gets in once it is dropped.
+/// A listener that lets browsers with its token join the cluster.
+///
+/// Each browser is a member that submits only its own writes, but it can read and write every key. Dropping
+/// the room stops new browsers from joining.
 #[derive(Debug)]
+#[doc(alias = "audience mode")]
 pub struct Room {
     token: String,
     _open: oneshot::Sender<()>,
 }
 
 impl Room {
-    /// Opens one for nodes of one cluster that run in this process.
+    /// Opens a room for `nodes`, which must belong to one cluster and run in this process.
     ///
     /// # Errors
-    /// If there is no node, or the first has stopped.
+    /// Fails if `nodes` is empty or its first node has stopped.
     pub async fn open(listener: TcpListener, nodes: &[NodeHandle]) -> Result<Self, Stopped> {
         let first = nodes.first().ok_or(Stopped)?;
         let status = first.status().await?;
@@ -40,7 +45,7 @@ impl Room {
         };
         let mut inside = Router::new().route("/seat", get(seat));
         for (number, node) in nodes.iter().enumerate() {
-            // No request has a grant here, so each counts as a page's.
+            // Requests here have no grant, so every client is treated as a browser client.
             inside = inside.nest(&format!("/{number}"), gossip::router(node.0.acceptor.clone()));
         }
         let (files, name) = (first.0.page.clone().map_or(Page::BuiltIn, Page::Folder), status.node);
@@ -57,7 +62,7 @@ impl Room {
         Ok(Self { token, _open: open })
     }
 
-    /// What lets a page in: `http://ADDRESS/#room=TOKEN` opens it.
+    /// Returns the token. A browser joins by opening `http://ADDRESS/#room=TOKEN`.
     pub fn token(&self) -> &str {
         &self.token
     }

@@ -1,6 +1,7 @@
-//! Connections to the node's port, from the first byte to the last. Whoever has shown nothing yet gets little time and a
-//! place that the next one may take; so thousands who say nothing keep nobody out who has something to say. What is asked
-//! and answered is not known here.
+//! The HTTP server's accept loop, connection limits and timeouts.
+//!
+//! Unauthenticated connections have a short timeout, and new connections can evict them. A flood of idle
+//! connections therefore cannot lock out real clients. Routing is handled elsewhere.
 
 use super::door::{self, Lock};
 use super::requests::Remote;
@@ -22,59 +23,63 @@ use tokio_io_timeout::TimeoutStream;
 use tower_service::Service;
 use tracing::debug;
 
-/// Most connections at a time of those who may ask for something, and at most a quarter of the files that the process may
-/// have open: gossip needs some too. Sockets have limits of their own. A guess, far above what programs and people need.
+/// Maximum number of admitted HTTP connections. It is also capped at a quarter of the open file limit, to
+/// leave descriptors for gossip. WebSockets have separate limits.
 pub const CONNECTIONS_MAX: usize = 1_024;
 
-/// Most connections of those who have shown nothing. Where there are more, the oldest ends. A guess: at ten thousand new
-/// ones a second each still has 50 ms to begin, which is longer than a key takes to prove. At most an eighth of the files.
+/// Maximum number of unauthenticated connections. Beyond it, the oldest is closed. It is also capped at an
+/// eighth of the open file limit.
+///
+/// At 10,000 new connections per second, each still has 50 ms, which is enough to prove a key.
+#[doc(alias = "unauthenticated connections")]
 pub const STRANGERS_MAX: usize = 512;
 
-/// How long a client may take to send the head of its first request. A guess.
+/// Time limit for a client to send the headers of its first request.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a connection may then stay open without a request. Whoever balances load keeps his for a minute, and answers 502
-/// where one is closed just as he uses it.
+/// Keep-alive timeout. It exceeds the 60 s that load balancers commonly use, because they respond with 502 if
+/// a connection closes just as they reuse it.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
-/// How long a client may take to read what was written, before more can be. A guess.
+/// Time limit for a write that is blocked because the client is not reading.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long requests under way may take to end when the node stops.
+/// Time limit for requests in progress to finish when the node stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long the server waits when the system has no more sockets to give.
+/// Delay after `accept` fails, for example because no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Who is connected.
+/// The connection pools of one listener.
 #[derive(Debug)]
 struct Rooms {
-    /// For those who may be here.
+    /// Permits for all admitted connections.
     known: Arc<Semaphore>,
-    /// The part of it that those with tokens may take: nodes and commands have room beside any number of them.
+    /// Permits for clients without the cluster key. There are fewer of these, which reserves capacity for
+    /// nodes and the CLI.
     tokens: Arc<Semaphore>,
-    /// Those who watch stay, and many may want to: the others have as much room again.
+    /// Permits for watchers, whose connections are long-lived. They may use half of the permits in `tokens`.
     watching: Arc<Semaphore>,
-    /// The others, oldest first.
+    /// The eviction signals of unauthenticated connections, oldest first.
     strangers: Mutex<VecDeque<Arc<Notify>>>,
     strangers_max: usize,
 }
 
-/// How a connection stands. It goes with the connection's requests.
+/// The admission state of a connection. It is attached to each of the connection's requests.
 #[derive(Debug, Clone)]
 pub(super) struct Admission(Arc<Place>);
 
 #[derive(Debug)]
 struct Place {
     rooms: Arc<Rooms>,
-    /// Told when somebody else needs the place.
+    /// Notified when the connection is evicted.
     gives_way: Arc<Notify>,
     permits: Mutex<Vec<OwnedSemaphorePermit>>,
     watches: OnceLock<OwnedSemaphorePermit>,
 }
 
 impl Rooms {
-    /// Takes in one more, for whom the oldest may have to go.
+    /// Registers an unauthenticated connection, evicting the oldest one if the pool is full.
     fn enter(self: &Arc<Self>) -> Admission {
         let gives_way = Arc::new(Notify::new());
         let mut strangers = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
@@ -94,7 +99,7 @@ impl Rooms {
 
     fn leave(&self, stranger: &Arc<Notify>) {
         let mut strangers = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
-        // Most say something at once, so they stand near the end.
+        // Most clients authenticate immediately, so search from the back.
         if let Some(at) = strangers.iter().rposition(|other| Arc::ptr_eq(other, stranger)) {
             strangers.remove(at);
         }
@@ -102,7 +107,8 @@ impl Rooms {
 }
 
 impl Admission {
-    /// Whoever is connected may be here, and need not give way any more. False if there is no room for him.
+    /// Admits the connection, which protects it from eviction. Returns `false` if the connection limit is
+    /// reached.
     pub(super) fn let_in(&self, has_key: bool) -> bool {
         let Place { rooms, gives_way, permits, .. } = &*self.0;
         let mut permits = permits.lock().unwrap_or_else(PoisonError::into_inner);
@@ -117,7 +123,7 @@ impl Admission {
         !permits.is_empty()
     }
 
-    /// The same for somebody who will watch.
+    /// Admits the connection as a watcher. Returns `false` if the connection or watcher limit is reached.
     pub(super) fn let_watch(&self, has_key: bool) -> bool {
         let Place { rooms, watches, .. } = &*self.0;
         let has_room = || {
@@ -134,7 +140,8 @@ impl Drop for Place {
     }
 }
 
-/// Serves until `stop` comes back, then lets requests under way end. Only where there are keys TLS is spoken.
+/// Serves connections until `stop` resolves, then drains the requests in progress. TLS is available only if
+/// `lock` is given.
 pub(crate) async fn serve(
     listener: TcpListener,
     router: Router,
@@ -220,7 +227,7 @@ async fn connection(
         .with_upgrades();
     tokio::pin!(serving);
     let drained = async {
-        // An error means that the server is gone, which is a reason to end as well.
+        // An error means that the server is gone, which also ends the connection.
         let _ = drain.wait_for(|drain| *drain).await;
     };
     let silent = async {

@@ -1,5 +1,5 @@
-//! What holds for every answer with server-sent events: it counts among the watchers, shows signs of life, and ends with
-//! the token or key that allowed it.
+//! Common behaviour of server-sent event streams. A stream counts towards the watcher limit, sends
+//! keep-alives, and ends when its token or key becomes invalid.
 
 use super::grant::Grant;
 use super::problem::full;
@@ -16,12 +16,12 @@ pub(super) fn respond(
     grant: Grant,
     admission: &Admission,
 ) -> Response {
-    // Without a key nobody has shown anything before this.
+    // In a keyless cluster, the connection has not been admitted before this point.
     if !admission.let_watch(grant.has_key) {
         return full();
     }
     let events = events.map(Ok::<_, Infallible>).take_until(Box::pin(ended(grant.bond)));
     let events = Sse::new(events).keep_alive(KeepAlive::new().interval(SIGN_OF_LIFE));
-    // nginx collects what comes unless it is told not to.
+    // nginx buffers responses unless this header disables it.
     ([("x-accel-buffering", "no")], events).into_response()
 }

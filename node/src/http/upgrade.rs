@@ -1,6 +1,5 @@
-//! From an HTTP request to a raw WebSocket: the checks of RFC 6455, §4.2, the
-//! choice of a subprotocol, and a clear answer to whoever did not mean to open
-//! a socket. What is said on the socket is not known here.
+//! The server side of the WebSocket handshake (RFC 6455, section 4.2), including subprotocol negotiation and
+//! helpful errors for plain HTTP requests. It is independent of the protocol that runs on the socket.
 
 use super::grant::Grant;
 use super::problem::{Failure, problem};
@@ -24,17 +23,17 @@ use tracing::debug;
 
 pub(crate) type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
-/// A request that asks for a WebSocket with a subprotocol that is spoken here.
+/// A valid upgrade request that offers a supported subprotocol.
 #[derive(Debug)]
 pub(crate) struct Upgrade {
     request: Request,
     accept: String,
-    /// Index of the chosen subprotocol.
+    /// The index of the selected subprotocol.
     pub(crate) chosen: usize,
     protocol: &'static str,
 }
 
-/// Checks the request; the error says how to ask.
+/// Validates an upgrade request. `what` describes the endpoint in the error for a plain HTTP request.
 pub(crate) fn upgrade(
     request: Request,
     what: &str,
@@ -71,28 +70,29 @@ pub(crate) fn upgrade(
 }
 
 impl Upgrade {
-    /// Where the request came from.
+    /// Returns the client's address.
     pub(crate) fn remote(&self) -> SocketAddr {
         let remote = self.request.extensions().get::<Remote>();
         remote.expect("the server adds it to every request").0
     }
 
-    /// What was offered as subprotocols. Pages can send nothing else with a socket, so it is not only that.
+    /// Returns the offered subprotocols. The list can also contain credentials, because browsers cannot set
+    /// other headers on a WebSocket.
     pub(super) fn offered(&self) -> impl Iterator<Item = &str> {
         tokens(self.request.headers(), header::SEC_WEBSOCKET_PROTOCOL)
     }
 
-    /// What let the request in, if it needed anything.
+    /// Returns the credential that authenticated the request, if any.
     pub(crate) fn bond(&self) -> Option<Bond> {
         self.grant().bond
     }
 
-    /// What whoever asks may do.
+    /// Returns the client's permissions.
     pub(super) fn grant(&self) -> Grant {
         self.request.extensions().get().cloned().unwrap_or(Grant::NOTHING)
     }
 
-    /// The answer that opens the socket; `talk` then has it.
+    /// Returns the handshake response, and spawns a task that passes the upgraded socket to `talk`.
     pub(crate) fn open<F>(
         self,
         config: WebSocketConfig,
@@ -127,7 +127,8 @@ impl Upgrade {
     }
 }
 
-/// Closes a socket, and says why. The other end may be gone already.
+/// Closes a socket with a code and reason. Errors are ignored, because the peer may already have
+/// disconnected.
 pub(super) async fn close(socket: &mut Socket, code: CloseCode, reason: &str) {
     let closing = async {
         let frame = CloseFrame { code: code.number().into(), reason: reason.into() };
