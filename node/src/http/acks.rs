@@ -15,11 +15,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 pub(super) const ACKS_MAX: u32 = 16;
 
 /// Time limit for collecting acknowledgements.
-const PATIENCE: Duration = Duration::from_secs(2);
+const ACKS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Polling interval for a node that does not have the write yet. It is a few times the usual propagation
 /// delay.
-const ASK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Number of additional nodes to poll, in case some are slow.
 const SPARE: usize = 2;
@@ -27,7 +27,7 @@ const SPARE: usize = 2;
 /// Returns the number of other nodes that confirm having all of this node's writes so far. Returns as soon as
 /// `wanted` nodes have confirmed, or after [`ACKS_TIMEOUT`].
 pub(super) async fn wait(node: &NodeHandle, wanted: u32) -> Result<u32, Stopped> {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + ACKS_TIMEOUT;
     let (writer, writes, mut others) = node
         .call(|driver| {
             let engine = &driver.engine;
@@ -64,6 +64,6 @@ async fn has(node: &NodeHandle, other: &NodeId, writer: &Writer, writes: u32) ->
         {
             return true;
         }
-        sleep(ASK_AGAIN).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_is_good_once_and_for_a_while() {
+    fn code_is_single_use_and_expires() {
         let (codes, now) = (Codes::default(), Duration::from_secs(1));
         let code = codes.make(Role::Read, CODE_LIFETIME, now);
         assert_eq!(codes.take("rmc1.other", now), None);

@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_word_and_every_field_is_described() {
+    fn schema_lists_all_fields_and_enum_values() {
         assert!(words::<Strategy>().contains(&Strategy::default().to_string()));
         assert!(words::<Mode>().contains(&Mode::default().to_string()));
         let described = described();

@@ -19,7 +19,7 @@ use axum::{Extension, Router};
 use rumormill_core::{CloseCode, Codec};
 
 /// The subprotocols, in the order of [`Codec::ALL`].
-const SPOKEN: &[&str] = &["rumormill.v1", "rumormill.v1+json"];
+const SUBPROTOCOLS: &[&str] = &["rumormill.v1", "rumormill.v1+json"];
 
 /// The close reason for a browser client without a valid badge. It must fit in a close frame (123 bytes).
 const NO_BADGE: &str =
@@ -36,7 +36,7 @@ async fn gossip(
 ) -> Result<Response, Failure> {
     let is_page = request.headers().contains_key(header::ORIGIN);
     let binding = request.extensions().get::<Binding>().cloned();
-    let upgrade = upgrade(request, "where Rumormill nodes gossip", SPOKEN)?;
+    let upgrade = upgrade(request, "where Rumormill nodes gossip", SUBPROTOCOLS)?;
     if acceptor.is_closed() {
         let detail = "this node has stopped gossiping";
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "stopped", "The node is stopping", detail));
@@ -68,6 +68,6 @@ mod tests {
 
     #[test]
     fn every_codec_has_its_subprotocol() {
-        assert_eq!(SPOKEN, Codec::ALL.map(Codec::subprotocol));
+        assert_eq!(SUBPROTOCOLS, Codec::ALL.map(Codec::subprotocol));
     }
 }

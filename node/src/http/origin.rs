@@ -239,7 +239,7 @@ impl Access {
                 return Ok(Asker::Own);
             }
             self.host(request)?;
-            return if is_part(request) { Err(Refusal::Part) } else { Ok(Asker::Own) };
+            return if is_subresource(request) { Err(Refusal::Part) } else { Ok(Asker::Own) };
         };
         let host = self.host(request)?;
         let origin = sent.to_str().ok().and_then(|origin| origin.parse::<Origin>().ok());
@@ -373,7 +373,7 @@ fn is_socket(request: &Parts) -> bool {
 ///
 /// Top-level navigation does not count. Frames do: browsers refuse to render the response, but the embedding
 /// page may still detect that there was one.
-fn is_part(request: &Parts) -> bool {
+fn is_subresource(request: &Parts) -> bool {
     let is = |name, word: &str| {
         let mut values = request.headers.get_all(name).iter();
         values.next().is_some_and(|value| value == word) && values.next().is_none()
@@ -414,7 +414,7 @@ mod tests {
 
     /// Returns the verdict of a node on 127.0.0.1:7700 for a request head. Another member listens on port
     /// 7701.
-    async fn said(access: &Access, head: &str) -> Result<Asker, Refusal> {
+    async fn verdict(access: &Access, head: &str) -> Result<Asker, Refusal> {
         let mut lines = head.split('|').map(str::trim);
         let mut line = lines.next().expect("a first line").split(' ');
         let mut request =
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_that_was_told_nothing() {
+    async fn default_rules_reject_foreign_hosts_and_origins() {
         const OWN: Result<Asker, Refusal> = Ok(Asker::Own);
         let plain = access(&[], &[], &["ws://127.0.0.1:7700/gossip"]);
         let cases = [
@@ -550,13 +550,13 @@ mod tests {
             ),
         ];
         for (head, expected) in cases {
-            assert_eq!(said(&plain, head).await, expected, "{head}");
+            assert_eq!(verdict(&plain, head).await, expected, "{head}");
         }
     }
 
     #[tokio::test]
-    async fn a_node_that_others_reach_by_names() {
-        let told = access(
+    async fn configured_hosts_and_origins_are_admitted() {
+        let configured = access(
             &["https://gossip.example", "http://tools.example:8080"],
             &["Proxied.example."],
             &["ws://n1:7700/gossip", "ws://nodes.example/gossip"],
@@ -583,12 +583,12 @@ mod tests {
             ("PUT / | host: evil.example | origin: https://gossip.example", unknown("evil.example")),
         ];
         for (head, expected) in cases {
-            assert_eq!(said(&told, head).await, expected, "{head}");
+            assert_eq!(verdict(&configured, head).await, expected, "{head}");
         }
     }
 
     #[test]
-    fn origins_and_names_are_read_as_browsers_write_them() {
+    fn origins_and_host_names_are_normalised() {
         let origin = |text: &str| {
             text.parse::<Origin>().map(|origin| origin.to_string()).map_err(|error| error.to_string())
         };
@@ -625,11 +625,11 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_names_the_setting_and_what_to_add() {
-        let said = |refusal: Refusal| Failure::from(refusal).detail();
-        let origin = said(Refusal::Origin("https://a.example".parse().expect("an origin")));
+    fn rejection_names_the_setting_to_change() {
+        let verdict = |refusal: Refusal| Failure::from(refusal).detail();
+        let origin = verdict(Refusal::Origin("https://a.example".parse().expect("an origin")));
         assert!(origin.contains("add 'https://a.example' to its setting `origins`"), "{origin}");
-        let name = said(Refusal::Name("a.example".to_owned()));
+        let name = verdict(Refusal::Name("a.example".to_owned()));
         assert!(name.contains("add 'a.example' to its setting `hosts`"), "{name}");
     }
 }

@@ -65,7 +65,7 @@ impl Page {
         // Hashing the encoded content gives each coding its own ETag.
         let tag = format!("\"{:016x}\"", xxh3_64(&content));
         let keep = if has_hash(&name) { FOREVER } else { CHECK_FIRST };
-        let mut response = if knows(request, &tag) {
+        let mut response = if is_cached(request, &tag) {
             StatusCode::NOT_MODIFIED.into_response()
         } else {
             let mut response = Body::from(content).into_response();
@@ -185,7 +185,7 @@ fn accepted(request: &HeaderMap) -> Vec<(&'static str, &'static str)> {
 }
 
 /// Returns `true` if `If-None-Match` matches `tag` (RFC 9110, section 13.1.2).
-fn knows(request: &HeaderMap, tag: &str) -> bool {
+fn is_cached(request: &HeaderMap, tag: &str) -> bool {
     words(request, header::IF_NONE_MATCH).any(|known| known == "*" || known.trim_start_matches("W/") == tag)
 }
 

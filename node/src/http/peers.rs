@@ -24,7 +24,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 /// Time limit for a member's response. It is short because an observer is waiting.
-const PATIENCE: Duration = Duration::from_secs(3);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Number of samples per clock comparison. As in NTP, the one with the shortest round trip is used.
 const CLOCK_READINGS: usize = 3;
@@ -283,9 +283,9 @@ pub(super) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result
 }
 
 async fn in_time<T>(at: &NodeId, asked: impl Future<Output = Result<T, ClientError>>) -> Result<T, String> {
-    match timeout(PATIENCE, asked).await {
+    match timeout(QUERY_TIMEOUT, asked).await {
         Ok(answer) => answer.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("{at} did not answer within {} s", PATIENCE.as_secs())),
+        Err(_) => Err(format!("{at} did not answer within {} s", QUERY_TIMEOUT.as_secs())),
     }
 }
 
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn clocks_are_compared_at_the_middle_of_both_readings() {
+    fn clock_offset_uses_the_midpoints_of_both_samples() {
         let first = super::Instant::now();
         let ahead = |own_took, told_at| {
             let own = reading(first, 1_000_000, 0, own_took);
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_tells_nonsense_is_refused() {
+    fn implausible_clock_offset_is_rejected() {
         let first = super::Instant::now();
         let told = |own_at, at| compared(reading(first, own_at, 0, 10), reading(first, at, 10, 10));
         for (own_at, at) in [(5, u64::MAX), (u64::MAX, 5), (u64::MAX / 2, 1), (0, 1 << 63)] {
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn an_arrival_is_the_first_change_after_the_moment_on_the_members_clock() {
+    fn arrival_is_first_change_after_offset_adjusted_time() {
         let records = [changed(900, "k"), changed(5_000, "other"), changed(5_100, "k"), changed(6_000, "k")];
         let at = |after_us, ahead_us, within_us| {
             arrival(records.iter(), "k", after_us, ClockRead { ahead_us, within_us }).at_us

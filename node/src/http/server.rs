@@ -52,7 +52,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The connection pools of one listener.
 #[derive(Debug)]
-struct Rooms {
+struct Pools {
     /// Permits for all admitted connections.
     known: Arc<Semaphore>,
     /// Permits for clients without the cluster key. There are fewer of these, which reserves capacity for
@@ -61,47 +61,47 @@ struct Rooms {
     /// Permits for watchers, whose connections are long-lived. They may use half of the permits in `tokens`.
     watching: Arc<Semaphore>,
     /// The eviction signals of unauthenticated connections, oldest first.
-    strangers: Mutex<VecDeque<Arc<Notify>>>,
-    strangers_max: usize,
+    unauthenticated: Mutex<VecDeque<Arc<Notify>>>,
+    unauthenticated_max: usize,
 }
 
 /// The admission state of a connection. It is attached to each of the connection's requests.
 #[derive(Debug, Clone)]
-pub(super) struct Admission(Arc<Place>);
+pub(super) struct Admission(Arc<Slot>);
 
 #[derive(Debug)]
-struct Place {
-    rooms: Arc<Rooms>,
+struct Slot {
+    pools: Arc<Pools>,
     /// Notified when the connection is evicted.
-    gives_way: Arc<Notify>,
+    evicted: Arc<Notify>,
     permits: Mutex<Vec<OwnedSemaphorePermit>>,
     watches: OnceLock<OwnedSemaphorePermit>,
 }
 
-impl Rooms {
+impl Pools {
     /// Registers an unauthenticated connection, evicting the oldest one if the pool is full.
     fn enter(self: &Arc<Self>) -> Admission {
-        let gives_way = Arc::new(Notify::new());
-        let mut strangers = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
-        if strangers.len() >= self.strangers_max
-            && let Some(oldest) = strangers.pop_front()
+        let evicted = Arc::new(Notify::new());
+        let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
+        if unauthenticated.len() >= self.unauthenticated_max
+            && let Some(oldest) = unauthenticated.pop_front()
         {
             oldest.notify_one();
         }
-        strangers.push_back(gives_way.clone());
-        Admission(Arc::new(Place {
-            rooms: self.clone(),
-            gives_way,
+        unauthenticated.push_back(evicted.clone());
+        Admission(Arc::new(Slot {
+            pools: self.clone(),
+            evicted,
             permits: Mutex::default(),
             watches: OnceLock::new(),
         }))
     }
 
     fn leave(&self, stranger: &Arc<Notify>) {
-        let mut strangers = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
         // Most clients authenticate immediately, so search from the back.
-        if let Some(at) = strangers.iter().rposition(|other| Arc::ptr_eq(other, stranger)) {
-            strangers.remove(at);
+        if let Some(at) = unauthenticated.iter().rposition(|other| Arc::ptr_eq(other, stranger)) {
+            unauthenticated.remove(at);
         }
     }
 }
@@ -110,14 +110,14 @@ impl Admission {
     /// Admits the connection, which protects it from eviction. Returns `false` if the connection limit is
     /// reached.
     pub(super) fn let_in(&self, has_key: bool) -> bool {
-        let Place { rooms, gives_way, permits, .. } = &*self.0;
+        let Slot { pools, evicted, permits, .. } = &*self.0;
         let mut permits = permits.lock().unwrap_or_else(PoisonError::into_inner);
         if permits.is_empty() {
-            let needed = [Some(&rooms.known), (!has_key).then_some(&rooms.tokens)].into_iter().flatten();
-            let taken: Result<Vec<_>, _> = needed.map(|room| room.clone().try_acquire_owned()).collect();
+            let needed = [Some(&pools.known), (!has_key).then_some(&pools.tokens)].into_iter().flatten();
+            let taken: Result<Vec<_>, _> = needed.map(|pool| pool.clone().try_acquire_owned()).collect();
             *permits = taken.unwrap_or_default();
             if !permits.is_empty() {
-                rooms.leave(gives_way);
+                pools.leave(evicted);
             }
         }
         !permits.is_empty()
@@ -125,18 +125,18 @@ impl Admission {
 
     /// Admits the connection as a watcher. Returns `false` if the connection or watcher limit is reached.
     pub(super) fn let_watch(&self, has_key: bool) -> bool {
-        let Place { rooms, watches, .. } = &*self.0;
+        let Slot { pools, watches, .. } = &*self.0;
         let has_room = || {
-            let permit = rooms.watching.clone().try_acquire_owned();
+            let permit = pools.watching.clone().try_acquire_owned();
             permit.is_ok_and(|permit| watches.set(permit).is_ok())
         };
         self.let_in(has_key) && (watches.get().is_some() || has_room())
     }
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
-        self.rooms.leave(&self.gives_way);
+        self.pools.leave(&self.evicted);
     }
 }
 
@@ -152,8 +152,9 @@ pub(crate) async fn serve(
     let places = CONNECTIONS_MAX.min(files / 4);
     let [known, tokens, watching] =
         [places, places * 3 / 4, places * 3 / 8].map(|places| Arc::new(Semaphore::new(places)));
-    let strangers_max = STRANGERS_MAX.min(files / 8).max(1);
-    let rooms = Arc::new(Rooms { known, tokens, watching, strangers: Mutex::default(), strangers_max });
+    let unauthenticated_max = STRANGERS_MAX.min(files / 8).max(1);
+    let pools =
+        Arc::new(Pools { known, tokens, watching, unauthenticated: Mutex::default(), unauthenticated_max });
     let (draining, drain) = watch::channel(false);
     let mut connections = JoinSet::new();
     tokio::pin!(stop);
@@ -164,13 +165,13 @@ pub(crate) async fn serve(
         };
         match accepted {
             Ok((stream, remote)) => {
-                let (admission, router, mut drain) = (rooms.enter(), router.clone(), drain.clone());
+                let (admission, router, mut drain) = (pools.enter(), router.clone(), drain.clone());
                 let lock = lock.clone();
-                let gives_way = admission.0.gives_way.clone();
+                let evicted = admission.0.evicted.clone();
                 connections.spawn(async move {
                     tokio::select! {
                         () = connection(stream, Remote(remote), router, lock, admission, &mut drain) => {}
-                        () = gives_way.notified() => debug!(%remote, "a connection that had shown nothing made way"),
+                        () = evicted.notified() => debug!(%remote, "a connection that had shown nothing made way"),
                     }
                 });
             }

@@ -37,7 +37,7 @@ pub(crate) struct Upgrade {
 pub(crate) fn upgrade(
     request: Request,
     what: &str,
-    spoken: &'static [&'static str],
+    supported: &'static [&'static str],
 ) -> Result<Upgrade, Failure> {
     let headers = request.headers();
     let asks =
@@ -46,13 +46,13 @@ pub(crate) fn upgrade(
         let detail = format!(
             "{} is {what}: connect with a WebSocket client and one of the subprotocols {}",
             request.uri().path(),
-            spoken.join(", ")
+            supported.join(", ")
         );
         return Err(problem(StatusCode::UPGRADE_REQUIRED, "upgrade-required", "A WebSocket", detail));
     }
     let bad = |detail: String| problem(StatusCode::BAD_REQUEST, "bad-upgrade", "Not a handshake", detail);
     if headers.get(header::SEC_WEBSOCKET_VERSION).is_none_or(|version| version != "13") {
-        let detail = "only WebSocket version 13 is spoken here";
+        let detail = "only WebSocket version 13 is supported here";
         return Err(problem(StatusCode::UPGRADE_REQUIRED, "bad-upgrade", "Not a handshake", detail));
     }
     let Some(key) = headers.get(header::SEC_WEBSOCKET_KEY) else {
@@ -60,13 +60,13 @@ pub(crate) fn upgrade(
     };
     let accept = derive_accept_key(key.as_bytes());
     let offered: Vec<&str> = tokens(headers, header::SEC_WEBSOCKET_PROTOCOL).collect();
-    let chosen = offered.iter().find_map(|offer| spoken.iter().position(|spoken| spoken == offer));
+    let chosen = offered.iter().find_map(|offer| supported.iter().position(|supported| supported == offer));
     let Some(chosen) = chosen else {
         let offered = if offered.is_empty() { "none".to_owned() } else { offered.join(", ") };
-        let spoken = spoken.join(", ");
-        return Err(bad(format!("spoken here are the subprotocols {spoken}; offered was {offered}")));
+        let supported = supported.join(", ");
+        return Err(bad(format!("supported here are the subprotocols {supported}; offered was {offered}")));
     };
-    Ok(Upgrade { accept, chosen, protocol: spoken[chosen], request })
+    Ok(Upgrade { accept, chosen, protocol: supported[chosen], request })
 }
 
 impl Upgrade {
