@@ -1,6 +1,6 @@
 //! API routes for request routing: key ownership, and a stream of members and services.
 
-#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::grant::Grant;
 use super::problem::{Asked, Failure, Named};
@@ -46,10 +46,10 @@ impl OwnersQuery {
 ///
 /// Ownership is advisory and is not a lock: nodes with different member lists return different owners.
 #[utoipa::path(get, path = "/owners/{*key}", tag = "cluster", params(
-    ("key" = String, Path, description = "The key, percent-encoded. It need not be in the store"),
+    ("key" = String, Path, description = "The key, percent-encoded. It does not have to exist in the store"),
     OwnersQuery,
 ), responses(
-    (status = 200, description = "The owners", body = OwnerList),
+    (status = 200, description = "The owners, in order of preference", body = OwnerList),
 ))]
 async fn owners(
     State(node): State<NodeHandle>,
@@ -62,10 +62,10 @@ async fn owners(
 
 /// Streams the owners of a key as server-sent events.
 #[utoipa::path(get, path = "/watch/owners/{*key}", tag = "cluster", params(
-    ("key" = String, Path, description = "The key, percent-encoded. It need not be in the store"),
+    ("key" = String, Path, description = "The key, percent-encoded. It does not have to exist in the store"),
     OwnersQuery,
 ), responses(
-    (status = 200, description = "A `change` at once, and one for each new list", body = OwnerList, content_type = "text/event-stream"),
+    (status = 200, description = "A `change` event with the current owners, then one for each change", body = OwnerList, content_type = "text/event-stream"),
 ))]
 async fn watch_owners(
     State(node): State<NodeHandle>,
@@ -81,7 +81,7 @@ async fn watch_owners(
 
 /// Streams the members, with their tags and services, as server-sent events.
 #[utoipa::path(get, path = "/watch/cluster", tag = "cluster", responses(
-    (status = 200, description = "A `change` with all of them at once, and again after changes, ten a second at most", body = ClusterView, content_type = "text/event-stream"),
+    (status = 200, description = "A `change` event with the full state, repeated after changes at most ten times per second", body = ClusterView, content_type = "text/event-stream"),
 ))]
 async fn watch_cluster(
     State(node): State<NodeHandle>,

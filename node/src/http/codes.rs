@@ -66,11 +66,11 @@ mod tests {
         let code = codes.make(Role::Read, CODE_LIFETIME, now);
         assert_eq!(codes.take("rmc1.other", now), None);
         assert_eq!(codes.take(&code, now), Some(Role::Read));
-        assert_eq!(codes.take(&code, now), None, "once");
+        assert_eq!(codes.take(&code, now), None, "already used");
         let code = codes.make(Role::Admin, Duration::MAX, now);
-        assert_eq!(codes.take(&code, now + CODE_LIFETIME_MAX), None, "too late");
+        assert_eq!(codes.take(&code, now + CODE_LIFETIME_MAX), None, "expired");
         let first = codes.make(Role::Read, CODE_LIFETIME, now);
         (0..CODES_MAX).for_each(|_| drop(codes.make(Role::Read, CODE_LIFETIME, now)));
-        assert_eq!(codes.take(&first, now), None, "too many came after it");
+        assert_eq!(codes.take(&first, now), None, "evicted by newer codes");
     }
 }

@@ -1,6 +1,6 @@
 //! `/api/v1/config`: reads, changes and describes the settings that can change at run time.
 
-#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::problem::{Body, Failure, problem};
 use crate::handle::NodeHandle;
@@ -27,7 +27,7 @@ pub(super) fn router() -> OpenApiRouter<NodeHandle> {
 
 /// Returns the settings that can change at run time.
 #[utoipa::path(get, path = "/config", tag = "cluster", responses(
-    (status = 200, description = "The configuration as it is now", body = Configuration),
+    (status = 200, description = "The current settings", body = Configuration),
 ))]
 async fn config(State(node): State<NodeHandle>) -> Result<Json<Map<String, Value>>, Failure> {
     Ok(Json(configuration(&node).await?))
@@ -50,7 +50,7 @@ fn shown(tuning: Tuning, log: Option<String>) -> Map<String, Value> {
 
 /// Changes the settings in the request body. Either all changes are applied or none.
 #[utoipa::path(patch, path = "/config", tag = "cluster", request_body = Configuration, responses(
-    (status = 200, description = "The configuration as it is now", body = Configuration),
+    (status = 200, description = "The current settings", body = Configuration),
 ))]
 async fn patch_config(
     State(node): State<NodeHandle>,
@@ -74,7 +74,10 @@ pub(super) async fn configure(
     }
     let log = log.map(|log| match log {
         Value::String(filter) => Ok(filter),
-        other => Err(invalid(format!("'{LOG}' cannot be {other}: it is text, \"{}\" now", known[LOG]))),
+        other => Err(invalid(format!(
+            "invalid value {other} for '{LOG}': expected a string; the current value is \"{}\"",
+            known[LOG]
+        ))),
     });
     let log = log.transpose()?;
     // Validate the tuning before changing the log filter, so that the update is all or nothing.
@@ -100,7 +103,9 @@ fn check_field(name: &str, value: &Value, known: &Map<String, Value>) -> Result<
     let alone = Map::from_iter([(name.to_owned(), value.clone())]);
     match serde_json::from_value::<Tuning>(Value::Object(alone)) {
         Ok(_) => Ok(()),
-        Err(error) => Err(invalid(format!("'{name}' cannot be {value}: {error}; it is {now} now"))),
+        Err(error) => {
+            Err(invalid(format!("invalid value {value} for '{name}': {error}; the current value is {now}")))
+        }
     }
 }
 
@@ -108,12 +113,12 @@ fn unknown(name: &str, known: &Map<String, Value>) -> Failure {
     let near = suggest(name, known.keys().map(String::as_str));
     let near = near.map_or_else(String::new, |near| format!(" (did you mean '{near}'?)"));
     let known = known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-    let detail = format!("there is no '{name}' to configure{near}; there are: {known}");
+    let detail = format!("unknown setting '{name}'{near}; available settings: {known}");
     problem(StatusCode::UNPROCESSABLE_ENTITY, "unknown-field", "Unknown field", detail)
 }
 
 fn invalid(detail: String) -> Failure {
-    problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-value", "Not a value for it", detail)
+    problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-value", "Invalid value", detail)
 }
 
 /// Returns `tuning` with `changes` applied. The caller has validated each field.
@@ -139,7 +144,7 @@ impl ToSchema for Configuration {}
 pub(super) fn described() -> Value {
     let mut schema = json!({
         "type": "object",
-        "description": "What may change while the node runs. In a change, all that is left out stays as it is.",
+        "description": "The settings that can change at run time. In an update, omitted fields are unchanged.",
         "additionalProperties": false,
         "properties": {},
     });
@@ -149,7 +154,8 @@ pub(super) fn described() -> Value {
     }
     schema["properties"][LOG] = json!({
         "type": "string",
-        "description": "What the process logs: a level, or a list like rumormill_node=debug,warn. Only where that may change.",
+        "description": "The log filter: a level, or a list such as rumormill_node=debug,warn. Present only if the \
+             filter is adjustable.",
     });
     schema
 }

@@ -1,6 +1,6 @@
 //! The API route for the status of the node's DNS server.
 
-#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::problem::{Failure, problem};
 use crate::handle::NodeHandle;
@@ -11,10 +11,17 @@ use rumormill_api::DnsView;
 
 /// Returns the address of the node's DNS server and the names that it cannot serve.
 #[utoipa::path(get, path = "/dns", tag = "cluster", responses(
-    (status = 200, description = "The name server", body = DnsView),
-    (status = 404, description = "The node has none"),
+    (status = 200, description = "The status of the DNS server", body = DnsView),
+    (status = 404, description = "The DNS server is not enabled"),
 ))]
 pub(super) async fn dns(State(node): State<NodeHandle>) -> Result<Json<DnsView>, Failure> {
-    let none = || problem(StatusCode::NOT_FOUND, "no-dns", "No name server", "the setting 'dns' starts one");
+    let none = || {
+        problem(
+            StatusCode::NOT_FOUND,
+            "no-dns",
+            "DNS server not enabled",
+            "enable the DNS server with the setting 'dns'",
+        )
+    };
     crate::dns::status(&node).await?.map(Json).ok_or_else(none)
 }

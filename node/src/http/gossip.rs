@@ -23,7 +23,7 @@ const SUBPROTOCOLS: &[&str] = &["rumormill.v1", "rumormill.v1+json"];
 
 /// The close reason for a browser client without a valid badge. It must fit in a close frame (123 bytes).
 const NO_BADGE: &str =
-    "a page needs a badge: offer the one from the first message of /observe as a subprotocol";
+    "a browser client needs a badge: offer the one from the first message of /observe as a subprotocol";
 
 pub(crate) fn router(acceptor: Acceptor) -> Router {
     Router::new().route(GOSSIP_PATH, get(gossip)).with_state(acceptor)
@@ -36,7 +36,7 @@ async fn gossip(
 ) -> Result<Response, Failure> {
     let is_page = request.headers().contains_key(header::ORIGIN);
     let binding = request.extensions().get::<Binding>().cloned();
-    let upgrade = upgrade(request, "where Rumormill nodes gossip", SUBPROTOCOLS)?;
+    let upgrade = upgrade(request, "the gossip endpoint for Rumormill nodes", SUBPROTOCOLS)?;
     if acceptor.is_closed() {
         let detail = "this node has stopped gossiping";
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "stopped", "The node is stopping", detail));
@@ -46,9 +46,9 @@ async fn gossip(
     // Browsers always send `Origin`, and nodes never do.
     let is_guest = is_page || !has_key;
     if !is_guest && binding.is_some_and(|binding| !binding.is_certified()) {
-        let detail = "nodes of this cluster need a certificate that its CA has signed, beside the key: let it sign one for \
-                      this node, and name it with --tls-cert and --tls-key";
-        return Err(problem(StatusCode::FORBIDDEN, "no-certificate", "Not without a certificate", detail));
+        let detail = "this cluster requires a certificate signed by its CA in addition to the key; issue one for \
+             this node and pass it with --tls-cert and --tls-key";
+        return Err(problem(StatusCode::FORBIDDEN, "no-certificate", "Certificate required", detail));
     }
     let guest = door.guest(&upgrade).filter(|_| is_guest);
     let mut answer = upgrade.open(socket_config(is_guest), async move |mut socket| {

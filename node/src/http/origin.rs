@@ -132,7 +132,7 @@ impl FromStr for Origin {
         // Accept the trailing slash that a browser's address bar adds.
         let place = place.strip_suffix('/').unwrap_or(place);
         let why =
-            "is no origin of a page: write scheme, host and port and no more, like https://gossip.example";
+            "is not a valid origin: expected only a scheme, host and port, such as https://gossip.example";
         let origin = is_web.then(|| Self::new(is_secure, place)).flatten();
         origin.ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
     }
@@ -153,7 +153,8 @@ impl FromStr for HostName {
     type Err = InvalidOrigin;
 
     fn from_str(text: &str) -> Result<Self, InvalidOrigin> {
-        let why = "is no name of a host: write the name alone, without scheme and port, like gossip.example";
+        let why =
+            "is not a valid host name: expected a name without a scheme or port, such as gossip.example";
         Host::name(text).map(Self).ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
     }
 }
@@ -296,7 +297,7 @@ impl Access {
         let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.len() < LOGGED_MAX && logged.insert(refusal.clone()) {
             let node = node.map(NodeId::as_str);
-            warn!(node, "refused a request: {refusal}");
+            warn!(node, "rejected a request: {refusal}");
         }
     }
 }
@@ -304,38 +305,42 @@ impl Access {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Host => f.write_str("a request must say in one `Host` header which host it is for"),
+            Self::Host => f.write_str("the request must have exactly one valid `Host` header"),
             Self::Name(name) => write!(
                 f,
-                "this node is not known as '{name}'; if people and programs are to find it by that name, add \
-                 '{name}' to its setting `hosts`"
+                "this node is not known as '{name}'; to allow that host name, add '{name}' to its setting \
+                 `hosts`"
             ),
             Self::Origin(origin) => write!(
                 f,
-                "pages of {origin} may not use this node; if they are to, add '{origin}' to its setting `origins`"
+                "the origin {origin} is not allowed to access this node; to allow it, add '{origin}' to its \
+                 setting `origins`"
             ),
             Self::NoOrigin => f.write_str(
-                "a page without an origin may not use a node: one in a sandboxed frame, or opened from a file; serve \
-                 it over HTTP, and add its origin to the node's setting `origins`",
+                "requests from a page without an origin (a sandboxed frame or a local file) are not \
+                 allowed; serve the page over HTTP and add its origin to the node's setting `origins`",
             ),
             Self::Part => f.write_str(
-                "a page from elsewhere may not load anything of a node as a part of itself; open it by itself, or let \
-                 the page fetch it from an origin that stands in the node's setting `origins`",
+                "a page from another origin may not embed this node's resources; open the URL directly, or \
+                 use fetch from an origin that is listed in the node's setting `origins`",
             ),
             Self::Key => f.write_str("no key matched"),
             Self::Token(why) => why.fmt(f),
             Self::Code => f.write_str(
-                "this link was used already, or is too old; `rumormill dashboard` opens the dashboard with a new one",
+                "this login link has expired or was already used; run `rumormill dashboard` to get a new one",
             ),
-            Self::Keyless => f.write_str("this node was started without a key; start it again, and it takes yours"),
+            Self::Keyless => {
+                f.write_str("this node was started without a key; restart it so that it loads the key file")
+            }
             Self::Forwarded => f.write_str(
-                "a proxy forwarded this request, and a node without a key is for its own machine only; give it a key \
-                 (`rumormill keygen`), or start it with --insecure",
+                "a proxy forwarded this request, but a node without a cluster key serves only its own \
+                 machine; create a key (`rumormill keygen`), or start the node with --insecure",
             ),
             Self::Plain => f.write_str(
-                "this cluster has a key, so plain HTTP is for the node's own machine, and for /healthz and /readyz; start \
-                 nodes and commands with the cluster's key file (--key-file), or open the dashboard through a tunnel to \
-                 the node's machine; where a proxy speaks TLS to people, add its name to the node's setting `hosts`",
+                "this cluster has a key, so plain HTTP is allowed only from the node's own machine and for \
+                 /healthz and /readyz; run nodes and commands with the cluster's key file (--key-file), or \
+                 open the dashboard through a tunnel to the node's machine; if a proxy terminates TLS, add \
+                 its name to the node's setting `hosts`",
             ),
         }
     }
@@ -351,14 +356,16 @@ impl Refusal {
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         let (status, kind, title) = match refusal {
-            Refusal::Host => (StatusCode::BAD_REQUEST, "bad-host", "For which host?"),
-            Refusal::Name(_) => (StatusCode::FORBIDDEN, "unknown-host", "Another host's name"),
-            Refusal::Token(_) | Refusal::Code => (StatusCode::UNAUTHORIZED, "no-token", "Who asks?"),
-            Refusal::Keyless => (StatusCode::UNAUTHORIZED, "keyless", "A node without a key"),
-            Refusal::Key | Refusal::Forwarded | Refusal::Plain => {
-                (StatusCode::FORBIDDEN, "no-key", "Not without the key")
+            Refusal::Host => (StatusCode::BAD_REQUEST, "bad-host", "Invalid Host header"),
+            Refusal::Name(_) => (StatusCode::FORBIDDEN, "unknown-host", "Unknown host name"),
+            Refusal::Token(_) | Refusal::Code => {
+                (StatusCode::UNAUTHORIZED, "no-token", "Authentication required")
             }
-            _ => (StatusCode::FORBIDDEN, "cross-origin", "Not from this page"),
+            Refusal::Keyless => (StatusCode::UNAUTHORIZED, "keyless", "Node has no cluster key"),
+            Refusal::Key | Refusal::Forwarded | Refusal::Plain => {
+                (StatusCode::FORBIDDEN, "no-key", "Cluster key required")
+            }
+            _ => (StatusCode::FORBIDDEN, "cross-origin", "Cross-origin request rejected"),
         };
         problem(status, kind, title, refusal.to_string())
     }
@@ -614,7 +621,7 @@ mod tests {
         ] {
             let error = origin(text).expect_err(text);
             assert!(
-                error.starts_with(&format!("'{text}' is no origin"))
+                error.starts_with(&format!("'{text}' is not a valid origin"))
                     && error.contains("https://gossip.example")
             );
         }

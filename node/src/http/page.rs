@@ -28,7 +28,7 @@ const CHECK_FIRST: HeaderValue = HeaderValue::from_static("no-cache");
 const NO_PAGE: &[u8] = include_bytes!("../../assets/no-page.html");
 
 const NOT_FOUND: &str = "<!doctype html><meta charset=utf-8><title>Not found - Rumormill</title>\
-<p>This node serves no such page. <a href=\"/\">Open the dashboard</a></p>";
+<p>Page not found. <a href=\"/\">Open the dashboard</a></p>";
 
 /// The embedded files, by name.
 #[cfg(feature = "dashboard")]

@@ -111,7 +111,7 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
         PeerQuery::Services => Ok(json(&in_time(at, client.get::<ServiceList>("services")).await?)),
         PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
         PeerQuery::Minutes => Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?)),
-        PeerQuery::ZoneTag => Err("only the observed node tells its zone tag".to_owned()),
+        PeerQuery::ZoneTag => Err("the zone tag is available only from the observed node".to_owned()),
         PeerQuery::Seen { node: writer, generation } => {
             Ok(json(&in_time(at, client.get::<SeenView>(&format!("seen/{writer}/{}", generation.0))).await?))
         }
@@ -226,8 +226,8 @@ fn compared(own: Reading, told: Reading) -> Result<ClockRead, String> {
     let here = own.at_us.saturating_add(micros(told.middle().saturating_duration_since(own.middle())));
     if told.at_us.abs_diff(here) > APART_MAX_US {
         return Err(format!(
-            "its clock says {} µs since 1970 and this node's {here}: set the clock that is wrong, or nothing can be \
-             measured between them",
+            "cannot compare clocks: the member reports {} µs since 1970 and this node {here}; correct the \
+             clock that is wrong",
             told.at_us
         ));
     }
@@ -276,8 +276,8 @@ pub(super) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result
         (member.map(|member| member.address.clone()), driver.proofs.clone())
     });
     let (address, proofs) = known.await.map_err(|error| error.to_string())?;
-    let address = address.ok_or_else(|| format!("{at} is no member that {} knows", node.id()))?;
-    let address = address.ok_or_else(|| format!("{at} has no address, so it cannot be asked"))?;
+    let address = address.ok_or_else(|| format!("{at} is not a member known to {}", node.id()))?;
+    let address = address.ok_or_else(|| format!("{at} has no address, so it cannot be queried"))?;
     let client = Client::of_member(address.as_str()).map_err(|error| error.to_string())?;
     Ok(client.meant_for(at).with_proofs(proofs, role))
 }
@@ -285,7 +285,7 @@ pub(super) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result
 async fn in_time<T>(at: &NodeId, asked: impl Future<Output = Result<T, ClientError>>) -> Result<T, String> {
     match timeout(QUERY_TIMEOUT, asked).await {
         Ok(answer) => answer.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("{at} did not answer within {} s", QUERY_TIMEOUT.as_secs())),
+        Err(_) => Err(format!("{at} did not respond within {} s", QUERY_TIMEOUT.as_secs())),
     }
 }
 
@@ -318,7 +318,7 @@ fn newest(
 }
 
 fn json(value: &impl Serialize) -> Value {
-    serde_json::to_value(value).expect("what the API says always encodes")
+    serde_json::to_value(value).expect("API types always encode")
 }
 
 #[cfg(test)]
@@ -355,7 +355,7 @@ mod tests {
             let (ahead_us, within_us) = ahead(40_000, early_or_late).unwrap();
             assert!(ahead_us.unwrap().unsigned_abs() <= within_us, "{ahead_us:?} within {within_us}");
         }
-        assert_eq!(ahead(0, 0), Ok((None, 100)), "too old to tell its time");
+        assert_eq!(ahead(0, 0), Ok((None, 100)), "older versions do not report their time");
     }
 
     #[test]
@@ -364,7 +364,7 @@ mod tests {
         let told = |own_at, at| compared(reading(first, own_at, 0, 10), reading(first, at, 10, 10));
         for (own_at, at) in [(5, u64::MAX), (u64::MAX, 5), (u64::MAX / 2, 1), (0, 1 << 63)] {
             let refused = told(own_at, at).unwrap_err();
-            assert!(refused.contains("set the clock that is wrong"), "{refused}");
+            assert!(refused.contains("correct the clock that is wrong"), "{refused}");
         }
         assert_eq!(told(u64::MAX, u64::MAX).map(|read| read.ahead_us), Ok(Some(0)));
     }
@@ -377,7 +377,7 @@ mod tests {
         };
         assert_eq!(at(900, Some(0), 0), Some(900), "at the moment itself");
         assert_eq!(at(1_000, Some(0), 0), Some(5_100));
-        assert_eq!(at(1_000, Some(0), 200), Some(900), "it may have been then");
+        assert_eq!(at(1_000, Some(0), 200), Some(900), "within the error bound");
         assert_eq!(at(500, Some(4_700), 0), Some(6_000), "its clock is ahead");
         assert_eq!(at(5_500, Some(-500), 0), Some(5_100), "its clock is behind");
         assert_eq!(at(7_000, None, 0), None);

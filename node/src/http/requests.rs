@@ -21,7 +21,7 @@ pub(crate) struct Requests(Arc<HistogramVec>);
 
 impl Requests {
     pub(super) fn new() -> Self {
-        let help = "From a request until its answer begins.";
+        let help = "Time from receiving a request until the response starts.";
         let opts =
             HistogramOpts::new("http_request_seconds", help).namespace("rumormill").buckets(SECONDS.to_vec());
         Self(Arc::new(
@@ -51,7 +51,7 @@ impl Requests {
         let label = if is_known.contains(method) { method.as_str() } else { "other" };
         self.0.with_label_values(&[label, code.as_str()]).observe(took.as_secs_f64());
         let from = from.map(tracing::field::display);
-        debug!(from, %method, path = uri.path(), code = code.as_u16(), took_us = took.as_micros() as u64, "answered");
+        debug!(from, %method, path = uri.path(), code = code.as_u16(), took_us = took.as_micros() as u64, "handled a request");
     }
 
     /// Returns the histogram for registration with Prometheus.

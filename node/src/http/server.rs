@@ -171,12 +171,12 @@ pub(crate) async fn serve(
                 connections.spawn(async move {
                     tokio::select! {
                         () = connection(stream, Remote(remote), router, lock, admission, &mut drain) => {}
-                        () = evicted.notified() => debug!(%remote, "a connection that had shown nothing made way"),
+                        () = evicted.notified() => debug!(%remote, "evicted an unauthenticated connection"),
                     }
                 });
             }
             Err(error) => {
-                warn_once!("accept", &error, %error, "cannot accept connections; trying again");
+                warn_once!("accept", &error, %error, "failed to accept a connection; retrying");
                 sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -186,7 +186,7 @@ pub(crate) async fn serve(
     draining.send_replace(true);
     let drained = timeout(DRAIN_TIMEOUT, async { while connections.join_next().await.is_some() {} });
     if drained.await.is_err() {
-        debug!("requests that did not end in time were dropped");
+        debug!("dropped requests that did not finish before shutdown");
     }
 }
 
@@ -208,7 +208,7 @@ async fn connection(
     };
     let (stream, extensions) = match opened {
         Ok(opened) => opened,
-        Err(error) => return debug!(remote = %remote.0, %error, "a connection ended before it began"),
+        Err(error) => return debug!(remote = %remote.0, %error, "connection setup failed"),
     };
     let mut stream = TimeoutStream::new(stream);
     stream.set_write_timeout(Some(WRITE_TIMEOUT));
@@ -238,13 +238,13 @@ async fn connection(
     };
     let outcome = tokio::select! {
         outcome = &mut serving => outcome,
-        () = silent => return debug!(remote = %remote.0, "a connection asked for nothing"),
+        () = silent => return debug!(remote = %remote.0, "closed a connection that sent no request"),
         () = drained => {
             serving.as_mut().graceful_shutdown();
             serving.await
         }
     };
     if let Err(error) = outcome {
-        debug!(remote = %remote.0, %error, "a connection ended badly");
+        debug!(remote = %remote.0, %error, "a connection failed");
     }
 }

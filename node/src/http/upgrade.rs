@@ -48,12 +48,24 @@ pub(crate) fn upgrade(
             request.uri().path(),
             supported.join(", ")
         );
-        return Err(problem(StatusCode::UPGRADE_REQUIRED, "upgrade-required", "A WebSocket", detail));
+        return Err(problem(
+            StatusCode::UPGRADE_REQUIRED,
+            "upgrade-required",
+            "WebSocket upgrade required",
+            detail,
+        ));
     }
-    let bad = |detail: String| problem(StatusCode::BAD_REQUEST, "bad-upgrade", "Not a handshake", detail);
+    let bad = |detail: String| {
+        problem(StatusCode::BAD_REQUEST, "bad-upgrade", "Invalid WebSocket handshake", detail)
+    };
     if headers.get(header::SEC_WEBSOCKET_VERSION).is_none_or(|version| version != "13") {
-        let detail = "only WebSocket version 13 is supported here";
-        return Err(problem(StatusCode::UPGRADE_REQUIRED, "bad-upgrade", "Not a handshake", detail));
+        let detail = "only WebSocket version 13 is supported";
+        return Err(problem(
+            StatusCode::UPGRADE_REQUIRED,
+            "bad-upgrade",
+            "Invalid WebSocket handshake",
+            detail,
+        ));
     }
     let Some(key) = headers.get(header::SEC_WEBSOCKET_KEY) else {
         return Err(bad("the header sec-websocket-key is missing".to_owned()));
@@ -64,7 +76,9 @@ pub(crate) fn upgrade(
     let Some(chosen) = chosen else {
         let offered = if offered.is_empty() { "none".to_owned() } else { offered.join(", ") };
         let supported = supported.join(", ");
-        return Err(bad(format!("supported here are the subprotocols {supported}; offered was {offered}")));
+        return Err(bad(format!(
+            "no supported subprotocol was offered; supported: {supported}; offered: {offered}"
+        )));
     };
     Ok(Upgrade { accept, chosen, protocol: supported[chosen], request })
 }
@@ -110,10 +124,10 @@ impl Upgrade {
                         WebSocketStream::from_raw_socket(TokioIo::new(raw), Role::Server, Some(config));
                     tokio::select! {
                         () = talk(socket.await) => {}
-                        () = ended(bond) => debug!("a socket ends with what let it be opened"),
+                        () = ended(bond) => debug!("closed a WebSocket whose key or token is no longer valid"),
                     }
                 }
-                Err(error) => debug!(%error, "a socket ended before it was open"),
+                Err(error) => debug!(%error, "a WebSocket upgrade failed"),
             }
         });
         let accept = HeaderValue::from_str(&self.accept).expect("base64 is valid in a header");
