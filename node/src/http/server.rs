@@ -97,10 +97,10 @@ impl Pools {
         }))
     }
 
-    fn leave(&self, stranger: &Arc<Notify>) {
+    fn leave(&self, signal: &Arc<Notify>) {
         let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
         // Most clients authenticate immediately, so search from the back.
-        if let Some(at) = unauthenticated.iter().rposition(|other| Arc::ptr_eq(other, stranger)) {
+        if let Some(at) = unauthenticated.iter().rposition(|other| Arc::ptr_eq(other, signal)) {
             unauthenticated.remove(at);
         }
     }

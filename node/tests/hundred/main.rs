@@ -1,6 +1,8 @@
-//! Many nodes over real sockets, all in this process: what comes and goes under load, a tenth that dies at once, a cut in
-//! two halves. It waits for conditions, never for time, and plays one cluster after another. Optimised they are a hundred;
-//! what a hundred unoptimised nodes have to do is more than two cores can.
+//! Large-cluster tests over real sockets in one process: churn under load, the simultaneous failure of a
+//! tenth of the nodes, and a partition into two halves.
+//!
+//! The tests wait for conditions instead of fixed times, and run one at a time. Release builds use 100 nodes.
+//! Debug builds use 50, because 100 would overload two cores.
 
 use rumormill_core::{NodeId, Status};
 use rumormill_node::{Faults, Node, NodeHandle, rlimit};
@@ -15,28 +17,28 @@ use tokio::time::{Instant, sleep};
 
 const NODES: usize = if cfg!(debug_assertions) { 50 } else { 100 };
 
-/// So many write, leave or die.
+/// Number of nodes that write, leave or fail.
 const TENTH: usize = NODES / 10;
 
-/// Nodes that join at once. Those before them are let in first.
+/// Number of nodes that join concurrently. Each batch completes before the next starts.
 const JOIN_AT_ONCE: usize = 25;
 
-/// How long a condition may take: generous for a machine that compiles beside the test.
+/// Time limit for a condition. It is generous because the machine may be compiling at the same time.
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// How often a condition is looked at.
+/// Polling interval for conditions.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Between two writes of one writer.
+/// Delay between a writer's writes.
 const WRITE_PAUSE: Duration = Duration::from_millis(20);
 
-/// What every writer adds to.
+/// The key of the counter that all writers increment.
 const COUNTER: &str = "hits";
 
-/// Two of them at once would be a test of the machine.
+/// Serialises the tests, because two clusters would overload the machine.
 static ALONE: Mutex<()> = Mutex::const_new(());
 
-/// A network and the nodes that run in it.
+/// A partitionable network and its nodes.
 struct Cluster {
     faults: Faults,
     nodes: Vec<NodeHandle>,
@@ -54,7 +56,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts nodes that join through those that are there. They are not waited for.
+    /// Starts `count` nodes that use the existing ones as seeds, without waiting for them to join.
     async fn add(&mut self, count: usize) {
         let there = self.nodes.len();
         for _ in 0..count {
@@ -91,7 +93,7 @@ async fn until(what: &str, condition: impl AsyncFn() -> bool) {
     }
 }
 
-/// Who is held to be alive, and who to be what else.
+/// Returns the members that `node` considers alive, and the statuses of the others.
 async fn list(node: &NodeHandle) -> (Vec<NodeId>, BTreeMap<NodeId, Status>) {
     let (mut alive, mut others) = (Vec::new(), BTreeMap::new());
     for member in node.members().await.expect("the node runs") {
@@ -103,7 +105,7 @@ async fn list(node: &NodeHandle) -> (Vec<NodeId>, BTreeMap<NodeId, Status>) {
     (alive, others)
 }
 
-/// Waits until each of the nodes holds exactly these to be alive.
+/// Waits until every node lists exactly the given members as alive.
 async fn all_know(nodes: &[NodeHandle], alive: &[NodeId]) {
     let mut alive = alive.to_vec();
     alive.sort();
@@ -125,7 +127,7 @@ async fn all_know(nodes: &[NodeHandle], alive: &[NodeId]) {
     }
 }
 
-/// Waits until all of the nodes have seen the same writes.
+/// Waits until all stores have converged.
 async fn all_equal(nodes: &[NodeHandle]) {
     until("all to hold the same", async || {
         let mut hashes = Vec::new();
@@ -137,14 +139,14 @@ async fn all_equal(nodes: &[NodeHandle]) {
     .await;
 }
 
-/// Writers that go on until they are stopped.
+/// Background writers that run until they are stopped.
 struct Load {
     goes_on: Arc<AtomicBool>,
     writers: Vec<JoinHandle<u64>>,
 }
 
 impl Load {
-    /// One writer on each node: it counts, and sets a key of its own.
+    /// Starts one writer per node. Each increments the counter and sets its own key.
     fn start(nodes: &[NodeHandle]) -> Self {
         let goes_on = Arc::new(AtomicBool::new(true));
         let write = |node: NodeHandle, goes_on: Arc<AtomicBool>| async move {
@@ -161,7 +163,7 @@ impl Load {
         Self { goes_on, writers }
     }
 
-    /// How often each writer counted, in the order of the nodes.
+    /// Stops the writers and returns their write counts, in node order.
     async fn stop(self) -> Vec<u64> {
         self.goes_on.store(false, Ordering::Relaxed);
         let mut counts = Vec::new();
@@ -172,7 +174,7 @@ impl Load {
     }
 }
 
-/// Every write is on every node, and nothing else is.
+/// Asserts that every node has exactly the expected writes.
 async fn all_hold(nodes: &[NodeHandle], writes: &[(NodeId, u64)]) {
     all_equal(nodes).await;
     let total: u64 = writes.iter().map(|(_, count)| count).sum();
@@ -201,7 +203,7 @@ async fn nodes_come_and_go_under_load_and_every_write_is_on_every_node() {
     let mut cluster = Cluster::start().await;
     let writers = cluster.nodes[..TENTH].to_vec();
     let load = Load::start(&writers);
-    // Those that go are none that write, as a node that says goodbye takes no more writes.
+    // The leaving nodes are not writers, because a leaving node rejects writes.
     let gone: Vec<NodeHandle> = cluster.nodes.drain(2 * TENTH..3 * TENTH).collect();
     cluster.add(TENTH).await;
     for node in &gone {
@@ -216,7 +218,7 @@ async fn nodes_come_and_go_under_load_and_every_write_is_on_every_node() {
         let (alive, others) = list(node).await;
         assert_eq!(alive.len(), NODES + TENTH);
         for id in ids(&gone) {
-            // Those that came after a node had left need not have heard of it.
+            // A node that joined after the leave may not know the member at all.
             assert!(
                 matches!(others.get(&id), None | Some(Status::Left)),
                 "{id} on {}: {others:?}",
@@ -234,7 +236,7 @@ async fn a_tenth_that_dies_at_once_is_down_for_all_others_and_no_write_is_lost()
     let writers = cluster.nodes[..TENTH].to_vec();
     let load = Load::start(&writers);
     let dead: Vec<NodeHandle> = (0..TENTH).rev().map(|at| cluster.nodes.remove(TENTH + 9 * at)).collect();
-    // Cut off first: not even a closed connection tells the others.
+    // Partition them first, so that peers cannot detect the failure from closed connections.
     cluster.faults.cut(&ids(&dead), &cluster.ids());
     for node in &dead {
         node.shutdown().await;
@@ -254,7 +256,7 @@ async fn a_tenth_that_dies_at_once_is_down_for_all_others_and_no_write_is_lost()
 async fn two_halves_that_were_cut_apart_hold_the_same_when_they_meet_again() {
     let _alone = ALONE.lock().await;
     let cluster = Cluster::start().await;
-    // Every other one, so that the cut goes through each branch of the tree.
+    // Alternate the nodes, so that the partition crosses every branch of the tree.
     let (mut left, mut right) = (Vec::new(), Vec::new());
     for (at, node) in cluster.nodes.iter().enumerate() {
         if at % 2 == 0 { left.push(node.clone()) } else { right.push(node.clone()) }

@@ -1,5 +1,7 @@
-//! What pages in a browser can do to a node that nobody told of them: nothing. Every attempt is made with the headers that
-//! a browser would send, and beside it what a program may do, so that a request which fails for another reason is seen.
+//! Tests that web pages from unlisted origins cannot access a node.
+//!
+//! Each request carries the headers that a browser would send. A control request from a non-browser client
+//! shows that the rejection has no other cause.
 
 use crate::support::{Answer, CLUSTER, Client, all_read, ask, check_problem, cluster, holds, node, until};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Role};
@@ -10,7 +12,7 @@ use serde_json::json;
 use std::time::Duration;
 use tokio_tungstenite::tungstenite::Error;
 
-/// Who asks, and the headers that a browser adds for it.
+/// A description of a browser context, and the headers that the browser sends from it.
 type Visitor = (&'static str, Vec<(&'static str, String)>);
 
 fn visitors(node: &NodeHandle) -> Vec<Visitor> {
@@ -26,7 +28,7 @@ fn visitors(node: &NodeHandle) -> Vec<Visitor> {
     ]
 }
 
-/// Those that send no origin, because they only read.
+/// Returns browser contexts that send no `Origin`, because they only make GET requests.
 fn readers(node: &NodeHandle) -> Vec<Visitor> {
     let rebound = format!("evil.example:{}", node.local_addr().port());
     let picture =
@@ -45,7 +47,7 @@ async fn ask_as(node: &NodeHandle, visitor: &Visitor, method: &str, path: &str, 
     ask(node, method, path, &headers, body).await
 }
 
-/// Every route that the node itself describes, with a body that it may take.
+/// Returns every route in the node's OpenAPI document, each with a request body.
 pub(crate) async fn routes(node: &NodeHandle) -> Vec<(String, String, &'static str)> {
     let described = ask(node, "GET", "/api/v1/openapi.json", &[], "").await.json();
     let mut routes: Vec<_> = ["/", "/index.html", "/metrics", "/api/v1/openapi.json"]
@@ -91,7 +93,7 @@ async fn a_foreign_page_reads_nothing_and_changes_nothing() {
     }
     assert_eq!((node.tuning().await, node.entry("secret").await.expect("it runs")), (tuning, version));
 
-    // The same from a program is answered, so it was not for another reason that the pages were refused.
+    // Control: the same requests succeed from a non-browser client.
     let read = ask(&node, "GET", "/api/v1/keys/secret", &[], "").await;
     assert_eq!((read.status, &read.json()["value"]), (200, &json!("s3cret")));
     let configured = ask(&node, "PATCH", "/api/v1/config", &[], r#"{"fanout": 0}"#).await;
@@ -107,7 +109,7 @@ async fn a_foreign_page_opens_no_socket() {
         ("/gossip", Codec::Json.subprotocol()),
         ("/observe", OBSERVE_SUBPROTOCOL),
     ] {
-        // A program may, by whatever name it knows the node, and is spoken to at once.
+        // A non-browser client may use any host name, and immediately receives the first message.
         let headers = [("host", "nodes.example:7700")];
         let program = Client::try_connect(&node, path, protocol, &headers).await;
         program.expect("a program may").next().await;
@@ -161,7 +163,7 @@ async fn a_page_that_is_served_elsewhere_works_once_its_origin_is_listed() {
         (answer.status, allowed("origin"), allowed("methods"), allowed("headers")),
         (204, page, "PUT", "content-type,if-match")
     );
-    // Where a proxy hands on the name under which it was asked, the page is the node's own.
+    // If the proxy preserves the host name, the request is same-origin.
     for (host, is_own) in [("127.0.0.1:7700", false), ("proxied.example", false), ("gossip.example", true)] {
         let headers = [("origin", page), ("host", host)];
         let answer = ask(&node, "PUT", "/api/v1/keys/k", &headers, r#"{"value": 1}"#).await;
@@ -189,7 +191,8 @@ async fn what_a_proxy_hands_on_needs_a_key() {
     assert_eq!(answer.status, 200, "{answer:?}");
 }
 
-/// Without the header a browser hides the answer, and the page does not learn that its token has ended.
+/// Without the CORS header, the browser hides the response and the page cannot detect that its token has
+/// expired.
 #[tokio::test]
 async fn a_page_can_read_why_its_token_is_refused() {
     let node = node("refuses").keys(Key::random()).start().await.expect("start");

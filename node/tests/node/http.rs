@@ -159,7 +159,7 @@ async fn the_trace_can_be_fetched() {
     assert!(trace[0]["event"]["skipped"].as_u64().is_some_and(|skipped| skipped > 0), "{}", trace[0]);
     assert_eq!(trace.as_array().map(Vec::len), Some(rumormill_node::events::RECENT_MAX + 1));
 
-    // Whoever knows the beginning asks for the rest.
+    // `after_us` returns only the newer records.
     let times = |trace: &Value| -> Vec<u64> {
         trace
             .as_array()
@@ -198,7 +198,7 @@ async fn metrics_count_what_happened() {
     assert_eq!(described, typed);
     let ours = |line: &str| ["rumormill_", "process_", "# "].iter().any(|start| line.starts_with(start));
     assert!(answer.body.lines().all(ours));
-    // The other node's store tells how long the write was under way.
+    // The receiving node records the propagation time.
     assert_eq!(metric(&nodes[1], "rumormill_propagation_seconds_count").await, 1);
     assert_eq!(metric(&nodes[0], "rumormill_propagation_seconds_count").await, 0, "its own write");
     assert!(metric(&nodes[1], "rumormill_merge_seconds_count").await > 0);
@@ -264,7 +264,7 @@ async fn a_client_tells_a_node_from_others() {
     assert!(!format!("{client:?}").contains("s3cret"), "it is not for logs");
 }
 
-/// Returns what was asked.
+/// Accepts one connection, sends `answer` and returns the request.
 async fn answer_once(listener: &TcpListener, answer: &str) -> String {
     let (mut stream, _): (TcpStream, _) = listener.accept().await.expect("someone asks");
     let mut request = [0; 1024];
@@ -303,7 +303,8 @@ async fn a_write_waits_for_as_many_other_nodes_as_it_wants() {
     );
 }
 
-/// Proxies keep connections for a minute, and answer 502 where the node closes one just as they use it.
+/// Proxies keep connections open for a minute, and respond with 502 if the node closes one just as they reuse
+/// it.
 #[tokio::test]
 async fn a_connection_that_was_used_may_rest() {
     let node = node("patient").start().await.expect("it starts");

@@ -35,7 +35,8 @@ fn greeting() -> Message {
     Message::Binary(encode_hello(&hello(), Codec::Postcard))
 }
 
-/// Says these things to a node and checks how it closes, that it counts that, and that it goes on.
+/// Sends `messages` on a new link. Checks the close code, the close reason and the metric, and that the node
+/// still works afterwards.
 async fn check(said: Vec<Message>, code: u16, label: &str, reason: &str) {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
@@ -83,7 +84,7 @@ async fn a_greeting_from_another_cluster() {
 
 #[tokio::test]
 async fn a_greeting_under_the_nodes_own_name() {
-    // Whoever bears the name longer keeps it, so this one was born after the node.
+    // The older node keeps a contested name, so this generation must be later than the node's.
     let own = Hello {
         node: NodeId::new("target").expect("a valid name"),
         generation: Generation(1 << 42),
@@ -124,7 +125,7 @@ async fn a_frame_far_over_the_limit() {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
     client.send(greeting()).await;
-    // The node stops reading, so the frame may not be written to its end.
+    // The node stops reading, so the send may never complete.
     let (mut sink, mut stream) = client.0.split();
     let writing = tokio::spawn(async move { futures_util::SinkExt::send(&mut sink, frame).await });
     let closed = until("the node to have closed the link", async || {
@@ -151,7 +152,7 @@ async fn text_on_a_binary_link() {
 async fn bytes_that_are_no_websocket_frame() {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
-    // A frame of a reserved type, unmasked.
+    // An unmasked frame with a reserved opcode.
     client.0.get_mut().write_all(&[0x8b, 0x02, 1, 2]).await.expect("the node reads");
     let (code, why) = client.closed().await;
     assert_eq!(code, 4400, "{why}");
@@ -167,7 +168,7 @@ async fn silence_instead_of_a_greeting() {
     assert_eq!(metric(&node, "rumormill_links_closed_total{code=\"timeout\"}").await, 1);
 }
 
-/// More of them than the node takes in, and whoever is closed comes back.
+/// The idle clients exceed the link limit and reconnect whenever they are closed.
 #[tokio::test]
 async fn strangers_that_say_nothing_keep_no_node_out() {
     let node = start().await;
@@ -244,7 +245,7 @@ async fn a_socket_is_not_for_plain_requests() {
     }
 }
 
-/// Any language can take part with a WebSocket and JSON.
+/// Any language with WebSocket and JSON support can join a cluster.
 #[tokio::test]
 async fn a_client_speaks_json_by_hand() {
     let node = start().await;
@@ -264,7 +265,7 @@ async fn a_client_speaks_json_by_hand() {
     let digest = client.json_where(|frame| frame["message"].get("digest").cloned()).await;
     assert_eq!(digest["mode"], "pull");
 
-    // "I have seen nothing; give me what you have."
+    // An empty digest requests the whole store.
     let nothing = Store::new(NodeId::new("by-hand").expect("valid"), Generation(7)).digest(None);
     let asked = json!({ "digest": { "digest": nothing, "mode": "push" } });
     client.text(&json!({ "number": 3, "message": asked }).to_string()).await;

@@ -10,12 +10,12 @@ use std::collections::VecDeque;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
-/// An observer of a node, with the trace records that it has not looked at yet.
+/// An observer connection and its unread trace records.
 struct Observer(Client, VecDeque<TraceRecord>);
 
 impl Observer {
     async fn of(node: &NodeHandle) -> Self {
-        // As the node's own page does it.
+        // Send the same origin as the node's own dashboard.
         let headers = [("origin", node.url())];
         let headers = headers.each_ref().map(|(name, value)| (*name, value.as_str()));
         let client = Client::try_connect(node, "/observe", OBSERVE_SUBPROTOCOL, &headers).await;
@@ -51,7 +51,7 @@ impl Observer {
         .await
     }
 
-    /// The next trace record that is as wanted; the ones before it are passed over.
+    /// Skips trace records until one satisfies `wanted`.
     async fn trace_where(&mut self, wanted: impl Fn(&TraceRecord) -> bool) -> TraceRecord {
         loop {
             while let Some(record) = self.1.pop_front() {
@@ -96,7 +96,7 @@ async fn an_observer_sees_everything_then_what_changes() {
         (Kind::Register, json!("two"), Some(nodes[2].id().clone()))
     );
 
-    // The others are asked how they are while somebody observes.
+    // The node requests status reports from its peers while it has an observer.
     observer
         .find(|notice| match notice {
             ServerMessage::Update { members, .. } => {
@@ -170,7 +170,7 @@ async fn an_observer_sees_and_configures_other_members_through_its_node() {
         assert_eq!(versions(&mut observer, id + 8, "see").await, json!({}), "no key of that name");
         let sight = PeerQuery::Arrival { key: "seen".to_owned(), after_us: 0 };
         let arrival = shown(observer.ask(id + 5, look(sight)).await);
-        // Node 2 wrote it; to the observed node it came.
+        // Node 2 wrote the key, and the observed node received it.
         let is_origin = at == &there;
         assert_eq!(arrival["from"].is_null(), is_origin || arrival["at_us"].is_null(), "{arrival}");
         assert_eq!(
@@ -313,7 +313,7 @@ async fn an_observer_that_does_not_read_loses_trace_records_and_is_told_how_many
     let node = node("busy").start().await.expect("start");
     let mut observer = Observer::of(&node).await;
     observer.next().await;
-    // Values that fill the sockets' buffers, then more happenings than the observer's queue holds.
+    // Fill the socket buffers with large values, then overflow the observer's queue.
     for count in 0..300 {
         node.set(&format!("large/{count}"), "x".repeat(60_000)).await.expect("set");
     }
@@ -327,7 +327,7 @@ async fn an_observer_that_does_not_read_loses_trace_records_and_is_told_how_many
         })
         .await;
     assert!(dropped >= OBSERVED_MAX as u64, "{dropped}");
-    // The newest state is there all the same.
+    // The latest state is still delivered.
     node.set("last", true).await.expect("set");
     observer
         .find(|notice| match notice {
@@ -361,8 +361,8 @@ async fn tracing_ends_with_the_last_observer() {
     observer.trace_where(|record| matches!(&record.event, TraceEvent::Node(Event::Sent { .. }))).await;
     observer.0.send(Message::Close(None)).await;
     drop(observer);
-    // Rounds go on, and send, but nobody notes the messages any more. Who asks for the trace has them noted again, so it
-    // is asked for once.
+    // Rounds still send messages, but these are no longer traced. Fetching the trace re-enables message
+    // tracing, so fetch it only once.
     let rounds = async || nodes[0].status().await.expect("the node runs").totals.rounds;
     let before = rounds().await;
     until("forty rounds", async || (rounds().await >= before + 40).then_some(())).await;
@@ -386,7 +386,7 @@ async fn an_observer_is_told_all_that_a_member_remembers() {
             other => panic!("{at}: {other:?}"),
         }
     };
-    // Asking once has messages noted from then on.
+    // The first query enables message tracing.
     past(&mut observer, 1, &there).await;
     nodes[0].set("remembered", 1).await.expect("set");
     all_read(&nodes, "remembered", &json!(1)).await;
@@ -412,7 +412,7 @@ async fn an_observer_is_told_all_that_a_member_remembers() {
         assert!(has(|event| matches!(event, Event::Received { .. })), "messages");
         assert!(has(|event| matches!(event, Event::Changed { key, .. } if key.as_str() == "remembered")));
         let ahead_us = past.ahead_us.expect("it tells its time");
-        // Both are on one machine, whose clock a node follows in steps.
+        // Both nodes use the same system clock, which each follows in steps.
         assert!(ahead_us.unsigned_abs() <= past.within_us + 100_000, "{ahead_us} within {}", past.within_us);
         assert_eq!(past.within_us == 0, at == &here, "another one's clock is read over a round trip");
     }
@@ -424,7 +424,7 @@ async fn messages_are_in_the_trace_for_ten_seconds_after_it_was_asked_for() {
     nodes[0].trace().await.expect("the node runs");
     let clock = async || nodes[0].status().await.expect("the node runs").at_us;
     let asked_us = clock().await;
-    // Nobody asks meanwhile: that would begin the ten seconds anew.
+    // Do not fetch the trace in the meantime, because that would restart the ten seconds.
     until("twelve seconds later", async || (clock().await > asked_us + 12_000_000).then_some(())).await;
     let recent = nodes[0].trace().await.expect("the node runs");
     let last_us = |wanted: fn(&Event) -> bool| {
@@ -434,7 +434,7 @@ async fn messages_are_in_the_trace_for_ten_seconds_after_it_was_asked_for() {
     };
     let message_us = last_us(|event| matches!(event, Event::Sent { .. } | Event::Received { .. }));
     let round_us = last_us(|event| matches!(event, Event::Round { .. })).expect("rounds go on");
-    // Ten rounds a second: on a busy machine some are late.
+    // There are ten rounds per second, but some are late on a busy machine.
     assert!(message_us.is_some_and(|us| (8_000_000..10_500_000).contains(&us)), "{message_us:?}");
     assert!(round_us > 11_000_000, "{round_us}");
 }

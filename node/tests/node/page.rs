@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 const SCRIPT: &str = "app-0123456789abcdef.js";
 
-/// A folder with a page that is not compressed really: each variant only says what it is. It goes with its guard.
+/// A temporary dashboard directory that is removed on drop. The compressed variants contain only the name of
+/// their coding.
 struct Folder(PathBuf);
 
 impl Folder {
@@ -38,7 +39,7 @@ impl Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        // What is left in the system's folder for such things does no harm.
+        // A leftover temporary directory is harmless.
         let _ = fs::remove_dir_all(self.0.parent().expect("it lies in another"));
     }
 }
@@ -183,7 +184,7 @@ async fn a_node_without_a_page_says_how_to_get_one() {
     let parts = folder.0.join("parts");
     let refused = node("web").page(&parts).start().await.expect_err("it holds no page");
     assert!(matches!(&refused, StartError::Page(named) if *named == parts), "{refused}");
-    // Unless the page is built in.
+    // The instructions appear only if no dashboard is embedded.
     let node = node("web").start().await.expect("start");
     let page = ask(&node, "GET", "/", &[], "").await;
     assert!(page.body.contains("<meta name=\"rumormill-node\" content=\"web\">"), "{}", page.body);

@@ -1,4 +1,4 @@
-//! Strangers who open thousands of connections, or are slow on purpose, while others have something to say.
+//! Tests that connection floods and slow clients do not lock out other clients.
 
 use crate::support::{CLUSTER, LIMIT, ask, holds, node, until};
 use rumormill_api::Role;
@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Connects, says what is given, and waits until the node hangs up; then again, for ever.
+/// Repeatedly connects, sends `payload` and waits for the node to close the connection.
 async fn besiege(target: SocketAddr, says: &'static [u8], open: Arc<AtomicUsize>) {
     loop {
         let Ok(mut stream) = TcpStream::connect(target).await else { continue };
@@ -61,7 +61,7 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
     assert_eq!(answer, b"HTTP/1.1 408");
 }
 
-/// A token for the metrics is no way to keep nodes and commands out.
+/// A metrics token must not be able to lock out nodes and the CLI.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_has_a_token_leaves_room_for_those_with_the_key() {
     rlimit::raise_limit();
@@ -70,7 +70,7 @@ async fn whoever_has_a_token_leaves_room_for_those_with_the_key() {
     let token = Keys::from(key.clone()).token(CLUSTER, Role::Metrics, LIMIT);
     let request =
         format!("GET /metrics HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n");
-    // All at once: a node closes connections that say nothing for some time, and then there is room again.
+    // Connect concurrently, because the node closes idle connections and would free capacity over time.
     let mut siege = JoinSet::new();
     for _ in 0..CONNECTIONS_MAX {
         let (target, request) = (target.local_addr(), request.clone());
@@ -79,7 +79,7 @@ async fn whoever_has_a_token_leaves_room_for_those_with_the_key() {
             stream.write_all(request.as_bytes()).await.expect("it reads");
             let mut answer = [0; 12];
             let answered = timeout(LIMIT, stream.read_exact(&mut answer)).await.expect("an answer in time");
-            // Who is refused before its request was read may find the connection reset.
+            // A client that is rejected before its request is read may see a connection reset.
             (answered.is_err() || answer == *b"HTTP/1.1 503", stream)
         });
     }

@@ -224,7 +224,7 @@ async fn keys_come_in_pages() {
     assert_eq!(seen, ["p/1", "p/2", "p/3", "p/4", "p/5"]);
     let all = ask(&node, "GET", "/api/v1/keys?limit=7", &[], "").await.json();
     assert_eq!((all["keys"].as_array().map(Vec::len), all.get("next")), (Some(7), None));
-    // A page begins at its prefix or behind `after`, whichever comes later, be they keys or not.
+    // A page starts at the prefix or after `after`, whichever is later. Neither has to be a valid key.
     let long = "p".repeat(300);
     for (query, expected) in [
         ("prefix=p/&after=a".to_owned(), 5),
@@ -298,7 +298,7 @@ async fn a_watcher_goes_on_where_it_was() {
     node.set("a/3", 1).await.expect("set");
     assert_eq!(next_event(&mut changes).await.key, "a/3", "live after that");
 
-    // Nothing was missed after the last one, so the first that comes is new.
+    // Resuming from the last replayed event delivers a later write.
     node.set("a/4", 1).await.expect("set");
     let mut changes = client.watch("a/4", Some(&last)).await.expect("watch");
     assert_eq!(next_event(&mut changes).await.key, "a/4");
@@ -364,7 +364,7 @@ async fn the_api_describes_itself() {
     references(&document, &document);
 }
 
-/// Every `$ref` leads somewhere.
+/// Asserts that every `$ref` resolves.
 fn references(document: &Value, part: &Value) {
     if let Some(reference) = part["$ref"].as_str() {
         assert!(document.pointer(reference.trim_start_matches('#')).is_some(), "{reference}");
@@ -376,7 +376,7 @@ fn references(document: &Value, part: &Value) {
     }
 }
 
-/// lxc/incus PR 3969: whoever reads through a balancer reads here and writes there.
+/// A client behind a load balancer may read from one node and write to another (lxc/incus PR 3969).
 #[tokio::test]
 async fn an_entry_has_one_version_on_all_nodes_also_if_it_ends() {
     let nodes = cluster(2, |builder| builder).await;
@@ -387,7 +387,7 @@ async fn an_entry_has_one_version_on_all_nodes_also_if_it_ends() {
     nodes[1].set_if("lock", 2, Condition::OneOf(vec![written.version])).await.expect("it reads so");
 }
 
-/// hapijs/hapi #3956: a proxy that compresses makes tags weak. RFC 9110, sections 13.1.1 and 13.1.2.
+/// A compressing proxy makes ETags weak (hapijs/hapi #3956). See RFC 9110, sections 13.1.1 and 13.1.2.
 #[tokio::test]
 async fn conditions_read_as_the_standard_has_them() {
     let node = node("conditional").start().await.expect("start");
@@ -432,7 +432,7 @@ async fn conditions_read_as_the_standard_has_them() {
     }
 }
 
-/// nginx/nginx #1505: without this nginx keeps events until it has some kilobytes of them.
+/// Without the header, nginx buffers several kilobytes of events (nginx/nginx #1505).
 #[tokio::test]
 async fn a_watch_can_go_on_from_its_first_moment_and_asks_proxies_not_to_collect() {
     let node = node("streaming").start().await.expect("start");

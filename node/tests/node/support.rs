@@ -1,4 +1,4 @@
-//! Nodes with a quick pace, conditions with a bound, and plain sockets.
+//! Test helpers: nodes with short intervals, polling with a timeout, and raw HTTP and WebSocket clients.
 
 use futures_util::{SinkExt, StreamExt};
 use rumormill_api::Problem;
@@ -14,15 +14,15 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-/// How long a condition may take: generous for a machine that compiles beside the test.
+/// Time limit for a condition. It is generous because the machine may be compiling at the same time.
 pub(crate) const LIMIT: time::Duration = time::Duration::from_secs(30);
 
-/// How often a condition is looked at.
+/// Polling interval for conditions.
 const PAUSE: time::Duration = time::Duration::from_millis(10);
 
 pub(crate) const CLUSTER: &str = "test";
 
-/// Ten rounds a second, so that silence is soon noticed.
+/// Returns a tuning with ten rounds per second, so that failures are detected quickly.
 pub(crate) fn quick() -> Tuning {
     Tuning {
         interval_us: Duration::from_millis(100),
@@ -35,7 +35,7 @@ pub(crate) fn node(name: &str) -> NodeBuilder {
     Node::builder().name(name).cluster(CLUSTER).listen("127.0.0.1:0").tuning(quick())
 }
 
-/// Nodes named n01, n02, …, all joined through the first, that all know each other.
+/// Starts nodes named n01, n02, … with the first as their seed, and waits until all of them know each other.
 pub(crate) async fn cluster(count: usize, build: impl Fn(NodeBuilder) -> NodeBuilder) -> Vec<NodeHandle> {
     let mut nodes: Vec<NodeHandle> = Vec::new();
     for at in 1..=count {
@@ -53,7 +53,7 @@ pub(crate) async fn cluster(count: usize, build: impl Fn(NodeBuilder) -> NodeBui
     nodes
 }
 
-/// Looks until the condition gives something.
+/// Polls `condition` until it returns a value. Panics after [`LIMIT`].
 pub(crate) async fn until<T>(what: &str, condition: impl AsyncFn() -> Option<T>) -> T {
     let end = Instant::now() + LIMIT;
     loop {
@@ -65,7 +65,7 @@ pub(crate) async fn until<T>(what: &str, condition: impl AsyncFn() -> Option<T>)
     }
 }
 
-/// Waits until every node reads this under the key.
+/// Waits until `key` has the expected value on every node.
 pub(crate) async fn all_read(nodes: &[NodeHandle], key: &str, expected: &Value) {
     for node in nodes {
         until(&format!("{key} = {expected} on {}", node.id()), async || {
@@ -75,7 +75,7 @@ pub(crate) async fn all_read(nodes: &[NodeHandle], key: &str, expected: &Value) 
     }
 }
 
-/// Waits until all nodes have seen the same writes.
+/// Waits until all stores have converged.
 pub(crate) async fn all_equal(nodes: &[NodeHandle]) {
     until("all nodes to hold the same", async || {
         let mut hashes = Vec::new();
@@ -96,7 +96,7 @@ pub(crate) async fn count_of(node: &NodeHandle, status: Status) -> usize {
     statuses(node).await.values().filter(|held| **held == status).count()
 }
 
-/// Waits until `node` holds the member to be `status`.
+/// Waits until `node` lists `member` with the given status.
 pub(crate) async fn holds(node: &NodeHandle, member: &NodeId, status: Status) {
     until(&format!("{} to hold {member} to be {status}", node.id()), async || {
         (statuses(node).await.get(member) == Some(&status)).then_some(())
@@ -104,14 +104,14 @@ pub(crate) async fn holds(node: &NodeHandle, member: &NodeId, status: Status) {
     .await;
 }
 
-/// The value of a metric with its labels, such as `rumormill_links`.
+/// Returns the value of a metric. `name` includes any labels.
 pub(crate) async fn metric(node: &NodeHandle, name: &str) -> u64 {
     let answer = ask(node, "GET", "/metrics", &[], "").await;
     let line = answer.body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     line.unwrap_or_else(|| panic!("no metric {name} in\n{}", answer.body)).parse().expect("a count")
 }
 
-/// An answer, read to its end.
+/// A complete HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -135,7 +135,7 @@ pub(crate) fn check_problem(answer: &Answer, status: u16, kind: &str, detail: &s
     assert!(problem.detail.contains(detail), "{}", problem.detail);
 }
 
-/// A request made of plain text, so that it can also be a bad one.
+/// Sends an HTTP request as raw text, which allows malformed requests.
 pub(crate) async fn ask(
     node: &NodeHandle,
     method: &str,
@@ -157,7 +157,7 @@ pub(crate) async fn ask(
     request.push_str(&format!("content-length: {}\r\n\r\n{body}", body.len()));
     let mut answer = Vec::new();
     let exchange = async {
-        // The node may answer, and close, before it has read a body that is too large.
+        // The node may respond and close before it has read an oversized body.
         let _ = stream.write_all(request.as_bytes()).await;
         let _ = stream.read_to_end(&mut answer).await;
     };
@@ -170,14 +170,14 @@ pub(crate) async fn ask(
     let status = status.parse().expect("a status");
     let mut headers = BTreeMap::<String, String>::new();
     for (name, value) in lines.filter_map(|line| line.split_once(": ")) {
-        // What is said twice is a list.
+        // Repeated headers are joined into a list.
         let listed = headers.entry(name.to_lowercase()).or_default();
         *listed = if listed.is_empty() { value.to_owned() } else { format!("{listed}, {value}") };
     }
     Answer { status, headers, body: String::from_utf8_lossy(&bytes).into_owned(), bytes }
 }
 
-/// A WebSocket client that says what it is told to.
+/// A WebSocket client that sends arbitrary messages.
 pub(crate) struct Client(pub(crate) WebSocketStream<TcpStream>);
 
 impl Client {
@@ -215,7 +215,7 @@ impl Client {
         self.send(Message::text(text)).await;
     }
 
-    /// The next message that is not a ping or a pong.
+    /// Returns the next message that is not a ping or a pong.
     pub(crate) async fn next(&mut self) -> Message {
         loop {
             let message = timeout(LIMIT, self.0.next()).await.expect("the node speaks in time");
@@ -226,7 +226,7 @@ impl Client {
         }
     }
 
-    /// The next message as JSON.
+    /// Returns the next message as JSON.
     pub(crate) async fn json(&mut self) -> Value {
         match self.next().await {
             Message::Text(text) => serde_json::from_str(&text).expect("JSON"),
@@ -234,7 +234,7 @@ impl Client {
         }
     }
 
-    /// The next JSON message that `pick` makes something of.
+    /// Skips JSON messages until `pick` returns a value.
     pub(crate) async fn json_where<T>(&mut self, pick: impl Fn(&Value) -> Option<T>) -> T {
         let search = async {
             loop {
@@ -246,7 +246,7 @@ impl Client {
         timeout(LIMIT, search).await.expect("the message comes in time")
     }
 
-    /// Reads on until the node closes, and returns its code and reason.
+    /// Reads until the node closes the socket, and returns the close code and reason.
     pub(crate) async fn closed(&mut self) -> (u16, String) {
         loop {
             if let Message::Close(frame) = self.next().await {

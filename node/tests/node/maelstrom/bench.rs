@@ -1,7 +1,6 @@
-//! A small test bench of Maelstrom's kind: it starts nodes as processes, carries
-//! their lines with a delay, loses what crosses a cut, counts what nodes say to
-//! each other, and asks as clients do. What the answers must be is the tests'
-//! business.
+//! A small Maelstrom-like harness. It runs nodes as processes, delivers their messages with a delay, drops
+//! messages that cross a partition, counts messages between nodes, and sends client requests. The tests check
+//! the responses.
 
 use crate::support::LIMIT;
 use serde_json::{Value, json};
@@ -13,23 +12,23 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// What every message between two nodes takes, as Gossip Glomers' tests have it.
+/// One-way latency between nodes, as in the Gossip Glomers tests.
 const LATENCY: Duration = Duration::from_millis(100);
 
 pub(super) struct Bench {
     nodes: Vec<Node>,
     lines: Receiver<(usize, String)>,
-    /// What is under way between nodes, by when it arrives.
+    /// Messages in flight, ordered by arrival time.
     under_way: BinaryHeap<Reverse<UnderWay>>,
-    /// On which side of a cut each node is; without a cut all are on the same.
+    /// The partition that each node is in. All values are equal if the network is whole.
     sides: Vec<usize>,
-    /// Messages from node to node, lost ones too.
+    /// Number of messages between nodes, including dropped ones.
     pub(super) messages: u64,
     asked: u64,
     answers: BTreeMap<u64, (Instant, Value)>,
 }
 
-/// When it arrives, its number, from whom, to whom, and the line.
+/// Arrival time, sequence number, sender, receiver and content.
 type UnderWay = (Instant, u64, usize, usize, String);
 
 struct Node {
@@ -39,7 +38,7 @@ struct Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may already have exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -83,7 +82,7 @@ impl Bench {
         self.nodes.len()
     }
 
-    /// Cuts the network between nodes of different sides.
+    /// Partitions the network. `side` maps a node's index to its partition.
     pub(super) fn cut(&mut self, side: impl Fn(usize) -> usize) {
         self.sides = (0..self.nodes.len()).map(side).collect();
     }
@@ -92,7 +91,7 @@ impl Bench {
         self.cut(|_| 0);
     }
 
-    /// Asks a node, and does not wait. The question's number.
+    /// Sends a request without waiting, and returns its message ID.
     pub(super) fn ask(&mut self, at: usize, mut body: Value) -> u64 {
         self.asked += 1;
         body["msg_id"] = self.asked.into();
@@ -105,7 +104,7 @@ impl Bench {
         self.answered(number).1
     }
 
-    /// The answer to a question, once it has come.
+    /// Waits for the response to a request.
     pub(super) fn answered(&mut self, number: u64) -> (Instant, Value) {
         let end = Instant::now() + LIMIT;
         loop {
@@ -117,7 +116,7 @@ impl Bench {
         }
     }
 
-    /// Carries messages until then.
+    /// Delivers messages until the given time.
     pub(super) fn carry(&mut self, until: Instant) {
         loop {
             let now = Instant::now();

@@ -1,8 +1,8 @@
-//! `rumormill maelstrom`, as Maelstrom would test it: Gossip Glomers' challenges
-//! with their 25 nodes, links of 100 ms, 100 operations a second, half of them
-//! reads, and cuts. Messages are counted and asserted, unless the machine was so
-//! busy that the bench itself came late each time, which the test then says.
-//! Times depend on what the machine does besides and are only printed (`--nocapture`).
+//! Tests `rumormill maelstrom` under the conditions of the Gossip Glomers challenges: 25 nodes, 100 ms
+//! latency, 100 operations per second of which half are reads, and partitions.
+//!
+//! The message count is asserted, unless the harness itself fell behind in every attempt, which the test then
+//! reports. Latencies depend on machine load and are only printed (`--nocapture`).
 
 mod bench;
 
@@ -14,34 +14,35 @@ use std::io::{Write, stderr};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The fewest messages per operation of any challenge: 3e's.
+/// The strictest limit of any challenge (3e).
 const MESSAGES_PER_OPERATION_MAX: f64 = 20.0;
 
-/// How late an operation may be asked for the count to mean anything. Where the bench does not get to run, neither do
-/// the nodes: they look silent to each other, and asking after them is what is counted then.
+/// Maximum scheduling delay at which the message count is meaningful. If the harness is starved of CPU, so
+/// are the nodes. They then time out on each other, and the resulting probes inflate the count.
 const LATE: Duration = Duration::from_millis(50);
 
-/// How often the load is put on before the machine is said to be too busy to count on.
+/// Number of attempts before the machine is considered too busy for the measurement.
 const TRIES: usize = 3;
 
-/// Held by whoever runs 25 nodes: twice as many would measure each other.
+/// Serialises the tests that run 25 nodes, which would otherwise distort each other's measurements.
 static ALONE: Mutex<()> = Mutex::new(());
 
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What a load came to.
+/// The results of a load run.
 struct Load {
     written: BTreeSet<u64>,
     operations: u64,
-    /// Stable latencies, ascending.
+    /// Stable latencies in ascending order.
     latencies: Vec<Duration>,
-    /// How late the latest operation was asked.
+    /// The largest scheduling delay of any operation.
     late: Duration,
 }
 
-/// Broadcasts and reads, a hundred a second on random nodes, and what the
-/// stable latencies were: from an acknowledged write until the start of the last
-/// read that lacks it, as Jepsen's `set-full` checker, which Maelstrom uses, has it.
+/// Sends 100 broadcasts and reads per second to random nodes, and measures stable latency.
+///
+/// Stable latency is the time from a write's acknowledgement to the start of the last read that misses it, as
+/// defined by Jepsen's `set-full` checker, which Maelstrom uses.
 fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench, u64)) -> Load {
     let (begun, operations) = (Instant::now(), seconds * 100);
     let mut asked = Vec::new();
@@ -79,7 +80,7 @@ fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench,
     Load { written: written.into_iter().map(|(message, _)| message).collect(), operations, latencies, late }
 }
 
-/// Any numbers that are the same in each run.
+/// A deterministic pseudo-random generator.
 fn next(state: &mut u64) -> u64 {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     *state >> 33
@@ -90,7 +91,7 @@ fn messages(body: &Value) -> BTreeSet<u64> {
     list.iter().map(|message| message.as_u64().expect("a number that was written")).collect()
 }
 
-/// Waits until each node reads as it must.
+/// Waits until a read on each node satisfies `is_right`.
 fn all_read(bench: &mut Bench, is_right: impl Fn(&Value) -> bool) {
     let end = Instant::now() + LIMIT;
     for at in 0..bench.len() {
@@ -110,7 +111,7 @@ fn topology(bench: &mut Bench) {
         let answer = bench.call(at, json!({"type": "topology", "topology": {"n0": ["n1"]}}));
         assert_eq!(answer["type"], "topology_ok");
     }
-    // Maelstrom has its clients and faults to set up before the first operation; the nodes find each other meanwhile.
+    // Maelstrom sets up clients and faults before the first operation, which gives the nodes time to connect.
     bench.carry(Instant::now() + Duration::from_secs(1));
 }
 
@@ -134,7 +135,7 @@ fn a_broadcast_reaches_25_nodes_with_fewer_messages_than_gossip_glomers_allows()
         }
         assert!(late >= LATE, "too many: {found}");
         if tried == TRIES {
-            // Past the test runner, which keeps what passing tests print to itself.
+            // Write to stderr directly, because the test runner captures the output of passing tests.
             writeln!(stderr(), "LATE, so messages were counted but not judged: {found}")
                 .expect("stderr is open");
         }

@@ -8,13 +8,13 @@ use rumormill_node::NodeHandle;
 use rumormill_node::trust::Key;
 use tokio_tungstenite::tungstenite::Message;
 
-/// How a link ends that brings a frame larger than it may.
+/// The close code for an oversized frame.
 const TOO_LARGE: u16 = 4413;
 
-/// How a link ends whose name is not the page's own.
+/// The close code for a name that does not match the client's badge.
 const NAME_TAKEN: u16 = 4409;
 
-/// The badge that a node gives a page.
+/// Obtains a badge from a node.
 async fn badge(node: &NodeHandle, key: &Key) -> String {
     let mut socket = observe(node, &token(key, Role::Write)).await.expect("it may read");
     socket.json_where(|said| said["snapshot"]["badge"].as_str().map(str::to_owned)).await
@@ -24,7 +24,7 @@ fn name(badge: &str) -> NodeId {
     NodeId::new(badge.split('.').next().expect("it begins with a name")).expect("a valid name")
 }
 
-/// Opens a link as a page does that may write and shows a badge, and greets under a name.
+/// Connects like a browser client with a write token and `badge`, and sends a handshake as `name`.
 async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, life: u64) -> Socket {
     let offered = format!("{}, {}, {badge}", Codec::Postcard.subprotocol(), token(key, Role::Write));
     let page = [("origin", "http://127.0.0.1")];
@@ -40,7 +40,7 @@ async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, life: u6
         address: None,
         to: None,
     };
-    // Whoever has no badge may find the socket closed already.
+    // Without a valid badge, the node may already have closed the socket.
     let _ =
         futures_util::SinkExt::send(&mut socket.0, Message::Binary(encode_hello(&hello, Codec::Postcard)))
             .await;
@@ -101,7 +101,7 @@ async fn a_badge_is_good_as_long_as_any_key_that_it_was_made_with() {
     assert_eq!(code, NAME_TAKEN);
 }
 
-/// A frame takes memory while it comes in, and a page need not end it.
+/// An incomplete frame occupies memory, and a browser client may never finish it.
 #[tokio::test]
 async fn a_page_sends_no_frame_as_large_as_nodes_do() {
     let key = Key::random();
@@ -110,7 +110,7 @@ async fn a_page_sends_no_frame_as_large_as_nodes_do() {
     let mut page = greet(&node, &key, &badge, name(&badge), 1).await;
     linked(&node, &name(&badge)).await;
     let sending = futures_util::SinkExt::send(&mut page.0, Message::Binary(vec![0; 2 << 20].into()));
-    // The node may close before all is written.
+    // The node may close the socket before the send completes.
     let _ = sending.await;
     let (code, why) = page.closed().await;
     assert!(code == TOO_LARGE && why.contains("1048576"), "{code}: {why}");

@@ -1,4 +1,4 @@
-//! Nodes with certificates of their own, and a CA beside the key.
+//! Tests of configured certificates, with and without a CA.
 
 use super::wires::{LISTENS_AS, checked_connector, connect, connector, head};
 use super::{start, upgrade};
@@ -25,10 +25,10 @@ use tokio::time::{sleep, timeout};
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
-/// A CA that signs certificates for the nodes of one test, and a folder for them.
+/// A test CA and the directory for the certificates that it issues.
 pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
-    /// Those between the CA and whom it signs for, in PEM.
+    /// The intermediate certificates, in PEM format.
     between: String,
     folder: PathBuf,
 }
@@ -41,7 +41,7 @@ fn new_key() -> KeyPair {
     KeyPair::generate().expect("the system gives random numbers")
 }
 
-/// All have the same name, so that a name alone is seen to open nothing.
+/// Returns CA parameters. All test CAs have the same subject, which shows that a matching name is not enough.
 fn authority() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -53,7 +53,7 @@ fn authority() -> CertificateParams {
 impl Authority {
     pub(crate) fn new(name: &str) -> Self {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("certificates-{name}"));
-        // It may be left of the last run.
+        // Remove the files of a previous run.
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder for the test");
         let issuer = CertifiedIssuer::self_signed(authority(), new_key()).expect("a CA");
@@ -61,7 +61,7 @@ impl Authority {
         Self { issuer, between: String::new(), folder }
     }
 
-    /// Another authority that this one has signed for, with the same folder.
+    /// Returns an intermediate CA that this one has signed. It uses the same directory.
     fn intermediate(&self) -> Self {
         let mut params = authority();
         params.distinguished_name.push(DnType::OrganizationName, "below it");
@@ -69,7 +69,8 @@ impl Authority {
         Self { between: pem("CERTIFICATE", issuer.der()), issuer, folder: self.folder.clone() }
     }
 
-    /// Writes a certificate for `localhost` that ends so long after 1970, with its key, and names the files.
+    /// Writes a certificate for `localhost` and its key, and returns their paths. `ends` is the expiry time
+    /// since the Unix epoch.
     pub(crate) fn sign(&self, name: &str, ends: Duration) -> CertificateFiles {
         let mut params = CertificateParams::new([LISTENS_AS.to_owned()]).expect("a name");
         (params.not_before, params.not_after) = (date_time_ymd(1990, 1, 1), date_time_ymd(1970, 1, 1) + ends);
@@ -92,7 +93,7 @@ impl Authority {
     }
 }
 
-/// So long after 1970 it is, and this much more.
+/// Returns the time `days` from now, measured from the Unix epoch.
 pub(crate) fn in_days(days: u32) -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later") + DAY * days
 }
@@ -101,7 +102,7 @@ async fn certified(name: &str, key: &Key, files: CertificateFiles) -> NodeHandle
     node(name).keys(key.clone()).certificate(files).start().await.expect("the node starts")
 }
 
-/// Waits until a link comes to nothing for this reason.
+/// Waits until a dial fails with a reason that contains `why`.
 async fn fails_to_link(node: &NodeHandle, why: &str) {
     until(&format!("{} to be refused: {why}", node.id()), async || {
         let trace = node.trace().await.expect("it runs");
@@ -126,7 +127,7 @@ async fn where_there_is_a_ca_a_node_needs_its_certificate_beside_the_key() {
         stranger
     };
     let plain = refused(join("plain")).await;
-    // It dials others without looking at their certificates, and shows its own.
+    // This node presents a certificate from another CA and does not verify its peers.
     let foreign = CertificateFiles { ca: None, ..other_ca.sign("foreign", in_days(90)) };
     refused(join("foreign").certificate(foreign)).await;
 
@@ -136,13 +137,13 @@ async fn where_there_is_a_ca_a_node_needs_its_certificate_beside_the_key() {
     let below = below.expect("it starts");
     holds(&first, below.id(), Status::Alive).await;
 
-    // Nor does a node with a CA talk to one without.
+    // A node with a CA also refuses to connect to a peer without a certificate from it.
     let dialler = node("dialler").keys(key.clone()).join(plain.url());
     let dialler = dialler.certificate(ca.sign("dialler", in_days(90))).start().await.expect("it starts");
     fails_to_link(&dialler, "no certificate that this node's CA has signed").await;
     assert_eq!(statuses(&dialler).await.len(), 1);
 
-    // A certificate alone is worth nothing.
+    // A certificate is not enough without the cluster key.
     let thief = node("thief").keys(Key::random()).join(first.url());
     let thief = thief.certificate(ca.sign("thief", in_days(90))).start().await.expect("it starts");
     fails_to_link(&thief, "no key matched there").await;
@@ -175,7 +176,7 @@ async fn a_certificate_that_has_ended_stops_no_cluster() {
 async fn people_need_no_certificate_and_can_check_the_nodes() {
     let (ca, key) = (Authority::new("people"), Key::random());
     let node = certified("checked", &key, ca.sign("checked", in_days(90))).await;
-    // As a browser does it, or curl with --cacert.
+    // Verify the certificate like a browser or `curl --cacert`.
     let tls = checked_connector(ca.issuer.der());
     let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is good");
     let token = Keys::from(key.clone()).token(CLUSTER, Role::Read, DAY);
@@ -189,7 +190,7 @@ async fn people_need_no_certificate_and_can_check_the_nodes() {
     let expires = status.certificate_expires_us.expect("it has one");
     assert_eq!((expires - status.at_us) / 1_000_000 / DAY.as_secs(), 89);
 
-    // As the page does that `rumormill dashboard` opens, from another machine.
+    // Connect like the page that `rumormill dashboard` opens, from another machine.
     let made = client.send(hyper::Method::POST, "codes", Some(&CodeBody { role: Role::Read, ttl_ms: None }));
     let CodeView { code } = made.await.expect("the key is enough");
     let protocols = format!("{OBSERVE_SUBPROTOCOL}, {}", code.expect("the cluster has a key"));
@@ -207,7 +208,7 @@ async fn people_need_no_certificate_and_can_check_the_nodes() {
     assert_eq!(usual.status().await.expect("it runs").certificate_expires_us, None);
 }
 
-/// What a node shows to whoever dials it.
+/// Returns the certificate that a node presents.
 async fn shown(to: SocketAddr) -> CertificateDer<'static> {
     let stream = connect(&connector(&TLS13), to).await.expect("it speaks TLS");
     stream.get_ref().1.peer_certificates().expect("it shows one")[0].clone().into_owned()
@@ -219,7 +220,7 @@ async fn a_renewed_certificate_is_taken_over_and_a_broken_one_is_not() {
     let files = CertificateFiles { look_every: Duration::from_millis(10), ..ca.sign("first", in_days(1)) };
     let first = certified("first", &key, files.clone()).await;
     let old = shown(first.local_addr()).await;
-    // One of two files is not enough.
+    // A new certificate without its matching key is ignored.
     let new = ca.sign("new", in_days(90));
     fs::copy(&new.cert, &files.cert).expect("both are ours");
     for _ in 0..10 {

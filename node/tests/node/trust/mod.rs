@@ -1,13 +1,13 @@
-//! What a cluster's key keeps out. Every attack stands beside the same thing done by somebody who may, so that what fails
-//! for another reason is seen.
+//! Tests of cluster key authentication. Each attack is paired with an authorised control, which shows that
+//! the failure has no other cause.
 
-/// Connections as an attacker makes them.
+/// TLS helpers that simulate an attacker.
 mod wires;
-/// What tokens and codes open, and what ends it.
+/// Permissions and lifetimes of tokens and login codes.
 mod roles;
-/// Pages that take part, and others that would like to speak in their names.
+/// Authentication of browser clients.
 mod badges;
-/// What certificates add to the key.
+/// Certificates in addition to the cluster key.
 pub(crate) mod certificates;
 
 use crate::access::routes;
@@ -40,7 +40,7 @@ async fn start(name: &str, key: &Key) -> NodeHandle {
     node(name).keys(key.clone()).start().await.expect("the node starts")
 }
 
-/// The request that opens a link, with further headers.
+/// Returns a gossip upgrade request with additional headers.
 fn upgrade(further: &str) -> String {
     format!(
         "GET /gossip HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
@@ -82,13 +82,13 @@ async fn whoever_shares_any_key_is_in_wherever_a_rotation_stands() {
     holds(&first, both.id(), Status::Alive).await;
     let last = node("last").keys(new).join(both.url()).start().await.expect("it starts");
     holds(&both, last.id(), Status::Alive).await;
-    // The first and the last have none in common, and hear of each other all the same.
+    // The first and last nodes share no key, but writes still reach them through the middle node.
     first.set("k", 1).await.expect("set");
     all_read(&[both, last], "k", &json!(1)).await;
 }
 
-/// One node after the other gets the new key beside the old one, then the new one first, then that alone. One of them is down
-/// in the meantime, and comes back with the old key.
+/// The nodes get the key lists `[old, new]`, `[new, old]` and `[new]`, one node at a time. One node is down
+/// at first and returns with only the old key.
 #[tokio::test]
 async fn a_rotation_on_ten_nodes_under_writes_locks_nobody_out() {
     let (old, new) = (Key::random(), Key::random());
@@ -170,7 +170,7 @@ async fn a_man_in_the_middle_gets_no_link_and_hears_no_name() {
         assert!(heard.matches("\r\n\r\n").count() <= 1, "nothing follows the request: {heard}");
     }
 
-    // Whoever only passes on what he cannot read does no harm.
+    // Control: a TCP proxy that does not terminate TLS is harmless.
     let (address, heard) = middle(target.local_addr(), false).await;
     let caller = node("proxied").keys(key).join(address.to_string()).start().await.expect("it starts");
     holds(&target, caller.id(), Status::Alive).await;
@@ -204,7 +204,7 @@ async fn an_impostor_gets_no_frame_whatever_he_answers() {
         );
         stream.write_all(opened.as_bytes()).await.expect("it reads");
         let mut frames = Vec::new();
-        // It may end without a goodbye; what counts is what it said before.
+        // The connection may end with an error. Only the received bytes matter.
         let _ = stream.read_to_end(&mut frames).await;
         assert!(frames.is_empty(), "{frames:?}");
     }
@@ -215,7 +215,7 @@ async fn an_impostor_gets_no_frame_whatever_he_answers() {
 async fn a_recorded_proof_old_tls_and_resumption_open_nothing() {
     let key = Key::random();
     let target = start("target", &key).await;
-    // He records what a member says to him.
+    // The attacker records the proof that a member sends to it.
     let (listener, address) = listen().await;
     let member = node("member").keys(key).join(address.to_string()).start().await.expect("it starts");
     let (stream, _) = listener.accept().await.expect("it dials");
@@ -252,7 +252,7 @@ async fn a_node_with_a_key_says_nothing_in_plain_text_however_an_address_is_writ
         stream.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.expect("it reads");
         let mut rest = Vec::new();
         let _ = stream.read_to_end(&mut rest).await;
-        // What may follow is an alert: "this is no TLS".
+        // Only a TLS alert may follow.
         assert!(rest.is_empty() || rest[0] == 21, "{url}: {rest:?}");
         caller.shutdown().await;
     }
@@ -276,12 +276,12 @@ async fn without_the_key_no_route_answers_but_the_probes() {
         );
         stream.write_all(request.as_bytes()).await.expect("it reads");
         let answer = head(&mut stream).await.expect("an answer");
-        // The page is no secret; what it asks for is.
+        // The dashboard's files are public, but the data is not.
         let is_open = method == "GET" && ["/", "/index.html", "/api/v1/openapi.json"].contains(&path);
         let is_refused =
             ["401", "403"].iter().any(|status| answer.starts_with(&format!("HTTP/1.1 {status} ")));
         assert_eq!(is_refused, !is_open, "{method} {path} over TLS: {answer}");
-        // By another way than from the machine itself.
+        // A plaintext request from another machine.
         let elsewhere = [("host", "10.0.0.1:7700")];
         let answer = ask(&target, method, path, &elsewhere, body).await;
         check_problem(&answer, 403, "no-key", "--key-file");
@@ -291,7 +291,7 @@ async fn without_the_key_no_route_answers_but_the_probes() {
         assert_eq!(ask(&target, "GET", "/healthz", &headers, "").await.status, 200);
     }
 
-    // Nor does it help to be on the same machine.
+    // Local requests need a token too.
     check_problem(
         &ask(&target, "GET", "/api/v1/keys/secret", &[], "").await,
         401,
@@ -322,7 +322,7 @@ async fn a_program_tells_nothing_to_whoever_has_no_key() {
     assert!(refused.contains("does not speak TLS") && refused.contains("--insecure"), "{refused}");
     assert_eq!(plain.get("password").await, Ok(None));
 
-    // Somebody who took the port while the node was down, and says that all is well.
+    // An impostor that took over the port while the node was down, and reflects the proof.
     let (listener, address) = listen().await;
     let impostor = tokio::spawn(async move {
         let (stream, _) = listener.accept().await?;

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// Two seconds and what a busy machine takes.
+/// Two seconds, plus slack for a busy machine.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) fn token(key: &Key, role: Role) -> String {
@@ -26,13 +26,13 @@ async fn ask_with(node: &NodeHandle, token: &str, method: &str, path: &str, body
     ask(node, method, path, &[("authorization", &format!("Bearer {token}"))], body).await
 }
 
-/// A dashboard's socket, opened with a token or a code.
+/// Opens an observer socket with a token or a login code.
 pub(super) async fn observe(node: &NodeHandle, pass: &str) -> Option<Socket> {
     let offered = format!("{OBSERVE_SUBPROTOCOL}, {pass}");
     Socket::try_connect(node, "/observe", &offered, &[]).await.ok()
 }
 
-/// What each route takes, as people are told. A new one must be entered here.
+/// Returns the documented role for each route. Every new route must be added here.
 fn needed(method: &str, path: &str) -> Option<Role> {
     Some(match (method, path) {
         ("GET", "/" | "/index.html" | "/api/v1/openapi.json") => return None,
@@ -64,7 +64,7 @@ async fn each_role_may_do_what_it_is_for() {
     let key = Key::random();
     let node = start("asked", &key).await;
     for (method, path, body) in routes(&node).await {
-        // Leaving would end the test, and watching does not end.
+        // Leaving would stop the node, and watches never end.
         if path == "/api/v1/leave" || path.starts_with("/api/v1/watch") {
             continue;
         }
@@ -139,7 +139,7 @@ async fn what_a_token_has_opened_ends_with_it_wherever_it_is_revoked() {
     ended.await.expect("the socket ends");
     let answer = ask_with(&nodes[0], &revoked, "GET", "/api/v1/status", "").await;
     check_problem(&answer, 401, "no-token", "revoked");
-    // Nobody takes that back.
+    // A revocation cannot be deleted.
     let own = ask_with(&nodes[0], &admin, "GET", "/api/v1/keys?prefix=rumormill:", "").await.json();
     let path = format!("/api/v1/keys/{}", own["keys"][0]["key"].as_str().expect("it stands there"));
     check_problem(&ask_with(&nodes[0], &admin, "DELETE", &path, "").await, 403, "own-key", "the nodes' own");

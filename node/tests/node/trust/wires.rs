@@ -1,4 +1,5 @@
-//! TLS as an attacker has it: any version, any certificate, and everything that was said written down.
+//! TLS helpers that simulate an attacker: they use any protocol version, accept any certificate and record
+//! traffic.
 
 use crate::support::LIMIT;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -58,7 +59,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 }
 
-/// A dialler that takes any certificate, and would go on with an earlier connection.
+/// Returns a client that accepts any certificate and attempts session resumption.
 pub(super) fn connector(version: &'static SupportedProtocolVersion) -> TlsConnector {
     let config = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[version]);
     let config =
@@ -66,10 +67,10 @@ pub(super) fn connector(version: &'static SupportedProtocolVersion) -> TlsConnec
     Arc::new(config.with_no_client_auth()).into()
 }
 
-/// By what name nodes are dialled here.
+/// The server name that the test clients use.
 pub(super) const LISTENS_AS: &str = "localhost";
 
-/// A dialler that looks at names, dates and who signed, as browsers do.
+/// Returns a client that verifies the name, validity period and issuer, as browsers do.
 pub(super) fn checked_connector(ca: &CertificateDer<'static>) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     roots.add(ca.clone()).expect("a CA");
@@ -85,7 +86,7 @@ pub(super) async fn connect(
     connector.connect(ServerName::try_from(LISTENS_AS).expect("a name"), stream).await
 }
 
-/// A listener with a certificate of its own.
+/// Returns a server with a self-signed certificate.
 pub(super) fn acceptor() -> TlsAcceptor {
     let made = rcgen::generate_simple_self_signed(["node.invalid".to_owned()]).expect("a certificate");
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).expect("a key");
@@ -100,7 +101,7 @@ pub(super) async fn listen() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-/// The head of a request or an answer; none if the other end is gone.
+/// Reads the head of a request or response. Returns `None` if the connection closes first.
 pub(super) async fn head(stream: &mut (impl AsyncRead + Unpin)) -> Option<String> {
     let mut head = Vec::new();
     let reading = async {
@@ -117,10 +118,11 @@ pub(super) fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
     lines.find(|(found, _)| found.eq_ignore_ascii_case(name)).map(|(_, value)| value)
 }
 
-/// What somebody in the middle wrote down: each connection, what the dialler said.
+/// The bytes that the client sent through the proxy, per connection.
 pub(super) type Heard = Arc<Mutex<Vec<Vec<u8>>>>;
 
-/// Sits between a dialler and a node, and ends TLS on both sides if told to. Ends with the test.
+/// Starts a recording proxy in front of `node`, which runs until the test ends. If `ends_tls` is set, it
+/// terminates TLS on both sides.
 pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Heard) {
     let (listener, address) = listen().await;
     let heard = Heard::default();
