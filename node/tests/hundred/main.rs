@@ -141,17 +141,17 @@ async fn all_equal(nodes: &[NodeHandle]) {
 
 /// Background writers that run until they are stopped.
 struct Load {
-    goes_on: Arc<AtomicBool>,
+    running: Arc<AtomicBool>,
     writers: Vec<JoinHandle<u64>>,
 }
 
 impl Load {
     /// Starts one writer per node. Each increments the counter and sets its own key.
     fn start(nodes: &[NodeHandle]) -> Self {
-        let goes_on = Arc::new(AtomicBool::new(true));
-        let write = |node: NodeHandle, goes_on: Arc<AtomicBool>| async move {
+        let running = Arc::new(AtomicBool::new(true));
+        let write = |node: NodeHandle, running: Arc<AtomicBool>| async move {
             let mut count = 0;
-            while goes_on.load(Ordering::Relaxed) {
+            while running.load(Ordering::Relaxed) {
                 node.increment(COUNTER, 1).await.expect("increment");
                 count += 1;
                 node.set(&format!("of/{}", node.id()), count).await.expect("set");
@@ -159,13 +159,13 @@ impl Load {
             }
             count
         };
-        let writers = nodes.iter().map(|node| tokio::spawn(write(node.clone(), goes_on.clone()))).collect();
-        Self { goes_on, writers }
+        let writers = nodes.iter().map(|node| tokio::spawn(write(node.clone(), running.clone()))).collect();
+        Self { running, writers }
     }
 
     /// Stops the writers and returns their write counts, in node order.
     async fn stop(self) -> Vec<u64> {
-        self.goes_on.store(false, Ordering::Relaxed);
+        self.running.store(false, Ordering::Relaxed);
         let mut counts = Vec::new();
         for writer in self.writers {
             counts.push(writer.await.expect("the writer runs to its end"));
@@ -198,7 +198,7 @@ fn counted(nodes: &[NodeHandle], counts: Vec<u64>) -> Vec<(NodeId, u64)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_come_and_go_under_load_and_every_write_is_on_every_node() {
+async fn writes_reach_every_node_during_churn() {
     let _alone = ALONE.lock().await;
     let mut cluster = Cluster::start().await;
     let writers = cluster.nodes[..TENTH].to_vec();
@@ -230,7 +230,7 @@ async fn nodes_come_and_go_under_load_and_every_write_is_on_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_tenth_that_dies_at_once_is_down_for_all_others_and_no_write_is_lost() {
+async fn simultaneous_failures_are_detected_without_losing_writes() {
     let _alone = ALONE.lock().await;
     let mut cluster = Cluster::start().await;
     let writers = cluster.nodes[..TENTH].to_vec();
@@ -253,7 +253,7 @@ async fn a_tenth_that_dies_at_once_is_down_for_all_others_and_no_write_is_lost()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_halves_that_were_cut_apart_hold_the_same_when_they_meet_again() {
+async fn partitioned_halves_converge_after_healing() {
     let _alone = ALONE.lock().await;
     let cluster = Cluster::start().await;
     // Alternate the nodes, so that the partition crosses every branch of the tree.

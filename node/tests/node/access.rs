@@ -72,7 +72,7 @@ pub(crate) async fn routes(node: &NodeHandle) -> Vec<(String, String, &'static s
 }
 
 #[tokio::test]
-async fn a_foreign_page_reads_nothing_and_changes_nothing() {
+async fn foreign_origin_cannot_read_or_write() {
     let node = node("careful").start().await.expect("start");
     node.set("secret", "s3cret").await.expect("set");
     let (tuning, version) = (node.tuning().await, node.entry("secret").await.expect("it runs"));
@@ -102,7 +102,7 @@ async fn a_foreign_page_reads_nothing_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_foreign_page_opens_no_socket() {
+async fn foreign_origin_cannot_open_websockets() {
     let node = node("silent").start().await.expect("start");
     for (path, protocol) in [
         ("/gossip", Codec::Postcard.subprotocol()),
@@ -126,7 +126,7 @@ async fn a_foreign_page_opens_no_socket() {
 }
 
 #[tokio::test]
-async fn the_page_of_a_node_on_this_machine_may_use_the_others_until_that_one_has_left() {
+async fn local_member_origin_is_allowed_until_the_member_is_removed() {
     let nodes = cluster(2, |builder| builder).await;
     let page = nodes[0].url();
     let headers = [("origin", page.as_str())];
@@ -149,7 +149,7 @@ async fn the_page_of_a_node_on_this_machine_may_use_the_others_until_that_one_ha
 }
 
 #[tokio::test]
-async fn a_page_that_is_served_elsewhere_works_once_its_origin_is_listed() {
+async fn listed_origin_is_allowed() {
     let page = "https://gossip.example";
     let node = node("shown").insecure().origin(page).host("proxied.example").start().await.expect("start");
     let headers = [
@@ -180,7 +180,7 @@ async fn a_page_that_is_served_elsewhere_works_once_its_origin_is_listed() {
 }
 
 #[tokio::test]
-async fn what_a_proxy_hands_on_needs_a_key() {
+async fn proxied_request_requires_a_cluster_key() {
     let keys = Keys::from(Key::random());
     let bearer = format!("Bearer {}", keys.token(CLUSTER, Role::Read, Duration::from_secs(60)));
     let (without, with) = (node("without"), node("with").keys(keys));
@@ -194,7 +194,7 @@ async fn what_a_proxy_hands_on_needs_a_key() {
 /// Without the CORS header, the browser hides the response and the page cannot detect that its token has
 /// expired.
 #[tokio::test]
-async fn a_page_can_read_why_its_token_is_refused() {
+async fn token_rejection_has_cors_headers() {
     let node = node("refuses").keys(Key::random()).start().await.expect("start");
     let headers = [("origin", "https://a.example"), ("authorization", "Bearer rmt1.x")];
     let answer = ask(&node, "GET", "/api/v1/status", &headers, "").await;
@@ -205,7 +205,7 @@ async fn a_page_can_read_why_its_token_is_refused() {
 }
 
 #[tokio::test]
-async fn probes_are_answered_whoever_asks_and_no_answer_can_be_framed() {
+async fn probes_ignore_origin_and_responses_forbid_framing() {
     let node = node("probed").start().await.expect("start");
     until("the node to be ready", async || {
         (ask(&node, "GET", "/readyz", &[], "").await.status == 200).then_some(())

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 #[tokio::test]
-async fn status_and_members_say_what_the_node_knows() {
+async fn status_and_members_routes_report_cluster_state() {
     let nodes = cluster(2, |builder| builder).await;
     let answer = ask(&nodes[0], "GET", "/api/v1/status", &[], "").await;
     assert_eq!(answer.headers["content-type"], "application/json");
@@ -49,7 +49,7 @@ async fn keys_and_counters_are_written_and_read() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_request_is_said() {
+async fn invalid_requests_return_specific_problems() {
     let node = node("strict").start().await.expect("start");
     node.set("text", "x").await.expect("set");
     node.increment("max", i64::MAX).await.expect("increment");
@@ -129,7 +129,7 @@ async fn the_configuration_is_patched_field_by_field() {
 }
 
 #[tokio::test]
-async fn a_node_joins_and_leaves_when_told_to() {
+async fn join_and_leave_routes_change_membership() {
     let (here, there) =
         (node("here").start().await.expect("start"), node("there").start().await.expect("start"));
     let body = json!({ "url": there.url() }).to_string();
@@ -176,7 +176,7 @@ async fn the_trace_can_be_fetched() {
 }
 
 #[tokio::test]
-async fn metrics_count_what_happened() {
+async fn metrics_reflect_writes_and_membership() {
     let nodes = cluster(2, |builder| builder).await;
     nodes[0].set("k", 1).await.expect("set");
     all_read(&nodes, "k", &json!(1)).await;
@@ -205,7 +205,7 @@ async fn metrics_count_what_happened() {
 }
 
 #[tokio::test]
-async fn a_port_in_use_and_nonsense_stop_a_node_before_it_starts() {
+async fn port_in_use_or_invalid_settings_fail_startup() {
     let taken = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let listen = taken.local_addr().expect("bound").to_string();
     match Node::builder().listen(&listen).start().await {
@@ -235,7 +235,7 @@ async fn a_port_in_use_and_nonsense_stop_a_node_before_it_starts() {
 }
 
 #[tokio::test]
-async fn a_client_tells_a_node_from_others() {
+async fn client_detects_servers_that_are_not_nodes() {
     let nobody = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = nobody.local_addr().expect("bound");
     drop(nobody);
@@ -274,7 +274,7 @@ async fn answer_once(listener: &TcpListener, answer: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_write_waits_for_as_many_other_nodes_as_it_wants() {
+async fn write_waits_for_requested_acks() {
     let nodes = cluster(3, |builder| builder).await;
     let put = async |path: &str| ask(&nodes[0], "PUT", path, &[], r#"{"value": 1}"#).await;
     let two = put("/api/v1/keys/k?acks=2").await;
@@ -306,7 +306,7 @@ async fn a_write_waits_for_as_many_other_nodes_as_it_wants() {
 /// Proxies keep connections open for a minute, and respond with 502 if the node closes one just as they reuse
 /// it.
 #[tokio::test]
-async fn a_connection_that_was_used_may_rest() {
+async fn keep_alive_connection_outlives_header_timeout() {
     let node = node("patient").start().await.expect("it starts");
     let mut stream = TcpStream::connect(node.local_addr()).await.expect("it listens");
     for pause in [0, 7] {
@@ -320,7 +320,7 @@ async fn a_connection_that_was_used_may_rest() {
 
 /// RFC 6455, section 4.2.2, and RFC 9110, section 15.5.22.
 #[tokio::test]
-async fn who_asks_for_no_socket_hears_how_to() {
+async fn invalid_upgrade_gets_426_with_upgrade_headers() {
     let node = node("sockets").start().await.expect("it starts");
     for headers in
         [&[][..], &[("connection", "upgrade"), ("upgrade", "websocket"), ("sec-websocket-version", "8")]]

@@ -3,7 +3,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use rumormill_core::wire::{
-    FRAME_BYTES_MAX, Frame, Hello, Message as Said, Report, VERSION, encode, encode_hello,
+    FRAME_BYTES_MAX, Frame, Hello, Message as WireMessage, Report, VERSION, encode, encode_hello,
 };
 use rumormill_core::{Codec, Generation, Incarnation, NodeId, State, Status, Store, Tuning};
 use rumormill_node::NodeHandle;
@@ -37,10 +37,10 @@ fn greeting() -> Message {
 
 /// Sends `messages` on a new link. Checks the close code, the close reason and the metric, and that the node
 /// still works afterwards.
-async fn check(said: Vec<Message>, code: u16, label: &str, reason: &str) {
+async fn check(messages: Vec<Message>, code: u16, label: &str, reason: &str) {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
-    for message in said {
+    for message in messages {
         client.send(message).await;
     }
     let (closed, why) = client.closed().await;
@@ -55,35 +55,35 @@ async fn check(said: Vec<Message>, code: u16, label: &str, reason: &str) {
 }
 
 #[tokio::test]
-async fn garbage_instead_of_a_greeting() {
+async fn garbage_handshake_closes_link() {
     check(vec![Message::binary(vec![255; 100])], 4400, "malformed", "not a greeting").await;
 }
 
 #[tokio::test]
-async fn an_empty_frame() {
+async fn empty_handshake_closes_link() {
     check(vec![Message::binary(Bytes::new())], 4400, "malformed", "not a greeting").await;
 }
 
 #[tokio::test]
-async fn a_truncated_greeting() {
+async fn truncated_handshake_closes_link() {
     let whole = encode_hello(&hello(), Codec::Postcard);
     check(vec![Message::Binary(whole.slice(..4))], 4400, "malformed", "not a greeting").await;
 }
 
 #[tokio::test]
-async fn a_greeting_of_another_version() {
+async fn unsupported_version_closes_link() {
     let other = encode_hello(&Hello { version: 1, ..hello() }, Codec::Postcard);
     check(vec![Message::Binary(other)], 4426, "version", "version 1 is too old here").await;
 }
 
 #[tokio::test]
-async fn a_greeting_from_another_cluster() {
+async fn wrong_cluster_name_closes_link() {
     let other = encode_hello(&Hello { cluster: "elsewhere".to_owned(), ..hello() }, Codec::Postcard);
     check(vec![Message::Binary(other)], 4403, "cluster", "not 'elsewhere'").await;
 }
 
 #[tokio::test]
-async fn a_greeting_under_the_nodes_own_name() {
+async fn name_conflict_closes_link() {
     // The older node keeps a contested name, so this generation must be later than the node's.
     let own = Hello {
         node: NodeId::new("target").expect("a valid name"),
@@ -95,32 +95,32 @@ async fn a_greeting_under_the_nodes_own_name() {
 }
 
 #[tokio::test]
-async fn a_greeting_from_the_far_future() {
+async fn implausible_incarnation_closes_link() {
     let other = encode_hello(&Hello { incarnation: Incarnation(u64::MAX), ..hello() }, Codec::Postcard);
     check(vec![Message::Binary(other)], 4400, "malformed", "clock").await;
 }
 
 #[tokio::test]
-async fn garbage_after_the_greeting() {
+async fn garbage_after_handshake_closes_link() {
     check(vec![greeting(), Message::binary(vec![7, 99, 99])], 4400, "malformed", "in a message").await;
 }
 
 #[tokio::test]
-async fn a_truncated_frame_after_the_greeting() {
-    let report = Said::<(), ()>::Report(Report { tokens: Some(1), ..Report::default() });
+async fn truncated_frame_closes_link() {
+    let report = WireMessage::<(), ()>::Report(Report { tokens: Some(1), ..Report::default() });
     let whole = encode(&Frame { number: 1, message: report }, Codec::Postcard);
     let cut = Message::Binary(whole.slice(..whole.len() - 3));
     check(vec![greeting(), cut], 4400, "malformed", "in a message").await;
 }
 
 #[tokio::test]
-async fn a_frame_just_over_the_limit() {
+async fn frame_just_over_limit_closes_link() {
     let frame = Message::binary(vec![0; FRAME_BYTES_MAX + 1]);
     check(vec![greeting(), frame], 4413, "too-large", "8388608").await;
 }
 
 #[tokio::test]
-async fn a_frame_far_over_the_limit() {
+async fn frame_far_over_limit_closes_link() {
     let frame = Message::binary(vec![0; 8 * FRAME_BYTES_MAX]);
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
@@ -144,12 +144,12 @@ async fn a_frame_far_over_the_limit() {
 }
 
 #[tokio::test]
-async fn text_on_a_binary_link() {
+async fn text_frame_closes_binary_link() {
     check(vec![Message::text("{}")], 4400, "malformed", "rumormill.v1 is binary").await;
 }
 
 #[tokio::test]
-async fn bytes_that_are_no_websocket_frame() {
+async fn invalid_websocket_frame_closes_link() {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
     // An unmasked frame with a reserved opcode.
@@ -160,7 +160,7 @@ async fn bytes_that_are_no_websocket_frame() {
 }
 
 #[tokio::test]
-async fn silence_instead_of_a_greeting() {
+async fn handshake_timeout_closes_link() {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
     let (code, why) = client.closed().await;
@@ -170,7 +170,7 @@ async fn silence_instead_of_a_greeting() {
 
 /// The idle clients exceed the link limit and reconnect whenever they are closed.
 #[tokio::test]
-async fn strangers_that_say_nothing_keep_no_node_out() {
+async fn idle_links_do_not_block_joining_nodes() {
     let node = start().await;
     let room = 2 * u64::from(Tuning::default().links_max);
     let stranger = async || {
@@ -198,7 +198,7 @@ async fn strangers_that_say_nothing_keep_no_node_out() {
 }
 
 #[tokio::test]
-async fn a_link_that_breaks_without_a_word() {
+async fn dropped_connection_counts_as_broken_link() {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
     client.send(greeting()).await;
@@ -212,7 +212,7 @@ async fn a_link_that_breaks_without_a_word() {
 }
 
 #[tokio::test]
-async fn a_socket_needs_a_subprotocol_that_is_spoken() {
+async fn upgrade_requires_a_supported_subprotocol() {
     let node = start().await;
     for (path, protocol, spoken) in [
         ("/gossip", "", "rumormill.v1+json"),
@@ -235,7 +235,7 @@ async fn a_socket_needs_a_subprotocol_that_is_spoken() {
 }
 
 #[tokio::test]
-async fn a_socket_is_not_for_plain_requests() {
+async fn plain_request_to_socket_path_is_rejected() {
     let node = start().await;
     for path in ["/gossip", "/observe"] {
         let answer = ask(&node, "GET", path, &[], "").await;
@@ -247,7 +247,7 @@ async fn a_socket_is_not_for_plain_requests() {
 
 /// Any language with WebSocket and JSON support can join a cluster.
 #[tokio::test]
-async fn a_client_speaks_json_by_hand() {
+async fn raw_json_client_can_join_and_sync() {
     let node = start().await;
     node.set("colour", "blue").await.expect("set");
     let mut client = Client::gossip(&node, Codec::Json).await;

@@ -71,7 +71,7 @@ impl Observer {
 }
 
 #[tokio::test]
-async fn an_observer_sees_everything_then_what_changes() {
+async fn observer_gets_snapshot_then_updates() {
     let nodes = cluster(3, |builder| builder).await;
     nodes[0].set("first", 1).await.expect("set");
     all_read(&nodes, "first", &json!(1)).await;
@@ -119,7 +119,7 @@ async fn an_observer_sees_everything_then_what_changes() {
 }
 
 #[tokio::test]
-async fn an_observer_sees_and_configures_other_members_through_its_node() {
+async fn observer_queries_and_configures_other_members() {
     let nodes = cluster(3, |builder| builder.zone_tag("region")).await;
     let mut observer = Observer::of(&nodes[0]).await;
     let (here, there) = (nodes[0].id().clone(), nodes[2].id().clone());
@@ -201,7 +201,7 @@ async fn an_observer_sees_and_configures_other_members_through_its_node() {
 }
 
 #[tokio::test]
-async fn an_observer_sets_a_value_that_expires() {
+async fn observer_sets_value_with_ttl() {
     let nodes = cluster(1, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;
     observer.0.text(r#"{"id":1,"command":{"set":{"key":"k","value":1}},"ttl_ms":60000}"#).await;
@@ -211,7 +211,7 @@ async fn an_observer_sets_a_value_that_expires() {
 }
 
 #[tokio::test]
-async fn a_write_that_comes_after_its_deadline_is_not_made() {
+async fn write_after_its_deadline_is_rejected() {
     let nodes = cluster(1, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;
     let set = |id: u64, deadline_us: u64| {
@@ -226,7 +226,7 @@ async fn a_write_that_comes_after_its_deadline_is_not_made() {
 }
 
 #[tokio::test]
-async fn an_observer_writes_and_is_told_what_came_of_it() {
+async fn observer_commands_return_results() {
     let nodes = cluster(2, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;
     let set = Command::Set { key: "k".to_owned(), value: json!({ "a": [1, 2] }) };
@@ -292,7 +292,7 @@ async fn the_trace_follows_a_change_through_the_node() {
 }
 
 #[tokio::test]
-async fn a_quiet_node_still_gives_signs_of_life() {
+async fn idle_node_sends_heartbeats() {
     let node = node("quiet").start().await.expect("start");
     let mut observer = Observer::of(&node).await;
     let mut last = 0;
@@ -309,7 +309,7 @@ async fn a_quiet_node_still_gives_signs_of_life() {
 }
 
 #[tokio::test]
-async fn an_observer_that_does_not_read_loses_trace_records_and_is_told_how_many() {
+async fn slow_observer_gets_count_of_dropped_trace_records() {
     let node = node("busy").start().await.expect("start");
     let mut observer = Observer::of(&node).await;
     observer.next().await;
@@ -338,7 +338,7 @@ async fn an_observer_that_does_not_read_loses_trace_records_and_is_told_how_many
 }
 
 #[tokio::test]
-async fn an_observer_hears_that_the_node_stops() {
+async fn observer_is_notified_of_shutdown() {
     let node = node("ending").start().await.expect("start");
     let mut observer = Observer::of(&node).await;
     observer.next().await;
@@ -376,7 +376,7 @@ async fn tracing_ends_with_the_last_observer() {
 }
 
 #[tokio::test]
-async fn an_observer_is_told_all_that_a_member_remembers() {
+async fn past_query_returns_members_and_full_trace() {
     let nodes = cluster(3, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;
     let (here, there) = (nodes[0].id().clone(), nodes[2].id().clone());
@@ -419,7 +419,7 @@ async fn an_observer_is_told_all_that_a_member_remembers() {
 }
 
 #[tokio::test]
-async fn messages_are_in_the_trace_for_ten_seconds_after_it_was_asked_for() {
+async fn trace_request_enables_message_tracing_for_ten_seconds() {
     let nodes = cluster(2, |builder| builder).await;
     nodes[0].trace().await.expect("the node runs");
     let clock = async || nodes[0].status().await.expect("the node runs").at_us;

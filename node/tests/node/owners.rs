@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 #[tokio::test]
-async fn keys_spread_evenly_and_only_those_of_a_lost_node_move() {
+async fn ownership_is_balanced_and_only_lost_nodes_keys_move() {
     let own = node("model").start().await.expect("start").members().await.expect("it runs").remove(0);
     let member = |name| MemberView { id: NodeId::new(name).expect("a name"), ..own.clone() };
     let before = ["a", "b", "c", "d", "e"].map(member);
@@ -28,7 +28,7 @@ async fn keys_spread_evenly_and_only_those_of_a_lost_node_move() {
 }
 
 #[tokio::test]
-async fn nodes_agree_and_a_watch_tells_of_the_next_owner() {
+async fn nodes_agree_on_owners_and_watch_reports_failover() {
     let nodes = cluster(3, |builder| builder).await;
     let order = nodes[0].owners("a/b", 3).await.expect("it runs");
     let [first, last] = [0, 2].map(|at| nodes.iter().find(|node| *node.id() == order[at]).expect("a member"));
@@ -48,7 +48,7 @@ async fn nodes_agree_and_a_watch_tells_of_the_next_owner() {
 }
 
 #[tokio::test]
-async fn a_new_tag_is_a_change_of_the_cluster() {
+async fn tag_change_triggers_cluster_update() {
     let node = node("tagged").start().await.expect("start");
     let mut watch = node.watch_cluster().await.expect("it runs");
     assert!(watch.next().await.expect("at once").members[0].tags.is_empty());

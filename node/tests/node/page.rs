@@ -49,7 +49,7 @@ async fn get(node: &NodeHandle, path: &str, name: &'static str, value: &str) -> 
 }
 
 #[tokio::test]
-async fn a_page_says_which_node_serves_it_and_is_read_when_it_is_asked_for() {
+async fn index_names_the_node_and_is_read_per_request() {
     let folder = Folder::new();
     let node = node("web").page(&folder.0).start().await.expect("start");
     let page = get(&node, "/", "accept-encoding", "br").await;
@@ -67,7 +67,7 @@ async fn a_page_says_which_node_serves_it_and_is_read_when_it_is_asked_for() {
 }
 
 #[tokio::test]
-async fn files_come_in_the_coding_that_the_client_likes_best() {
+async fn content_coding_follows_accept_encoding() {
     let folder = Folder::new();
     let node = node("web").page(&folder.0).start().await.expect("start");
     let script = format!("/{SCRIPT}");
@@ -114,7 +114,7 @@ async fn files_come_in_the_coding_that_the_client_likes_best() {
 }
 
 #[tokio::test]
-async fn what_a_client_has_is_not_sent_again() {
+async fn matching_etag_returns_not_modified() {
     let folder = Folder::new();
     let node = node("web").page(&folder.0).start().await.expect("start");
     let script = format!("/{SCRIPT}");
@@ -140,7 +140,7 @@ async fn what_a_client_has_is_not_sent_again() {
 }
 
 #[tokio::test]
-async fn nothing_but_the_page_is_served() {
+async fn paths_outside_the_dashboard_are_not_served() {
     let folder = Folder::new();
     #[cfg(unix)]
     {
@@ -179,7 +179,7 @@ async fn nothing_but_the_page_is_served() {
 }
 
 #[tokio::test]
-async fn a_node_without_a_page_says_how_to_get_one() {
+async fn missing_dashboard_is_reported_with_instructions() {
     let folder = Folder::new();
     let parts = folder.0.join("parts");
     let refused = node("web").page(&parts).start().await.expect_err("it holds no page");

@@ -15,17 +15,17 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Repeatedly connects, sends `payload` and waits for the node to close the connection.
-async fn besiege(target: SocketAddr, says: &'static [u8], open: Arc<AtomicUsize>) {
+async fn besiege(target: SocketAddr, payload: &'static [u8], open: Arc<AtomicUsize>) {
     loop {
         let Ok(mut stream) = TcpStream::connect(target).await else { continue };
         open.fetch_add(1, Ordering::Relaxed);
-        let _ = stream.write_all(says).await;
+        let _ = stream.write_all(payload).await;
         let _ = stream.read_to_end(&mut Vec::new()).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn thousands_who_say_nothing_keep_nobody_out() {
+async fn idle_connection_flood_does_not_block_clients() {
     rlimit::raise_limit();
     let key = Key::random();
     for keys in [None, Some(key)] {
@@ -36,8 +36,8 @@ async fn thousands_who_say_nothing_keep_nobody_out() {
         let target = build("besieged").start().await.expect("it starts");
         let (mut siege, open) = (JoinSet::new(), Arc::<AtomicUsize>::default());
         for at in 0..2 * STRANGERS_MAX {
-            let says: &[u8] = [&b""[..], b"GET / HTTP/1.1\r\nhost: ", b"\x16\x03\x01"][at % 3];
-            siege.spawn(besiege(target.local_addr(), says, open.clone()));
+            let payload: &[u8] = [&b""[..], b"GET / HTTP/1.1\r\nhost: ", b"\x16\x03\x01"][at % 3];
+            siege.spawn(besiege(target.local_addr(), payload, open.clone()));
         }
         until("more strangers than there is room for", async || {
             (open.load(Ordering::Relaxed) > 2 * STRANGERS_MAX).then_some(())
@@ -51,7 +51,7 @@ async fn thousands_who_say_nothing_keep_nobody_out() {
 }
 
 #[tokio::test]
-async fn a_body_that_does_not_come_is_not_waited_for() {
+async fn incomplete_request_body_times_out() {
     let node = node("patient").start().await.expect("it starts");
     let mut stream = TcpStream::connect(node.local_addr()).await.expect("it listens");
     let head = "PUT /api/v1/keys/k HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 9\r\n\r\n{";
@@ -63,7 +63,7 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
 
 /// A metrics token must not be able to lock out nodes and the CLI.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_has_a_token_leaves_room_for_those_with_the_key() {
+async fn token_clients_cannot_exhaust_connections_of_key_holders() {
     rlimit::raise_limit();
     let key = Key::random();
     let target = node("besieged").keys(key.clone()).start().await.expect("it starts");

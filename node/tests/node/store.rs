@@ -13,7 +13,7 @@ async fn read(node: &NodeHandle, key: &str) -> Option<EntryView> {
 }
 
 #[tokio::test]
-async fn every_kind_of_value_is_shared() {
+async fn all_value_kinds_replicate() {
     let nodes = cluster(2, |builder| builder).await;
     assert_eq!(nodes[0].set_add("tags", "red").await, Ok(true));
     assert_eq!(nodes[0].set_add("tags", "red").await, Ok(false));
@@ -42,7 +42,7 @@ async fn every_kind_of_value_is_shared() {
 }
 
 #[tokio::test]
-async fn values_written_at_once_are_a_conflict_until_somebody_resolves_it() {
+async fn concurrent_puts_are_kept_until_overwritten() {
     let nodes = [node("m1").start().await.expect("start"), node("m2").start().await.expect("start")];
     nodes[0].put("who", "a").await.expect("put");
     nodes[1].put("who", "b").await.expect("put");
@@ -59,7 +59,7 @@ async fn values_written_at_once_are_a_conflict_until_somebody_resolves_it() {
 }
 
 #[tokio::test]
-async fn what_is_set_for_a_time_goes_by_itself() {
+async fn value_with_ttl_expires() {
     let nodes = cluster(2, |builder| builder).await;
     let mut watch = nodes[1].watch("soft").await.expect("watch");
     let set = nodes[0].set_for("soft", 1, Duration::from_millis(300)).await.expect("set");
@@ -74,7 +74,7 @@ async fn what_is_set_for_a_time_goes_by_itself() {
 }
 
 #[tokio::test]
-async fn a_write_can_depend_on_what_is_there() {
+async fn conditional_write_checks_current_version() {
     let node = node("careful").start().await.expect("start");
     let set = |condition| node.set_if("k", 1, condition);
     assert!(matches!(
@@ -96,7 +96,7 @@ async fn a_write_can_depend_on_what_is_there() {
 }
 
 #[tokio::test]
-async fn a_node_that_holds_as_much_as_it_may_takes_deletes_only() {
+async fn full_store_accepts_only_deletes() {
     let node = node("full").store_bytes_max(100).start().await.expect("it starts");
     let put = async |key: &str| {
         ask(
@@ -116,7 +116,7 @@ async fn a_node_that_holds_as_much_as_it_may_takes_deletes_only() {
 }
 
 #[tokio::test]
-async fn members_are_followed() {
+async fn member_events_report_join_and_leave() {
     let (here, there) =
         (node("here").start().await.expect("start"), node("there").start().await.expect("start"));
     let mut events = here.member_events().await.expect("follow");
@@ -137,7 +137,7 @@ async fn members_are_followed() {
 }
 
 #[tokio::test]
-async fn the_api_deletes_and_keeps_sets_and_conflicts_and_times() {
+async fn api_supports_sets_multi_values_ttls_and_deletes() {
     let node = node("kinds").start().await.expect("start");
     let ask = async |method: &str, path: &str, body: &str| ask(&node, method, path, &[], body).await;
     let changed = ask("POST", "/api/v1/sets/tags", r#"{"add": "red"}"#).await;
@@ -175,7 +175,7 @@ async fn the_api_deletes_and_keeps_sets_and_conflicts_and_times() {
 }
 
 #[tokio::test]
-async fn the_api_writes_on_conditions() {
+async fn api_supports_conditional_requests() {
     let node = node("conditions").start().await.expect("start");
     let put =
         async |name, value| ask(&node, "PUT", "/api/v1/keys/k", &[(name, value)], r#"{"value": 1}"#).await;
@@ -207,7 +207,7 @@ async fn the_api_writes_on_conditions() {
 }
 
 #[tokio::test]
-async fn keys_come_in_pages() {
+async fn key_listing_is_paginated() {
     let node = node("pages").start().await.expect("start");
     for key in ["a", "p/1", "p/2", "p/3", "p/4", "p/5", "q"] {
         node.set(key, key).await.expect("set");
@@ -255,7 +255,7 @@ async fn next_event(changes: &mut WatchStream) -> WatchEvent {
 }
 
 #[tokio::test]
-async fn changes_are_streamed_to_those_who_watch() {
+async fn watch_streams_changes() {
     let nodes = cluster(2, |builder| builder).await;
     let client = Client::new(&nodes[1].url()).expect("a node's URL");
     let mut changes = client.watch("app/", None).await.expect("watch");
@@ -276,7 +276,7 @@ async fn changes_are_streamed_to_those_who_watch() {
 }
 
 #[tokio::test]
-async fn a_watcher_goes_on_where_it_was() {
+async fn watch_resumes_from_event_id() {
     let node = node("resumed").start().await.expect("start");
     let client = Client::new(&node.url()).expect("a node's URL");
     let mut changes = client.watch("a/", None).await.expect("watch");
@@ -305,7 +305,7 @@ async fn a_watcher_goes_on_where_it_was() {
 }
 
 #[tokio::test]
-async fn a_watcher_that_was_away_for_too_long_is_told_everything() {
+async fn watch_with_stale_event_id_gets_reset_and_snapshot() {
     let node = node("reset").start().await.expect("start");
     let client = Client::new(&node.url()).expect("a node's URL");
     let mut changes = client.watch("", Some("0")).await.expect("watch");
@@ -330,7 +330,7 @@ async fn a_watcher_that_was_away_for_too_long_is_told_everything() {
 }
 
 #[tokio::test]
-async fn the_api_describes_itself() {
+async fn openapi_document_is_complete_and_consistent() {
     let node = node("described").start().await.expect("start");
     let document = ask(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
     let version = document["openapi"].as_str().expect("a version");
@@ -378,7 +378,7 @@ fn references(document: &Value, part: &Value) {
 
 /// A client behind a load balancer may read from one node and write to another (lxc/incus PR 3969).
 #[tokio::test]
-async fn an_entry_has_one_version_on_all_nodes_also_if_it_ends() {
+async fn entry_with_ttl_has_same_version_on_all_nodes() {
     let nodes = cluster(2, |builder| builder).await;
     let written = nodes[0].set_for("lock", 1, Duration::from_secs(600)).await.expect("set");
     all_read(&nodes, "lock", &json!(1)).await;
@@ -389,7 +389,7 @@ async fn an_entry_has_one_version_on_all_nodes_also_if_it_ends() {
 
 /// A compressing proxy makes ETags weak (hapijs/hapi #3956). See RFC 9110, sections 13.1.1 and 13.1.2.
 #[tokio::test]
-async fn conditions_read_as_the_standard_has_them() {
+async fn conditional_headers_follow_rfc_9110() {
     let node = node("conditional").start().await.expect("start");
     let version = node.set("k", 1).await.expect("set").version;
     let reads =
@@ -434,21 +434,21 @@ async fn conditions_read_as_the_standard_has_them() {
 
 /// Without the header, nginx buffers several kilobytes of events (nginx/nginx #1505).
 #[tokio::test]
-async fn a_watch_can_go_on_from_its_first_moment_and_asks_proxies_not_to_collect() {
+async fn watch_sends_initial_event_id_and_disables_proxy_buffering() {
     let node = node("streaming").start().await.expect("start");
     let mut stream = tokio::net::TcpStream::connect(node.local_addr()).await.expect("it listens");
     let request = "GET /api/v1/watch HTTP/1.1\r\nhost: localhost\r\n\r\n";
     tokio::io::AsyncWriteExt::write_all(&mut stream, request.as_bytes()).await.expect("it reads");
-    let mut said = String::new();
-    while !said.contains("\nid: ") || !said.ends_with("\n\n\r\n") {
+    let mut received = String::new();
+    while !received.contains("\nid: ") || !received.ends_with("\n\n\r\n") {
         let mut bytes = [0; 1_024];
         let read = tokio::io::AsyncReadExt::read(&mut stream, &mut bytes);
         let read = timeout(LIMIT, read).await.expect("in time").expect("it is open");
-        assert!(read > 0, "{said}");
-        said.push_str(&String::from_utf8_lossy(&bytes[..read]));
+        assert!(read > 0, "{received}");
+        received.push_str(&String::from_utf8_lossy(&bytes[..read]));
     }
-    assert!(said.contains("x-accel-buffering: no\r\n"), "{said}");
-    let id = said.split("\nid: ").nth(1).and_then(|rest| rest.lines().next()).expect("an id").to_owned();
+    assert!(received.contains("x-accel-buffering: no\r\n"), "{received}");
+    let id = received.split("\nid: ").nth(1).and_then(|rest| rest.lines().next()).expect("an id").to_owned();
     node.set("missed", 1).await.expect("set");
     let client = Client::new(&node.url()).expect("a node's URL");
     let mut changes = client.watch("", Some(&id)).await.expect("watch");

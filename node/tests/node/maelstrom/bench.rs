@@ -19,7 +19,7 @@ pub(super) struct Bench {
     nodes: Vec<Node>,
     lines: Receiver<(usize, String)>,
     /// Messages in flight, ordered by arrival time.
-    under_way: BinaryHeap<Reverse<UnderWay>>,
+    in_flight: BinaryHeap<Reverse<InFlight>>,
     /// The partition that each node is in. All values are equal if the network is whole.
     sides: Vec<usize>,
     /// Number of messages between nodes, including dropped ones.
@@ -29,7 +29,7 @@ pub(super) struct Bench {
 }
 
 /// Arrival time, sequence number, sender, receiver and content.
-type UnderWay = (Instant, u64, usize, usize, String);
+type InFlight = (Instant, u64, usize, usize, String);
 
 struct Node {
     child: Child,
@@ -46,7 +46,7 @@ impl Drop for Node {
 
 impl Bench {
     pub(super) fn start(count: usize, arguments: &[&str]) -> Self {
-        let (tell, lines) = channel();
+        let (sender, lines) = channel();
         let nodes = (0..count)
             .map(|at| {
                 let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
@@ -54,9 +54,9 @@ impl Bench {
                 let mut child =
                     command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the program runs");
                 let stdout = BufReader::new(child.stdout.take().expect("piped"));
-                let tell = tell.clone();
+                let sender = sender.clone();
                 thread::spawn(move || {
-                    stdout.lines().map_while(Result::ok).try_for_each(|line| tell.send((at, line)))
+                    stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send((at, line)))
                 });
                 Node { stdin: child.stdin.take().expect("piped"), child }
             })
@@ -64,7 +64,7 @@ impl Bench {
         let mut bench = Self {
             nodes,
             lines,
-            under_way: BinaryHeap::new(),
+            in_flight: BinaryHeap::new(),
             sides: vec![0; count],
             messages: 0,
             asked: 0,
@@ -120,8 +120,8 @@ impl Bench {
     pub(super) fn carry(&mut self, until: Instant) {
         loop {
             let now = Instant::now();
-            while self.under_way.peek().is_some_and(|Reverse(next)| next.0 <= now) {
-                let Some(Reverse((_, _, from, to, line))) = self.under_way.pop() else { break };
+            while self.in_flight.peek().is_some_and(|Reverse(next)| next.0 <= now) {
+                let Some(Reverse((_, _, from, to, line))) = self.in_flight.pop() else { break };
                 if self.sides[from] == self.sides[to] {
                     self.write(to, &line);
                 }
@@ -129,7 +129,7 @@ impl Bench {
             if now >= until {
                 return;
             }
-            let next = self.under_way.peek().map_or(until, |Reverse(next)| next.0.min(until));
+            let next = self.in_flight.peek().map_or(until, |Reverse(next)| next.0.min(until));
             if let Ok((from, line)) = self.lines.recv_timeout(next.saturating_duration_since(now)) {
                 self.route(from, line);
             }
@@ -144,7 +144,7 @@ impl Bench {
             let to: usize = to.parse().expect("nodes are n0, n1, ...");
             self.messages += 1;
             let arrives = Instant::now() + LATENCY;
-            self.under_way.push(Reverse((arrives, self.messages, from, to, line)));
+            self.in_flight.push(Reverse((arrives, self.messages, from, to, line)));
         } else {
             let number = message["body"]["in_reply_to"].as_u64().expect("an answer says to what");
             self.answers.insert(number, (Instant::now(), message["body"].clone()));

@@ -116,7 +116,7 @@ fn topology(bench: &mut Bench) {
 }
 
 #[test]
-fn a_broadcast_reaches_25_nodes_with_fewer_messages_than_gossip_glomers_allows() {
+fn broadcast_stays_within_gossip_glomers_message_limit() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for tried in 1..=TRIES {
         let mut bench = Bench::start(25, &[]);
@@ -143,7 +143,7 @@ fn a_broadcast_reaches_25_nodes_with_fewer_messages_than_gossip_glomers_allows()
 }
 
 #[test]
-fn a_broadcast_reaches_all_25_nodes_though_the_network_was_cut() {
+fn broadcast_reaches_all_nodes_despite_partitions() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let mut bench = Bench::start(25, &[]);
     topology(&mut bench);
@@ -159,7 +159,7 @@ fn a_broadcast_reaches_all_25_nodes_though_the_network_was_cut() {
 }
 
 #[test]
-fn counters_are_right_in_the_end_though_the_network_was_cut() {
+fn counter_converges_despite_partitions() {
     let mut bench = Bench::start(3, &[]);
     assert_eq!(bench.call(0, json!({"type": "read"}))["value"], 0, "before anything was added");
     let mut sum = 0;
@@ -179,7 +179,7 @@ fn counters_are_right_in_the_end_though_the_network_was_cut() {
 }
 
 #[test]
-fn a_set_grows_to_the_same_on_all_nodes() {
+fn grow_only_set_converges() {
     let mut bench = Bench::start(5, &["--workload", "g-set"]);
     assert_eq!(bench.call(3, json!({"type": "read"}))["value"], json!([]), "before anything was added");
     bench.cut(|at| usize::from(at < 2));
@@ -198,7 +198,7 @@ fn a_set_grows_to_the_same_on_all_nodes() {
 }
 
 #[test]
-fn echoes_and_numbers_need_nobody_else_and_what_is_no_operation_is_told() {
+fn echo_and_unique_ids_are_local_and_invalid_requests_fail() {
     let mut bench = Bench::start(3, &[]);
     let echo = bench.call(1, json!({"type": "echo", "echo": {"deep": [1, null]}}));
     assert_eq!(echo["echo"], json!({"deep": [1, null]}));

@@ -25,7 +25,7 @@ fn name(badge: &str) -> NodeId {
 }
 
 /// Connects like a browser client with a write token and `badge`, and sends a handshake as `name`.
-async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, life: u64) -> Socket {
+async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, generation: u64) -> Socket {
     let offered = format!("{}, {}, {badge}", Codec::Postcard.subprotocol(), token(key, Role::Write));
     let page = [("origin", "http://127.0.0.1")];
     let mut socket = Socket::try_connect(node, "/gossip", &offered, &page).await.expect("it may write");
@@ -35,8 +35,8 @@ async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, life: u6
         oldest: VERSION,
         features: 0,
         node: name,
-        incarnation: Incarnation(life),
-        generation: Generation(life),
+        incarnation: Incarnation(generation),
+        generation: Generation(generation),
         address: None,
         to: None,
     };
@@ -55,7 +55,7 @@ async fn linked(node: &NodeHandle, name: &NodeId) -> MemberView {
 }
 
 #[tokio::test]
-async fn no_page_takes_the_name_of_another_and_the_first_one_stays() {
+async fn browser_client_cannot_take_another_clients_name() {
     let key = Key::random();
     let node = start("asked", &key).await;
     let (first, other) = (badge(&node, &key).await, badge(&node, &key).await);
@@ -63,8 +63,8 @@ async fn no_page_takes_the_name_of_another_and_the_first_one_stays() {
     let _page = greet(&node, &key, &first, victim.clone(), 1).await;
     linked(&node, &victim).await;
 
-    let mut mad = greet(&node, &key, &other, victim.clone(), 2).await;
-    let (code, why) = mad.closed().await;
+    let mut impostor = greet(&node, &key, &other, victim.clone(), 2).await;
+    let (code, why) = impostor.closed().await;
     assert!(code == NAME_TAKEN && why.contains(own.as_str()), "{code}: {why}");
     let mixed = other.replace(own.as_str(), victim.as_str());
     for shown in [&mixed, victim.as_str()] {
@@ -73,14 +73,14 @@ async fn no_page_takes_the_name_of_another_and_the_first_one_stays() {
     }
     assert_eq!(linked(&node, &victim).await.generation, Generation(1));
     let _page = greet(&node, &key, &first, victim.clone(), 2).await;
-    until("a later life of the page itself", async || {
+    until("a later generation of the page itself", async || {
         (linked(&node, &victim).await.generation == Generation(2)).then_some(())
     })
     .await;
 }
 
 #[tokio::test]
-async fn a_badge_is_good_as_long_as_any_key_that_it_was_made_with() {
+async fn badge_is_valid_while_any_signing_key_is_active() {
     let (old, new) = (Key::random(), Key::random());
     let (node, stranger) = (start("asked", &old).await, start("stranger", &new).await);
     let foreign = badge(&stranger, &new).await;
@@ -103,7 +103,7 @@ async fn a_badge_is_good_as_long_as_any_key_that_it_was_made_with() {
 
 /// An incomplete frame occupies memory, and a browser client may never finish it.
 #[tokio::test]
-async fn a_page_sends_no_frame_as_large_as_nodes_do() {
+async fn browser_client_has_smaller_frame_limit() {
     let key = Key::random();
     let node = start("asked", &key).await;
     let badge = badge(&node, &key).await;

@@ -116,7 +116,7 @@ async fn fails_to_link(node: &NodeHandle, why: &str) {
 }
 
 #[tokio::test]
-async fn where_there_is_a_ca_a_node_needs_its_certificate_beside_the_key() {
+async fn ca_requires_certificate_in_addition_to_key() {
     let (ca, other_ca, key) = (Authority::new("needed"), Authority::new("other"), Key::random());
     let first = certified("first", &key, ca.sign("first", in_days(90))).await;
     let join = |name: &str| node(name).keys(key.clone()).join(first.url());
@@ -150,7 +150,7 @@ async fn where_there_is_a_ca_a_node_needs_its_certificate_beside_the_key() {
 }
 
 #[tokio::test]
-async fn a_certificate_that_has_ended_stops_no_cluster() {
+async fn expired_certificate_does_not_stop_cluster() {
     let (ca, key) = (Authority::new("ended"), Key::random());
     let long_ago = DAY * 365 * 25;
     let first = certified("first", &key, ca.sign("first", long_ago)).await;
@@ -173,7 +173,7 @@ async fn a_certificate_that_has_ended_stops_no_cluster() {
 }
 
 #[tokio::test]
-async fn people_need_no_certificate_and_can_check_the_nodes() {
+async fn api_clients_need_no_certificate_and_can_verify_the_node() {
     let (ca, key) = (Authority::new("people"), Key::random());
     let node = certified("checked", &key, ca.sign("checked", in_days(90))).await;
     // Verify the certificate like a browser or `curl --cacert`.
@@ -215,7 +215,7 @@ async fn shown(to: SocketAddr) -> CertificateDer<'static> {
 }
 
 #[tokio::test]
-async fn a_renewed_certificate_is_taken_over_and_a_broken_one_is_not() {
+async fn valid_certificate_is_reloaded_and_invalid_one_is_ignored() {
     let (ca, key) = (Authority::new("renewed"), Key::random());
     let files = CertificateFiles { look_every: Duration::from_millis(10), ..ca.sign("first", in_days(1)) };
     let first = certified("first", &key, files.clone()).await;
@@ -240,7 +240,7 @@ async fn a_renewed_certificate_is_taken_over_and_a_broken_one_is_not() {
 }
 
 #[tokio::test]
-async fn what_is_no_certificate_is_refused_at_the_start() {
+async fn invalid_certificate_fails_startup() {
     let (ca, key) = (Authority::new("refused"), Key::random());
     let (good, other) = (ca.sign("good", in_days(90)), ca.sign("other", in_days(90)));
     let refused = async |keys: Option<&Key>, files: CertificateFiles| {

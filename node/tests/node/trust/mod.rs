@@ -51,7 +51,7 @@ fn upgrade(further: &str) -> String {
 }
 
 #[tokio::test]
-async fn nodes_with_one_key_are_a_cluster_and_nobody_else_gets_in() {
+async fn only_nodes_with_the_cluster_key_can_join() {
     let key = Key::random();
     let nodes = cluster(3, |builder| builder.keys(key.clone())).await;
     nodes[0].set("k", 1).await.expect("set");
@@ -75,7 +75,7 @@ async fn nodes_with_one_key_are_a_cluster_and_nobody_else_gets_in() {
 }
 
 #[tokio::test]
-async fn whoever_shares_any_key_is_in_wherever_a_rotation_stands() {
+async fn nodes_that_share_any_key_connect_during_rotation() {
     let (old, new) = (Key::random(), Key::random());
     let first = start("first", &old).await;
     let both = node("both").keys(keys(&[&old, &new])).join(first.url()).start().await.expect("it starts");
@@ -90,7 +90,7 @@ async fn whoever_shares_any_key_is_in_wherever_a_rotation_stands() {
 /// The nodes get the key lists `[old, new]`, `[new, old]` and `[new]`, one node at a time. One node is down
 /// at first and returns with only the old key.
 #[tokio::test]
-async fn a_rotation_on_ten_nodes_under_writes_locks_nobody_out() {
+async fn key_rotation_under_load_loses_no_node_or_write() {
     let (old, new) = (Key::random(), Key::random());
     let mut nodes = cluster(10, |builder| builder.keys(old.clone())).await;
     let absent = nodes.pop().expect("there are ten");
@@ -128,7 +128,7 @@ async fn a_rotation_on_ten_nodes_under_writes_locks_nobody_out() {
 }
 
 #[tokio::test]
-async fn what_a_key_has_opened_ends_when_it_is_removed() {
+async fn removing_a_key_closes_its_connections() {
     let (old, new) = (Key::random(), Key::random());
     let first = start("first", &old).await;
     let second = node("second").keys(old.clone()).join(first.url()).start().await.expect("it starts");
@@ -152,33 +152,33 @@ async fn what_a_key_has_opened_ends_when_it_is_removed() {
 }
 
 #[tokio::test]
-async fn a_man_in_the_middle_gets_no_link_and_hears_no_name() {
+async fn man_in_the_middle_gets_no_link_or_names() {
     let key = Key::random();
     let target = start("target", &key).await;
-    let (address, heard) = middle(target.local_addr(), true).await;
+    let (address, captured) = middle(target.local_addr(), true).await;
     let caller = node("caller").keys(key.clone()).join(address.to_string()).start().await.expect("it starts");
     until("two attempts through him", async || {
-        let heard = heard.lock().expect("nobody panics with it");
-        (heard.iter().filter(|heard| heard.ends_with(b"\r\n\r\n")).count() >= 2).then_some(())
+        let captured = captured.lock().expect("nobody panics with it");
+        (captured.iter().filter(|captured| captured.ends_with(b"\r\n\r\n")).count() >= 2).then_some(())
     })
     .await;
     assert_eq!((statuses(&caller).await.len(), statuses(&target).await.len()), (1, 1));
-    for heard in heard.lock().expect("nobody panics with it").iter() {
-        let heard = String::from_utf8_lossy(heard);
-        assert!(heard.is_empty() || heard.starts_with("GET /gossip"), "{heard}");
-        assert!(!heard.contains("caller") && !heard.contains(CLUSTER), "{heard}");
-        assert!(heard.matches("\r\n\r\n").count() <= 1, "nothing follows the request: {heard}");
+    for captured in captured.lock().expect("nobody panics with it").iter() {
+        let captured = String::from_utf8_lossy(captured);
+        assert!(captured.is_empty() || captured.starts_with("GET /gossip"), "{captured}");
+        assert!(!captured.contains("caller") && !captured.contains(CLUSTER), "{captured}");
+        assert!(captured.matches("\r\n\r\n").count() <= 1, "nothing follows the request: {captured}");
     }
 
     // Control: a TCP proxy that does not terminate TLS is harmless.
-    let (address, heard) = middle(target.local_addr(), false).await;
+    let (address, captured) = middle(target.local_addr(), false).await;
     let caller = node("proxied").keys(key).join(address.to_string()).start().await.expect("it starts");
     holds(&target, caller.id(), Status::Alive).await;
-    assert!(heard.lock().expect("nobody panics with it")[0].starts_with(&[22, 3]), "it was TLS");
+    assert!(captured.lock().expect("nobody panics with it")[0].starts_with(&[22, 3]), "it was TLS");
 }
 
 #[tokio::test]
-async fn an_impostor_gets_no_frame_whatever_he_answers() {
+async fn server_without_valid_proof_receives_no_frames() {
     let (listener, address) = listen().await;
     let caller = node("caller").keys(Key::random()).join(address.to_string()).start().await.expect("start");
     let acceptor = acceptor();
@@ -212,7 +212,7 @@ async fn an_impostor_gets_no_frame_whatever_he_answers() {
 }
 
 #[tokio::test]
-async fn a_recorded_proof_old_tls_and_resumption_open_nothing() {
+async fn replayed_proof_tls12_and_resumption_are_rejected() {
     let key = Key::random();
     let target = start("target", &key).await;
     // The attacker records the proof that a member sends to it.
@@ -225,7 +225,7 @@ async fn a_recorded_proof_old_tls_and_resumption_open_nothing() {
 
     let tls = connector(&TLS13);
     for proof in ["", &format!("{KEY}: {recorded}\r\n")] {
-        let mut stream = connect(&tls, target.local_addr()).await.expect("whoever speaks TLS is heard");
+        let mut stream = connect(&tls, target.local_addr()).await.expect("whoever speaks TLS is captured");
         stream.write_all(upgrade(proof).as_bytes()).await.expect("it reads");
         let answer = head(&mut stream).await.expect("an answer");
         assert!(answer.starts_with("HTTP/1.1 40") && header(&answer, KEY).is_none(), "{answer}");
@@ -237,7 +237,7 @@ async fn a_recorded_proof_old_tls_and_resumption_open_nothing() {
 }
 
 #[tokio::test]
-async fn a_node_with_a_key_says_nothing_in_plain_text_however_an_address_is_written() {
+async fn node_with_key_dials_tls_for_every_address_form() {
     for scheme in ["http://", "ws://", ""] {
         let (listener, address) = listen().await;
         let url = format!("{scheme}{address}");
@@ -259,7 +259,7 @@ async fn a_node_with_a_key_says_nothing_in_plain_text_however_an_address_is_writ
 }
 
 #[tokio::test]
-async fn without_the_key_no_route_answers_but_the_probes() {
+async fn only_public_routes_work_without_credentials() {
     let key = Key::random();
     let target = start("target", &key).await;
     target.set("secret", "s3cret").await.expect("set");
@@ -303,7 +303,7 @@ async fn without_the_key_no_route_answers_but_the_probes() {
 }
 
 #[tokio::test]
-async fn a_program_tells_nothing_to_whoever_has_no_key() {
+async fn client_sends_no_data_to_server_without_the_key() {
     let key = Key::random();
     let target = start("target", &key).await;
     let body = SetBody { value: "s3cret".into(), ttl_ms: None, kind: SetKind::Register };

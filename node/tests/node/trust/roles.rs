@@ -60,7 +60,7 @@ fn needed(method: &str, path: &str) -> Option<Role> {
 }
 
 #[tokio::test]
-async fn each_role_may_do_what_it_is_for() {
+async fn each_route_requires_its_documented_role() {
     let key = Key::random();
     let node = start("asked", &key).await;
     for (method, path, body) in routes(&node).await {
@@ -87,7 +87,7 @@ async fn each_role_may_do_what_it_is_for() {
 }
 
 #[tokio::test]
-async fn an_observer_may_do_what_his_role_is_for_here_and_at_others() {
+async fn observer_role_applies_to_local_and_proxied_commands() {
     let key = Key::random();
     let nodes = cluster(2, |builder| builder.keys(key.clone())).await;
     let at = |node: usize| nodes[node].id().clone();
@@ -111,8 +111,9 @@ async fn an_observer_may_do_what_his_role_is_for_here_and_at_others() {
             (5, tune(1), Role::Admin),
         ] {
             socket.text(&serde_json::to_string(&Request { id, command }).expect("it encodes")).await;
-            let answer =
-                |said: &Value| said["answer"].get("reply").filter(|_| said["answer"]["id"] == id).cloned();
+            let answer = |message: &Value| {
+                message["answer"].get("reply").filter(|_| message["answer"]["id"] == id).cloned()
+            };
             let reply: Reply = serde_json::from_value(socket.json_where(answer).await).expect("a reply");
             let refused = matches!(&reply, Reply::Refused(why) if why.contains("role"));
             assert_eq!(refused, role < needed, "{role}, {id}: {reply:?}");
@@ -121,7 +122,7 @@ async fn an_observer_may_do_what_his_role_is_for_here_and_at_others() {
 }
 
 #[tokio::test]
-async fn what_a_token_has_opened_ends_with_it_wherever_it_is_revoked() {
+async fn revoked_or_expired_token_closes_its_connections() {
     let key = Key::random();
     let nodes = cluster(2, |builder| builder.keys(key.clone())).await;
     let revoked = token(&key, Role::Read);
@@ -151,7 +152,7 @@ async fn what_a_token_has_opened_ends_with_it_wherever_it_is_revoked() {
 }
 
 #[tokio::test]
-async fn a_code_opens_the_dashboard_once_and_its_token_goes_on() {
+async fn login_code_is_exchanged_once_for_a_token() {
     let key = Key::random();
     let node = start("shown", &key).await;
     let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
@@ -171,7 +172,7 @@ async fn a_code_opens_the_dashboard_once_and_its_token_goes_on() {
 }
 
 #[tokio::test]
-async fn a_page_takes_part_with_the_token_of_a_writer() {
+async fn browser_client_needs_write_role_to_gossip() {
     let key = Key::random();
     let node = start("joined", &key).await;
     for role in Role::ALL {

@@ -119,14 +119,14 @@ pub(super) fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// The bytes that the client sent through the proxy, per connection.
-pub(super) type Heard = Arc<Mutex<Vec<Vec<u8>>>>;
+pub(super) type Captured = Arc<Mutex<Vec<Vec<u8>>>>;
 
 /// Starts a recording proxy in front of `node`, which runs until the test ends. If `ends_tls` is set, it
 /// terminates TLS on both sides.
-pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Heard) {
+pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Captured) {
     let (listener, address) = listen().await;
-    let heard = Heard::default();
-    let (written, acceptor, connector) = (heard.clone(), acceptor(), connector(&rustls::version::TLS13));
+    let captured = Captured::default();
+    let (written, acceptor, connector) = (captured.clone(), acceptor(), connector(&rustls::version::TLS13));
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let (acceptor, connector, written) = (acceptor.clone(), connector.clone(), written.clone());
@@ -140,20 +140,20 @@ pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Hea
             });
         }
     });
-    (address, heard)
+    (address, captured)
 }
 
 async fn pass(
     here: impl AsyncRead + AsyncWrite,
     there: impl AsyncRead + AsyncWrite,
-    heard: Heard,
+    captured: Captured,
 ) -> io::Result<()> {
     let (mut from_dialler, mut to_dialler) = tokio::io::split(here);
     let (mut from_node, mut to_node) = tokio::io::split(there);
     let number = {
-        let mut heard = heard.lock().expect("nobody panics with it");
-        heard.push(Vec::new());
-        heard.len() - 1
+        let mut captured = captured.lock().expect("nobody panics with it");
+        captured.push(Vec::new());
+        captured.len() - 1
     };
     let listening = async {
         let mut bytes = [0; 4096];
@@ -162,7 +162,7 @@ async fn pass(
             if read == 0 {
                 return to_node.shutdown().await;
             }
-            heard.lock().expect("nobody panics with it")[number].extend(&bytes[..read]);
+            captured.lock().expect("nobody panics with it")[number].extend(&bytes[..read]);
             to_node.write_all(&bytes[..read]).await?;
         }
     };
