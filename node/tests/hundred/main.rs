@@ -88,7 +88,7 @@ fn ids(nodes: &[NodeHandle]) -> Vec<NodeId> {
 async fn until(what: &str, condition: impl AsyncFn() -> bool) {
     let end = Instant::now() + LIMIT;
     while !condition().await {
-        assert!(Instant::now() < end, "waited in vain for {what}");
+        assert!(Instant::now() < end, "timed out waiting for {what}");
         sleep(PAUSE).await;
     }
 }
@@ -119,7 +119,7 @@ async fn all_know(nodes: &[NodeHandle], alive: &[NodeId]) {
             let (id, count) = (node.id(), alive.len());
             assert!(
                 Instant::now() < end,
-                "{id} does not hold {count} alive but {}, and {others:?}",
+                "{id} should list {count} alive members but lists {}; others: {others:?}",
                 held.len()
             );
             sleep(PAUSE).await;
@@ -129,7 +129,7 @@ async fn all_know(nodes: &[NodeHandle], alive: &[NodeId]) {
 
 /// Waits until all stores have converged.
 async fn all_equal(nodes: &[NodeHandle]) {
-    until("all to hold the same", async || {
+    until("all stores to converge", async || {
         let mut hashes = Vec::new();
         for node in nodes {
             hashes.push(node.status().await.expect("the node runs").store.hash);
@@ -246,8 +246,10 @@ async fn simultaneous_failures_are_detected_without_losing_writes() {
     all_hold(&cluster.nodes, &counted(&writers, counts)).await;
     let expected: BTreeMap<NodeId, Status> = ids(&dead).into_iter().map(|id| (id, Status::Down)).collect();
     for node in &cluster.nodes {
-        until(&format!("{} to hold a tenth to be down", node.id()), async || list(node).await.1 == expected)
-            .await;
+        until(&format!("{} to mark the failed nodes as down", node.id()), async || {
+            list(node).await.1 == expected
+        })
+        .await;
     }
     cluster.end().await;
 }

@@ -18,13 +18,10 @@ type Visitor = (&'static str, Vec<(&'static str, String)>);
 fn visitors(node: &NodeHandle) -> Vec<Visitor> {
     let rebound = format!("evil.example:{}", node.local_addr().port());
     vec![
-        ("a page from elsewhere", vec![("origin", "https://evil.example".to_owned())]),
+        ("a cross-origin page", vec![("origin", "https://evil.example".to_owned())]),
         ("a page of another program on this machine", vec![("origin", "http://127.0.0.1:9".to_owned())]),
         ("a sandboxed frame", vec![("origin", "null".to_owned())]),
-        (
-            "a page whose name was pointed at this machine",
-            vec![("host", rebound.clone()), ("origin", format!("http://{rebound}"))],
-        ),
+        ("a DNS rebinding page", vec![("host", rebound.clone()), ("origin", format!("http://{rebound}"))]),
     ]
 }
 
@@ -34,11 +31,8 @@ fn readers(node: &NodeHandle) -> Vec<Visitor> {
     let picture =
         [("sec-fetch-site", "cross-site"), ("sec-fetch-mode", "no-cors"), ("sec-fetch-dest", "image")];
     vec![
-        ("a page whose name was pointed at this machine, reading", vec![("host", rebound)]),
-        (
-            "a picture in a page from elsewhere",
-            picture.map(|(name, value)| (name, value.to_owned())).to_vec(),
-        ),
+        ("a DNS rebinding page without an Origin header", vec![("host", rebound)]),
+        ("an image in a cross-origin page", picture.map(|(name, value)| (name, value.to_owned())).to_vec()),
     ]
 }
 
@@ -83,7 +77,7 @@ async fn foreign_origin_cannot_read_or_write() {
         }
         for visitor in visitors {
             let answer = ask_as(&node, &visitor, &method, &path, body).await;
-            assert_eq!(answer.status, 403, "{} asks {method} {path}: {answer:?}", visitor.0);
+            assert_eq!(answer.status, 403, "{}: {method} {path}: {answer:?}", visitor.0);
             assert!(
                 !answer.headers.contains_key("access-control-allow-origin"),
                 "{method} {path}: {answer:?}"
@@ -112,7 +106,7 @@ async fn foreign_origin_cannot_open_websockets() {
         // A non-browser client may use any host name, and immediately receives the first message.
         let headers = [("host", "nodes.example:7700")];
         let program = Client::try_connect(&node, path, protocol, &headers).await;
-        program.expect("a program may").next().await;
+        program.expect("a non-browser client is admitted").next().await;
         for (who, headers) in visitors(&node) {
             let headers: Vec<_> = headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
             match Client::try_connect(&node, path, protocol, &headers).await {
@@ -137,7 +131,7 @@ async fn local_member_origin_is_allowed_until_the_member_is_removed() {
     );
     all_read(&nodes, "k", &json!(1)).await;
     let socket = Client::try_connect(&nodes[1], "/observe", OBSERVE_SUBPROTOCOL, &headers).await;
-    socket.expect("its page may").next().await;
+    socket.expect("a member's dashboard is admitted").next().await;
 
     nodes[0].shutdown().await;
     holds(&nodes[1], nodes[0].id(), Status::Down).await;

@@ -80,14 +80,14 @@ async fn invalid_requests_return_specific_problems() {
         ("POST", "/api/v1/join", r#"{"url": "ftp://x"}"#, 400, "invalid-address", "http://127.0.0.1:7700"),
         ("GET", "/api/v1/keys?prefxi=a", "", 400, "invalid-query", "prefxi"),
         ("PATCH", "/api/v1/config", r#"{"fanuot": 2}"#, 422, "unknown-field", "did you mean 'fanout'?"),
-        ("PATCH", "/api/v1/config", r#"{"log": "info"}"#, 422, "unknown-field", "there is no 'log'"),
+        ("PATCH", "/api/v1/config", r#"{"log": "info"}"#, 422, "unknown-field", "unknown setting 'log'"),
         (
             "PATCH",
             "/api/v1/config",
             r#"{"fanout": "two"}"#,
             422,
             "invalid-value",
-            "'fanout' cannot be \"two\"",
+            "invalid value \"two\" for 'fanout'",
         ),
         ("PATCH", "/api/v1/config", r#"{"fanout": 65}"#, 422, "out-of-range", "0 to 64"),
         ("PATCH", "/api/v1/config", r#"{"strategy": "plum"}"#, 422, "invalid-value", "hybrid"),
@@ -107,7 +107,7 @@ async fn invalid_requests_return_specific_problems() {
     check_problem(&answer, 415, "not-json", "application/json");
     let answer = ask(&node, "POST", "/api/v1/status", &[], "").await;
     assert_eq!(answer.headers["allow"], "GET,HEAD");
-    assert_eq!(node.get("k").await, Ok(None), "nothing of all that was written");
+    assert_eq!(node.get("k").await, Ok(None), "no rejected request wrote anything");
     assert_eq!(node.tuning().await, Ok(quick()));
 }
 
@@ -214,7 +214,7 @@ async fn port_in_use_or_invalid_settings_fail_startup() {
         }
         other => panic!("{other:?}"),
     }
-    let start = |builder: NodeBuilder| async { builder.start().await.expect_err("nonsense") };
+    let start = |builder: NodeBuilder| async { builder.start().await.expect_err("the settings are invalid") };
     assert!(matches!(start(node("a b")).await, StartError::Name { .. }));
     assert!(matches!(start(node("a").cluster("")).await, StartError::Config(_)));
     assert!(matches!(start(node("a").join("ftp://x")).await, StartError::Address(_)));
@@ -240,7 +240,7 @@ async fn client_detects_servers_that_are_not_nodes() {
     let address = nobody.local_addr().expect("bound");
     drop(nobody);
     let client = Client::new(&format!("http://{address}")).expect("a URL");
-    let error = client.get::<StatusView>("status").await.expect_err("nobody is there");
+    let error = client.get::<StatusView>("status").await.expect_err("nothing is listening");
     assert!(matches!(error, ClientError::Unreachable { .. }), "{error}");
 
     let stranger = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -261,12 +261,12 @@ async fn client_detects_servers_that_are_not_nodes() {
     let answer = "HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n";
     let (_, request) = tokio::join!(client.get::<StatusView>("status"), answer_once(&stranger, answer));
     assert!(request.to_lowercase().contains("\r\nauthorization: bearer s3cret~\r\n"), "{request}");
-    assert!(!format!("{client:?}").contains("s3cret"), "it is not for logs");
+    assert!(!format!("{client:?}").contains("s3cret"), "Debug output omits the token");
 }
 
 /// Accepts one connection, sends `answer` and returns the request.
 async fn answer_once(listener: &TcpListener, answer: &str) -> String {
-    let (mut stream, _): (TcpStream, _) = listener.accept().await.expect("someone asks");
+    let (mut stream, _): (TcpStream, _) = listener.accept().await.expect("a client connects");
     let mut request = [0; 1024];
     let read = stream.read(&mut request).await.expect("a request");
     stream.write_all(answer.as_bytes()).await.expect("the answer is read");
@@ -280,7 +280,11 @@ async fn write_waits_for_requested_acks() {
     let two = put("/api/v1/keys/k?acks=2").await;
     assert_eq!((two.status, two.headers["rumormill-acks"].as_str()), (200, "2"), "{two:?}");
     for node in &nodes[1..] {
-        assert_eq!(node.get("k").await.expect("it runs"), Some(json!(1)), "each has it by then");
+        assert_eq!(
+            node.get("k").await.expect("it runs"),
+            Some(json!(1)),
+            "the write is replicated before the response"
+        );
     }
     let added = ask(&nodes[0], "POST", "/api/v1/counters/c?acks=1", &[], "{}").await;
     assert_eq!((added.status, added.headers["rumormill-acks"].as_str()), (200, "1"));
@@ -299,7 +303,7 @@ async fn write_waits_for_requested_acks() {
     assert_eq!(
         nodes[0].get("k3").await.expect("it runs"),
         None,
-        "nothing is written that could not be promised"
+        "a write that cannot be made durable is not applied"
     );
 }
 

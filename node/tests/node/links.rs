@@ -51,7 +51,7 @@ async fn check(messages: Vec<Message>, code: u16, label: &str, reason: &str) {
     node.set("still", "here").await.expect("the node goes on");
     let mut next = Client::gossip(&node, Codec::Postcard).await;
     next.send(greeting()).await;
-    assert!(matches!(next.next().await, Message::Binary(_)), "the next link is greeted as ever");
+    assert!(matches!(next.next().await, Message::Binary(_)), "a new link still gets a handshake");
 }
 
 #[tokio::test]
@@ -183,7 +183,7 @@ async fn idle_links_do_not_block_joining_nodes() {
         }
     };
     let joining = async {
-        until("the strangers to take all room", async || {
+        until("the idle clients to reach the link limit", async || {
             (metric(&node, "rumormill_links").await >= room).then_some(())
         })
         .await;

@@ -176,7 +176,7 @@ async fn observer_queries_and_configures_other_members() {
         assert_eq!(
             arrival["at_us"].is_u64(),
             is_origin,
-            "what came to the observed node is no write of its own"
+            "a received write is not reported as the observed node's own"
         );
         assert!(arrival["ahead_us"].as_i64().is_some_and(|ahead| ahead.abs() < 60_000_000), "{arrival}");
         let changes = Map::from_iter([("fanout".to_owned(), json!(3))]);
@@ -197,7 +197,7 @@ async fn observer_queries_and_configures_other_members() {
     }
     let nobody = NodeId::new("nobody").unwrap();
     let refused = observer.ask(21, Command::Query { at: nobody, query: PeerQuery::Members }).await;
-    assert!(matches!(&refused, Reply::Refused(why) if why.contains("no member")), "{refused:?}");
+    assert!(matches!(&refused, Reply::Refused(why) if why.contains("not a member")), "{refused:?}");
 }
 
 #[tokio::test]
@@ -400,7 +400,10 @@ async fn past_query_returns_members_and_full_trace() {
         let past = past(&mut observer, id, at).await;
         assert_eq!(past.members.len(), 3);
         assert!(past.members.iter().any(|member| member.is_self && member.id == *at));
-        assert!(past.records.iter().all(|record| record.node.as_ref() == Some(at)), "its own and no other's");
+        assert!(
+            past.records.iter().all(|record| record.node.as_ref() == Some(at)),
+            "the records belong to the queried node"
+        );
         assert!(past.records.is_sorted_by_key(|record| record.at));
         let has = |wanted: fn(&Event) -> bool| {
             past.records
@@ -411,10 +414,10 @@ async fn past_query_returns_members_and_full_trace() {
         assert!(has(|event| matches!(event, Event::Round { .. })), "rounds");
         assert!(has(|event| matches!(event, Event::Received { .. })), "messages");
         assert!(has(|event| matches!(event, Event::Changed { key, .. } if key.as_str() == "remembered")));
-        let ahead_us = past.ahead_us.expect("it tells its time");
+        let ahead_us = past.ahead_us.expect("the node reports its time");
         // Both nodes use the same system clock, which each follows in steps.
         assert!(ahead_us.unsigned_abs() <= past.within_us + 100_000, "{ahead_us} within {}", past.within_us);
-        assert_eq!(past.within_us == 0, at == &here, "another one's clock is read over a round trip");
+        assert_eq!(past.within_us == 0, at == &here, "a remote clock is read over a round trip");
     }
 }
 
@@ -433,7 +436,7 @@ async fn trace_request_enables_message_tracing_for_ten_seconds() {
         recent.iter().rfind(is_wanted).map(|record| record.at.as_micros() - asked_us)
     };
     let message_us = last_us(|event| matches!(event, Event::Sent { .. } | Event::Received { .. }));
-    let round_us = last_us(|event| matches!(event, Event::Round { .. })).expect("rounds go on");
+    let round_us = last_us(|event| matches!(event, Event::Round { .. })).expect("rounds continue");
     // There are ten rounds per second, but some are late on a busy machine.
     assert!(message_us.is_some_and(|us| (8_000_000..10_500_000).contains(&us)), "{message_us:?}");
     assert!(round_us > 11_000_000, "{round_us}");

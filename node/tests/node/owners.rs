@@ -11,7 +11,11 @@ async fn ownership_is_balanced_and_only_lost_nodes_keys_move() {
     let own = node("model").start().await.expect("start").members().await.expect("it runs").remove(0);
     let member = |name| MemberView { id: NodeId::new(name).expect("a name"), ..own.clone() };
     let before = ["a", "b", "c", "d", "e"].map(member);
-    assert_eq!(json!(owners("cron", 9, &before)), json!(["a", "e", "c", "d", "b"]), "as in every version");
+    assert_eq!(
+        json!(owners("cron", 9, &before)),
+        json!(["a", "e", "c", "d", "b"]),
+        "the order is stable across versions"
+    );
     let mut after = before.clone();
     (after[0].status, after[1].address, after[2].status) = (Status::Down, None, Status::Suspect);
     let mut firsts = Vec::new();
@@ -51,7 +55,7 @@ async fn nodes_agree_on_owners_and_watch_reports_failover() {
 async fn tag_change_triggers_cluster_update() {
     let node = node("tagged").start().await.expect("start");
     let mut watch = node.watch_cluster().await.expect("it runs");
-    assert!(watch.next().await.expect("at once").members[0].tags.is_empty());
+    assert!(watch.next().await.expect("the initial state").members[0].tags.is_empty());
     node.set_tags([("rack".into(), "7".into())].into()).await.expect("a tag");
     let cluster = timeout(LIMIT, watch.next()).await.expect("in time").expect("it runs");
     assert_eq!(cluster.members[0].tags["rack"], "7");

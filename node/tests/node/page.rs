@@ -40,7 +40,7 @@ impl Folder {
 impl Drop for Folder {
     fn drop(&mut self) {
         // A leftover temporary directory is harmless.
-        let _ = fs::remove_dir_all(self.0.parent().expect("it lies in another"));
+        let _ = fs::remove_dir_all(self.0.parent().expect("it has a parent"));
     }
 }
 
@@ -61,9 +61,9 @@ async fn index_names_the_node_and_is_read_per_request() {
     assert!(!page.headers.contains_key("content-encoding"));
     assert_eq!(ask(&node, "GET", "/index.html", &[], "").await.headers["etag"], page.headers["etag"]);
 
-    fs::write(folder.0.join("index.html"), "<head></head>built anew").expect("the file can be written");
+    fs::write(folder.0.join("index.html"), "<head></head>rebuilt").expect("the file can be written");
     let again = get(&node, "/", "if-none-match", &page.headers["etag"]).await;
-    assert_eq!((again.status, again.body.ends_with("built anew")), (200, true));
+    assert_eq!((again.status, again.body.ends_with("rebuilt")), (200, true));
 }
 
 #[tokio::test]
@@ -136,7 +136,7 @@ async fn matching_etag_returns_not_modified() {
         );
     }
     let plain = get(&node, &script, "if-none-match", &tag).await;
-    assert_eq!(plain.body, "plain", "it has that in another coding");
+    assert_eq!(plain.body, "plain", "the ETag belongs to another coding");
 }
 
 #[tokio::test]
@@ -169,7 +169,7 @@ async fn paths_outside_the_dashboard_are_not_served() {
     ] {
         let answer = ask(&node, "GET", path, &[], "").await;
         assert_eq!(
-            (answer.status, answer.body.contains("serves no such page")),
+            (answer.status, answer.body.contains("Page not found.")),
             (404, true),
             "{path}: {answer:?}"
         );
@@ -182,7 +182,7 @@ async fn paths_outside_the_dashboard_are_not_served() {
 async fn missing_dashboard_is_reported_with_instructions() {
     let folder = Folder::new();
     let parts = folder.0.join("parts");
-    let refused = node("web").page(&parts).start().await.expect_err("it holds no page");
+    let refused = node("web").page(&parts).start().await.expect_err("the directory has no index.html");
     assert!(matches!(&refused, StartError::Page(named) if *named == parts), "{refused}");
     // The instructions appear only if no dashboard is embedded.
     let node = node("web").start().await.expect("start");

@@ -39,7 +39,7 @@ async fn idle_connection_flood_does_not_block_clients() {
             let payload: &[u8] = [&b""[..], b"GET / HTTP/1.1\r\nhost: ", b"\x16\x03\x01"][at % 3];
             siege.spawn(besiege(target.local_addr(), payload, open.clone()));
         }
-        until("more strangers than there is room for", async || {
+        until("the unauthenticated connection limit to be exceeded", async || {
             (open.load(Ordering::Relaxed) > 2 * STRANGERS_MAX).then_some(())
         })
         .await;

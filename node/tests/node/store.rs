@@ -34,11 +34,11 @@ async fn all_value_kinds_replicate() {
     until("the delete to arrive", async || read(&nodes[1], "who").await.is_none().then_some(())).await;
     assert_eq!(nodes[1].increment("who", 3).await, Ok(3), "the key is free for another kind");
     assert_eq!(nodes[1].delete("who").await, Ok(true));
-    assert_eq!(nodes[1].increment("who", 0).await, Ok(0), "nothing added to nothing reads as nothing");
+    assert_eq!(nodes[1].increment("who", 0).await, Ok(0), "adding zero to a missing counter returns zero");
     assert_eq!(nodes[1].increment("who", 3).await, Ok(3));
     all_equal(&nodes).await;
     let entries = (read(&nodes[0], "who").await, read(&nodes[1], "who").await);
-    assert_eq!(entries.0, entries.1, "what reads the same has the same version everywhere");
+    assert_eq!(entries.0, entries.1, "equal entries have the same version on all nodes");
 }
 
 #[tokio::test]
@@ -69,7 +69,7 @@ async fn value_with_ttl_expires() {
     let went = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node runs");
     assert_eq!((went.key.as_str(), went.kind, went.entry), ("soft", Kind::Register, None));
     assert_eq!(nodes[1].get("soft").await, Ok(None));
-    let error = nodes[0].set_for("soft", 1, Duration::ZERO).await.expect_err("no time at all");
+    let error = nodes[0].set_for("soft", 1, Duration::ZERO).await.expect_err("a zero TTL is invalid");
     assert_eq!(error, ChangeError::Ttl);
 }
 
@@ -86,7 +86,7 @@ async fn conditional_write_checks_current_version() {
         Err(ChangeError::PreconditionFailed { current, .. }) => assert_eq!(current.as_deref(), Some(&first)),
         other => panic!("{other:?}"),
     }
-    let second = set(Condition::OneOf(vec![first.version.clone()])).await.expect("it still reads so");
+    let second = set(Condition::OneOf(vec![first.version.clone()])).await.expect("the version is current");
     assert_ne!(first.version, second.version, "the same value, but another write");
     assert!(set(Condition::OneOf(vec![first.version])).await.is_err());
     let stale = Condition::OneOf(vec!["0".repeat(16)]);
@@ -281,7 +281,7 @@ async fn watch_resumes_from_event_id() {
     let client = Client::new(&node.url()).expect("a node's URL");
     let mut changes = client.watch("a/", None).await.expect("watch");
     node.set("a/1", 1).await.expect("set");
-    let seen = next_event(&mut changes).await.id.expect("a place to go on from");
+    let seen = next_event(&mut changes).await.id.expect("an event ID");
     drop(changes);
     node.set("a/1", 2).await.expect("set");
     node.set("b", 1).await.expect("set");
@@ -294,7 +294,7 @@ async fn watch_resumes_from_event_id() {
     let read =
         |event: &WatchEvent| (event.key.clone(), event.entry.as_ref().map(|entry| entry.value.clone()));
     assert_eq!(missed.each_ref().map(read), [("a/1".to_owned(), Some(json!(3))), ("a/2".to_owned(), None)]);
-    let last = missed[1].id.clone().expect("a place to go on from");
+    let last = missed[1].id.clone().expect("an event ID");
     node.set("a/3", 1).await.expect("set");
     assert_eq!(next_event(&mut changes).await.key, "a/3", "live after that");
 
@@ -309,9 +309,9 @@ async fn watch_with_stale_event_id_gets_reset_and_snapshot() {
     let node = node("reset").start().await.expect("start");
     let client = Client::new(&node.url()).expect("a node's URL");
     let mut changes = client.watch("", Some("0")).await.expect("watch");
-    assert_eq!(next(&mut changes).await, WatchItem::Reset, "an empty node has only that to say");
+    assert_eq!(next(&mut changes).await, WatchItem::Reset, "an empty node sends only a reset");
     node.set("k", 0).await.expect("set");
-    let seen = next_event(&mut changes).await.id.expect("a place to go on from");
+    let seen = next_event(&mut changes).await.id.expect("an event ID");
     for count in 0..=rumormill_node::events::CHANGES_MAX {
         node.set("k", count).await.expect("set");
     }
@@ -321,7 +321,7 @@ async fn watch_with_stale_event_id_gets_reset_and_snapshot() {
         assert_eq!(next(&mut changes).await, WatchItem::Reset, "{id:?}");
         let all = [next_event(&mut changes).await, next_event(&mut changes).await];
         assert_eq!(all.each_ref().map(|event| event.key.as_str()), ["k", "l"]);
-        assert_eq!(all[0].id, None, "whoever saw only the first must be told both again");
+        assert_eq!(all[0].id, None, "an incomplete snapshot cannot be resumed");
         let mut after = client.watch("", all[1].id.as_deref()).await.expect("watch");
         node.set("l", id).await.expect("set");
         let change = next_event(&mut after).await;
@@ -384,7 +384,10 @@ async fn entry_with_ttl_has_same_version_on_all_nodes() {
     all_read(&nodes, "lock", &json!(1)).await;
     let read = nodes[1].entry("lock").await.expect("it runs").expect("it is there");
     assert_eq!(read.version, written.version);
-    nodes[1].set_if("lock", 2, Condition::OneOf(vec![written.version])).await.expect("it reads so");
+    nodes[1]
+        .set_if("lock", 2, Condition::OneOf(vec![written.version]))
+        .await
+        .expect("the version is current");
 }
 
 /// A compressing proxy makes ETags weak (hapijs/hapi #3956). See RFC 9110, sections 13.1.1 and 13.1.2.

@@ -60,7 +60,7 @@ pub(crate) async fn until<T>(what: &str, condition: impl AsyncFn() -> Option<T>)
         if let Some(result) = condition().await {
             return result;
         }
-        assert!(Instant::now() < end, "waited in vain for {what}");
+        assert!(Instant::now() < end, "timed out waiting for {what}");
         sleep(PAUSE).await;
     }
 }
@@ -77,7 +77,7 @@ pub(crate) async fn all_read(nodes: &[NodeHandle], key: &str, expected: &Value) 
 
 /// Waits until all stores have converged.
 pub(crate) async fn all_equal(nodes: &[NodeHandle]) {
-    until("all nodes to hold the same", async || {
+    until("all stores to converge", async || {
         let mut hashes = Vec::new();
         for node in nodes {
             hashes.push(node.status().await.expect("the node runs").store.hash);
@@ -98,7 +98,7 @@ pub(crate) async fn count_of(node: &NodeHandle, status: Status) -> usize {
 
 /// Waits until `node` lists `member` with the given status.
 pub(crate) async fn holds(node: &NodeHandle, member: &NodeId, status: Status) {
-    until(&format!("{} to hold {member} to be {status}", node.id()), async || {
+    until(&format!("{} to list {member} as {status}", node.id()), async || {
         (statuses(node).await.get(member) == Some(&status)).then_some(())
     })
     .await;
@@ -218,8 +218,8 @@ impl Client {
     /// Returns the next message that is not a ping or a pong.
     pub(crate) async fn next(&mut self) -> Message {
         loop {
-            let message = timeout(LIMIT, self.0.next()).await.expect("the node speaks in time");
-            match message.expect("the socket is open").expect("the node keeps to the protocol") {
+            let message = timeout(LIMIT, self.0.next()).await.expect("the node sends a message in time");
+            match message.expect("the socket is open").expect("the frame is valid") {
                 Message::Ping(_) | Message::Pong(_) => {}
                 message => return message,
             }
@@ -250,7 +250,7 @@ impl Client {
     pub(crate) async fn closed(&mut self) -> (u16, String) {
         loop {
             if let Message::Close(frame) = self.next().await {
-                let frame = frame.expect("the node says why");
+                let frame = frame.expect("the close frame has a reason");
                 return (frame.code.into(), frame.reason.as_str().to_owned());
             }
         }

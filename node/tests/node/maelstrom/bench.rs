@@ -111,7 +111,7 @@ impl Bench {
             if let Some(answer) = self.answers.remove(&number) {
                 return answer;
             }
-            assert!(Instant::now() < end, "question {number} is not answered");
+            assert!(Instant::now() < end, "no response to request {number}");
             self.carry(Instant::now() + Duration::from_millis(1));
         }
     }
@@ -138,7 +138,7 @@ impl Bench {
 
     fn route(&mut self, from: usize, line: String) {
         let message: Value = serde_json::from_str(&line).expect("a line is a JSON value");
-        assert_eq!(message["src"], name(from), "a node speaks in its own name");
+        assert_eq!(message["src"], name(from), "src must be the sending node");
         let dest = message["dest"].as_str().expect("a message has a destination");
         if let Some(to) = dest.strip_prefix('n') {
             let to: usize = to.parse().expect("nodes are n0, n1, ...");
@@ -146,7 +146,7 @@ impl Bench {
             let arrives = Instant::now() + LATENCY;
             self.in_flight.push(Reverse((arrives, self.messages, from, to, line)));
         } else {
-            let number = message["body"]["in_reply_to"].as_u64().expect("an answer says to what");
+            let number = message["body"]["in_reply_to"].as_u64().expect("a reply has in_reply_to");
             self.answers.insert(number, (Instant::now(), message["body"].clone()));
         }
     }

@@ -100,7 +100,7 @@ fn all_read(bench: &mut Bench, is_right: impl Fn(&Value) -> bool) {
             if is_right(&read) {
                 break;
             }
-            assert!(Instant::now() < end, "n{at} does not read what it must: {read}");
+            assert!(Instant::now() < end, "n{at} did not converge: {read}");
             bench.carry(Instant::now() + PAUSE);
         }
     }
@@ -213,14 +213,14 @@ fn echo_and_unique_ids_are_local_and_invalid_requests_fail() {
         assert_eq!((&answer["type"], &answer["code"]), (&json!("error"), &json!(code)), "{answer}");
         assert!(answer["text"].as_str().expect("a text").contains(part), "{answer}");
     };
-    refused(&mut bench, json!({"type": "txn", "txn": []}), 10, "no such operation");
-    refused(&mut bench, json!({"type": "add"}), 12, "an element, for a set, or a delta");
+    refused(&mut bench, json!({"type": "txn", "txn": []}), 10, "unsupported operation");
+    refused(&mut bench, json!({"type": "add"}), 12, "an element (for a set) or a delta");
     refused(&mut bench, json!({"type": "add", "delta": "1"}), 12, "");
     refused(&mut bench, json!({"type": "broadcast", "message": "x".repeat(1 << 20)}), 12, "bytes");
     refused(
         &mut bench,
         json!({"type": "init", "node_id": "n7", "node_ids": []}),
         22,
-        "this node is n0 already",
+        "already initialised as n0",
     );
 }

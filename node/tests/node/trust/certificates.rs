@@ -38,7 +38,7 @@ fn pem(kind: &str, der: &[u8]) -> String {
 }
 
 fn new_key() -> KeyPair {
-    KeyPair::generate().expect("the system gives random numbers")
+    KeyPair::generate().expect("the system random number generator is available")
 }
 
 /// Returns CA parameters. All test CAs have the same subject, which shows that a matching name is not enough.
@@ -95,7 +95,7 @@ impl Authority {
 
 /// Returns the time `days` from now, measured from the Unix epoch.
 pub(crate) fn in_days(days: u32) -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later") + DAY * days
+    SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970") + DAY * days
 }
 
 async fn certified(name: &str, key: &Key, files: CertificateFiles) -> NodeHandle {
@@ -122,7 +122,7 @@ async fn ca_requires_certificate_in_addition_to_key() {
     let join = |name: &str| node(name).keys(key.clone()).join(first.url());
     let refused = async |builder: NodeBuilder| {
         let stranger = builder.start().await.expect("it starts");
-        fails_to_link(&stranger, "wants a certificate beside the key").await;
+        fails_to_link(&stranger, "requires a certificate in addition to the cluster key").await;
         assert_eq!((statuses(&stranger).await.len(), statuses(&first).await.len()), (1, 1));
         stranger
     };
@@ -140,13 +140,13 @@ async fn ca_requires_certificate_in_addition_to_key() {
     // A node with a CA also refuses to connect to a peer without a certificate from it.
     let dialler = node("dialler").keys(key.clone()).join(plain.url());
     let dialler = dialler.certificate(ca.sign("dialler", in_days(90))).start().await.expect("it starts");
-    fails_to_link(&dialler, "no certificate that this node's CA has signed").await;
+    fails_to_link(&dialler, "certificate is not signed by this node's CA").await;
     assert_eq!(statuses(&dialler).await.len(), 1);
 
     // A certificate is not enough without the cluster key.
     let thief = node("thief").keys(Key::random()).join(first.url());
     let thief = thief.certificate(ca.sign("thief", in_days(90))).start().await.expect("it starts");
-    fails_to_link(&thief, "no key matched there").await;
+    fails_to_link(&thief, "no key matched on the peer").await;
 }
 
 #[tokio::test]
@@ -163,7 +163,7 @@ async fn expired_certificate_does_not_stop_cluster() {
     assert_eq!(
         ask(&nodes[0], "GET", "/readyz", &[], "").await.status,
         200,
-        "nor is it a reason to send nothing there"
+        "an expired certificate does not affect readiness"
     );
     let token = Keys::from(key).token(CLUSTER, Role::Metrics, DAY);
     let bearer = [("authorization", format!("Bearer {token}"))];
@@ -178,7 +178,7 @@ async fn api_clients_need_no_certificate_and_can_verify_the_node() {
     let node = certified("checked", &key, ca.sign("checked", in_days(90))).await;
     // Verify the certificate like a browser or `curl --cacert`.
     let tls = checked_connector(ca.issuer.der());
-    let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is good");
+    let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is valid");
     let token = Keys::from(key.clone()).token(CLUSTER, Role::Read, DAY);
     let request =
         format!("GET /api/v1/status HTTP/1.1\r\nhost: {LISTENS_AS}\r\nauthorization: Bearer {token}\r\n\r\n");
@@ -198,13 +198,13 @@ async fn api_clients_need_no_certificate_and_can_verify_the_node() {
         .replace("/gossip", "/observe")
         .replace("host: 127.0.0.1", "host: gossip.example")
         .replace(Codec::Postcard.subprotocol(), &protocols);
-    let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is good");
+    let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is valid");
     stream.write_all(request.as_bytes()).await.expect("it reads");
     let answer = head(&mut stream).await.expect("an answer");
     assert!(answer.starts_with("HTTP/1.1 101 "), "{answer}");
 
     let usual = start("usual", &key).await;
-    assert!(connect(&tls, usual.local_addr()).await.is_err(), "it has made its own");
+    assert!(connect(&tls, usual.local_addr()).await.is_err(), "the certificate is self-signed");
     assert_eq!(usual.status().await.expect("it runs").certificate_expires_us, None);
 }
 
@@ -222,17 +222,17 @@ async fn valid_certificate_is_reloaded_and_invalid_one_is_ignored() {
     let old = shown(first.local_addr()).await;
     // A new certificate without its matching key is ignored.
     let new = ca.sign("new", in_days(90));
-    fs::copy(&new.cert, &files.cert).expect("both are ours");
+    fs::copy(&new.cert, &files.cert).expect("the test owns both files");
     for _ in 0..10 {
         assert_eq!(shown(first.local_addr()).await, old);
     }
-    fs::copy(&new.key, &files.key).expect("both are ours");
+    fs::copy(&new.key, &files.key).expect("the test owns both files");
     let renewed = async { while shown(first.local_addr()).await == old {} };
-    timeout(LIMIT, renewed).await.expect("it takes over the new one");
+    timeout(LIMIT, renewed).await.expect("the node reloads the certificate");
     let second = node("second").keys(key.clone()).join(first.url()).certificate(new).start().await;
     holds(&first, second.expect("it starts").id(), Status::Alive).await;
     let renewed = shown(first.local_addr()).await;
-    fs::remove_file(&files.cert).expect("it is ours");
+    fs::remove_file(&files.cert).expect("the test owns the file");
     for _ in 0..10 {
         sleep(files.look_every).await;
         assert_eq!(shown(first.local_addr()).await, renewed);

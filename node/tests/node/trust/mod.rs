@@ -119,11 +119,11 @@ async fn key_rotation_under_load_loses_no_node_or_write() {
         }
     }
     stop.send(()).expect("it writes");
-    let count = writing.await.expect("every write was taken");
+    let count = writing.await.expect("every write succeeded");
     for node in &nodes {
         let all = async || (node.keys("k/").await.expect("it runs").len() == count).then_some(());
         until(&format!("all {count} writes at {}", node.id()), all).await;
-        until("it to know ten", async || (count_of(node, Status::Alive).await == 10).then_some(())).await;
+        until("ten alive members", async || (count_of(node, Status::Alive).await == 10).then_some(())).await;
     }
 }
 
@@ -138,7 +138,7 @@ async fn removing_a_key_closes_its_connections() {
 
     first.exchange_keys(&keys(&[&old, &new])).await.expect("it has keys");
     first.set("k", 1).await.expect("set");
-    assert!(matches!(watch.next().await, Ok(Some(_))), "a key that is still in force goes on");
+    assert!(matches!(watch.next().await, Ok(Some(_))), "the watch continues while its key is active");
     first.exchange_keys(&new.clone().into()).await.expect("it has keys");
     let ended = timeout(Duration::from_secs(2), async { while let Ok(Some(_)) = watch.next().await {} });
     ended.await.expect("the watch ends with its key");
@@ -157,7 +157,7 @@ async fn man_in_the_middle_gets_no_link_or_names() {
     let target = start("target", &key).await;
     let (address, captured) = middle(target.local_addr(), true).await;
     let caller = node("caller").keys(key.clone()).join(address.to_string()).start().await.expect("it starts");
-    until("two attempts through him", async || {
+    until("two attempts through the proxy", async || {
         let captured = captured.lock().expect("nobody panics with it");
         (captured.iter().filter(|captured| captured.ends_with(b"\r\n\r\n")).count() >= 2).then_some(())
     })
@@ -225,13 +225,13 @@ async fn replayed_proof_tls12_and_resumption_are_rejected() {
 
     let tls = connector(&TLS13);
     for proof in ["", &format!("{KEY}: {recorded}\r\n")] {
-        let mut stream = connect(&tls, target.local_addr()).await.expect("whoever speaks TLS is captured");
+        let mut stream = connect(&tls, target.local_addr()).await.expect("the TLS handshake needs no key");
         stream.write_all(upgrade(proof).as_bytes()).await.expect("it reads");
         let answer = head(&mut stream).await.expect("an answer");
         assert!(answer.starts_with("HTTP/1.1 40") && header(&answer, KEY).is_none(), "{answer}");
         assert_eq!(stream.get_ref().1.handshake_kind(), Some(HandshakeKind::Full), "nothing is resumed");
     }
-    assert!(connect(&connector(&TLS12), target.local_addr()).await.is_err(), "TLS 1.2 is not spoken");
+    assert!(connect(&connector(&TLS12), target.local_addr()).await.is_err(), "TLS 1.2 is rejected");
     assert_eq!(statuses(&target).await.len(), 1);
     drop(member);
 }
@@ -244,7 +244,7 @@ async fn node_with_key_dials_tls_for_every_address_form() {
         let caller = node("caller").keys(Key::random()).join(&url).start().await.expect("it starts");
         let (mut stream, _) = listener.accept().await.expect("it dials");
         let mut said = vec![0; 5];
-        stream.read_exact(&mut said).await.expect("it speaks first");
+        stream.read_exact(&mut said).await.expect("the client sends first");
         assert_eq!(said[..2], [22, 3], "{url}: a handshake of TLS");
         let length = usize::from(u16::from_be_bytes([said[3], said[4]]));
         let mut hello = vec![0; length];

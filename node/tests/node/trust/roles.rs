@@ -55,7 +55,7 @@ fn needed(method: &str, path: &str) -> Option<Role> {
         ("PATCH", "/api/v1/config")
         | ("DELETE", "/api/v1/members/secret")
         | ("POST", "/api/v1/join" | "/api/v1/leave" | "/api/v1/revocations") => Role::Admin,
-        other => panic!("{other:?} is new: which role does it take?"),
+        other => panic!("{other:?} is a new route: add its required role here"),
     })
 }
 
@@ -133,7 +133,7 @@ async fn revoked_or_expired_token_closes_its_connections() {
     let body = format!(r#"{{"token": "{revoked}"}}"#);
     let answer = ask_with(&nodes[1], &admin, "POST", "/api/v1/revocations", &body).await;
     assert_eq!(answer.status, 200, "{answer:?}");
-    assert!(!answer.body.contains(&revoked), "it is not repeated: {answer:?}");
+    assert!(!answer.body.contains(&revoked), "the response must not contain the token: {answer:?}");
     let ended = timeout(ENDS_WITHIN, async { while let Ok(Some(_)) = watch.next().await {} });
     ended.await.expect("the watch ends");
     let ended = timeout(ENDS_WITHIN, async { while let Some(Ok(_)) = socket.0.next().await {} });
@@ -142,13 +142,13 @@ async fn revoked_or_expired_token_closes_its_connections() {
     check_problem(&answer, 401, "no-token", "revoked");
     // A revocation cannot be deleted.
     let own = ask_with(&nodes[0], &admin, "GET", "/api/v1/keys?prefix=rumormill:", "").await.json();
-    let path = format!("/api/v1/keys/{}", own["keys"][0]["key"].as_str().expect("it stands there"));
+    let path = format!("/api/v1/keys/{}", own["keys"][0]["key"].as_str().expect("the revocation is stored"));
     check_problem(&ask_with(&nodes[0], &admin, "DELETE", &path, "").await, 403, "own-key", "the nodes' own");
 
     let short = Keys::from(key).token(CLUSTER, Role::Read, Duration::from_secs(2));
     let mut socket = observe(&nodes[0], &short).await.expect("it may read");
     let ended = timeout(ENDS_WITHIN, async { while let Some(Ok(_)) = socket.0.next().await {} });
-    ended.await.expect("the socket ends with the token's time");
+    ended.await.expect("the socket closes when the token expires");
 }
 
 #[tokio::test]
@@ -162,11 +162,11 @@ async fn login_code_is_exchanged_once_for_a_token() {
     let code = made.code.expect("the cluster has a key");
     let answer = ask_with(&node, &code, "GET", "/api/v1/status", "").await;
     check_problem(&answer, 401, "no-token", "rumormill token");
-    let mut socket = observe(&node, &code).await.expect("the code is good");
+    let mut socket = observe(&node, &code).await.expect("the code is valid");
     let first: ServerMessage = serde_json::from_value(socket.json().await).expect("a message");
     let ServerMessage::Token { token, at: None } = first else { panic!("{first:?}") };
-    assert!(observe(&node, &code).await.is_none(), "a code is good once");
-    assert!(observe(&node, &token).await.is_some(), "its token is good for longer");
+    assert!(observe(&node, &code).await.is_none(), "a code is single-use");
+    assert!(observe(&node, &token).await.is_some(), "the token can be reused");
     assert_eq!(ask_with(&node, &token, "PUT", "/api/v1/keys/k", r#"{"value": 1}"#).await.status, 200);
     assert_eq!(ask_with(&node, &token, "POST", "/api/v1/leave", "").await.status, 403);
 }
@@ -180,6 +180,6 @@ async fn browser_client_needs_write_role_to_gossip() {
         let opened = Socket::try_connect(&node, "/gossip", &offered, &[("origin", "http://127.0.0.1")]).await;
         assert_eq!(opened.is_ok(), role >= Role::Write, "{role}");
     }
-    until("nothing of it to be a member", async || (node.members().await.ok()?.len() == 1).then_some(()))
+    until("the node to be the only member", async || (node.members().await.ok()?.len() == 1).then_some(()))
         .await;
 }

@@ -62,8 +62,10 @@ impl ServerCertVerifier for AnyCertificate {
 /// Returns a client that accepts any certificate and attempts session resumption.
 pub(super) fn connector(version: &'static SupportedProtocolVersion) -> TlsConnector {
     let config = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[version]);
-    let config =
-        config.expect("it is spoken").dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate));
+    let config = config
+        .expect("the version is supported")
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(AnyCertificate));
     Arc::new(config.with_no_client_auth()).into()
 }
 
@@ -75,7 +77,13 @@ pub(super) fn checked_connector(ca: &CertificateDer<'static>) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     roots.add(ca.clone()).expect("a CA");
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    Arc::new(config.expect("both are spoken").with_root_certificates(roots).with_no_client_auth()).into()
+    Arc::new(
+        config
+            .expect("the default versions are supported")
+            .with_root_certificates(roots)
+            .with_no_client_auth(),
+    )
+    .into()
 }
 
 pub(super) async fn connect(
@@ -91,8 +99,11 @@ pub(super) fn acceptor() -> TlsAcceptor {
     let made = rcgen::generate_simple_self_signed(["node.invalid".to_owned()]).expect("a certificate");
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).expect("a key");
     let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    let config = config.expect("both are spoken").with_no_client_auth();
-    Arc::new(config.with_single_cert(vec![made.cert.der().clone()], key).expect("they fit")).into()
+    let config = config.expect("the default versions are supported").with_no_client_auth();
+    Arc::new(
+        config.with_single_cert(vec![made.cert.der().clone()], key).expect("the key matches the certificate"),
+    )
+    .into()
 }
 
 pub(super) async fn listen() -> (TcpListener, SocketAddr) {
@@ -110,7 +121,7 @@ pub(super) async fn head(stream: &mut (impl AsyncRead + Unpin)) -> Option<String
         }
         Some(String::from_utf8_lossy(&head).into_owned())
     };
-    timeout(LIMIT, reading).await.expect("the other end speaks or ends in time")
+    timeout(LIMIT, reading).await.expect("the peer sends or closes in time")
 }
 
 pub(super) fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
