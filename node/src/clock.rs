@@ -166,20 +166,21 @@ mod tests {
 
     async fn start(name: &str, join: &[String]) -> NodeHandle {
         let builder = Node::builder().name(name).listen("127.0.0.1:0");
-        join.iter().fold(builder, |builder, url| builder.join(url)).start().await.expect("it starts")
+        join.iter().fold(builder, |builder, url| builder.join(url)).start().await.expect("the node starts")
     }
 
     /// Simulates a forward step of the node's wall clock.
     async fn set_ahead(node: &NodeHandle) {
         let ahead = || unix_at(SystemTime::now() + HOURS);
-        node.call(move |driver| driver.machine_clock = ahead).await.expect("it runs");
+        node.call(move |driver| driver.machine_clock = ahead).await.expect("the node is running");
     }
 
     #[tokio::test]
     async fn wall_clock_step_affects_timestamps_but_not_timers() {
         let node = start("set", &[]).await;
-        let stamp = async || node.set("k", 1).await.expect("it runs").stamp_us.expect("a register");
-        node.set_for("lock", "mine", HOURS / 2).await.expect("it runs");
+        let stamp =
+            async || node.set("k", 1).await.expect("the node is running").stamp_us.expect("a register");
+        node.set_for("lock", "mine", HOURS / 2).await.expect("the node is running");
         let before = stamp().await;
         set_ahead(&node).await;
         assert!(stamp().await >= before + micros(HOURS));
@@ -195,12 +196,12 @@ mod tests {
         let reader = start("reads", &[]).await;
         let ahead = start("is-ahead", &[reader.url()]).await;
         set_ahead(&ahead).await;
-        let mut changes = reader.watch("k").await.expect("it runs");
+        let mut changes = reader.watch("k").await.expect("the node is running");
         for count in 0..5 {
-            ahead.set("k", count).await.expect("it runs");
-            changes.next().await.expect("it runs");
+            ahead.set("k", count).await.expect("the node is running");
+            changes.next().await.expect("the node is running");
         }
-        let trace = reader.trace().await.expect("it runs");
+        let trace = reader.trace().await.expect("the node is running");
         let noticed =
             trace.iter().filter(|it| matches!(&it.event, TraceEvent::Node(Event::ClockAhead { .. })));
         assert!(noticed.count() > 1, "{trace:?}");

@@ -177,13 +177,19 @@ mod tests {
         let mut builder = Node::builder().name(name).listen("127.0.0.1:0").join("http://seed.test");
         builder.look_up =
             Some(|_| Box::pin(async { Ok(RECORDS.lock().expect("the lock is not poisoned").clone()) }));
-        builder.start().await.expect("it starts")
+        builder.start().await.expect("the node starts")
     }
 
     async fn meets(node: &NodeHandle, other: &NodeHandle) {
-        let mut events = node.member_events().await.expect("it runs");
-        while !node.members().await.expect("it runs").iter().any(|member| member.id == *other.id()) {
-            events.next().await.expect("it runs");
+        let mut events = node.member_events().await.expect("the node is running");
+        while !node
+            .members()
+            .await
+            .expect("the node is running")
+            .iter()
+            .any(|member| member.id == *other.id())
+        {
+            events.next().await.expect("the node is running");
         }
     }
 

@@ -37,10 +37,10 @@ impl NodeHandle {
     /// # let node = rumormill_node::Node::builder().listen("127.0.0.1:0").start().await?;
     /// node.set("app/colour", "blue").await?;
     /// let mut settings = node.watch_all("app/").await?;
-    /// let first = settings.next().await.expect("the node runs");
+    /// let first = settings.next().await.expect("the node is running");
     /// assert_eq!(first.entry.map(|entry| entry.value), Some("blue".into()));
     /// node.delete("app/colour").await?;
-    /// let second = settings.next().await.expect("the node runs");
+    /// let second = settings.next().await.expect("the node is running");
     /// assert_eq!((second.key.as_str(), second.entry), ("app/colour", None));
     /// # Ok(())
     /// # }

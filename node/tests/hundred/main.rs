@@ -96,7 +96,7 @@ async fn until(what: &str, condition: impl AsyncFn() -> bool) {
 /// Returns the members that `node` considers alive, and the statuses of the others.
 async fn list(node: &NodeHandle) -> (Vec<NodeId>, BTreeMap<NodeId, Status>) {
     let (mut alive, mut others) = (Vec::new(), BTreeMap::new());
-    for member in node.members().await.expect("the node runs") {
+    for member in node.members().await.expect("the node is running") {
         match member.status {
             Status::Alive => alive.push(member.id),
             status => drop(others.insert(member.id, status)),
@@ -132,7 +132,7 @@ async fn all_equal(nodes: &[NodeHandle]) {
     until("all stores to converge", async || {
         let mut hashes = Vec::new();
         for node in nodes {
-            hashes.push(node.status().await.expect("the node runs").store.hash);
+            hashes.push(node.status().await.expect("the node is running").store.hash);
         }
         hashes.windows(2).all(|pair| pair[0] == pair[1])
     })
@@ -183,7 +183,7 @@ async fn all_hold(nodes: &[NodeHandle], writes: &[(NodeId, u64)]) {
         let last: BTreeMap<String, u64> = node
             .keys("of/")
             .await
-            .expect("the node runs")
+            .expect("the node is running")
             .into_iter()
             .filter_map(|entry| Some((entry.key, entry.value.as_u64()?)))
             .collect();
@@ -207,7 +207,7 @@ async fn writes_reach_every_node_during_churn() {
     let gone: Vec<NodeHandle> = cluster.nodes.drain(2 * TENTH..3 * TENTH).collect();
     cluster.add(TENTH).await;
     for node in &gone {
-        node.leave().await.expect("the node runs");
+        node.leave().await.expect("the node is running");
     }
     cluster.add(TENTH).await;
     all_know(&cluster.nodes, &cluster.ids()).await;

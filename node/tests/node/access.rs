@@ -69,7 +69,7 @@ pub(crate) async fn routes(node: &NodeHandle) -> Vec<(String, String, &'static s
 async fn foreign_origin_cannot_read_or_write() {
     let node = node("careful").start().await.expect("start");
     node.set("secret", "s3cret").await.expect("set");
-    let (tuning, version) = (node.tuning().await, node.entry("secret").await.expect("it runs"));
+    let (tuning, version) = (node.tuning().await, node.entry("secret").await.expect("the node is running"));
     for (method, path, body) in routes(&node).await {
         let mut visitors = visitors(&node);
         if method == "GET" {
@@ -85,7 +85,10 @@ async fn foreign_origin_cannot_read_or_write() {
             assert!(!answer.body.contains("s3cret"), "{method} {path}");
         }
     }
-    assert_eq!((node.tuning().await, node.entry("secret").await.expect("it runs")), (tuning, version));
+    assert_eq!(
+        (node.tuning().await, node.entry("secret").await.expect("the node is running")),
+        (tuning, version)
+    );
 
     // Control: the same requests succeed from a non-browser client.
     let read = ask(&node, "GET", "/api/v1/keys/secret", &[], "").await;

@@ -224,7 +224,7 @@ async fn port_in_use_or_invalid_settings_fail_startup() {
     for reached in [open(), node("a").origin("https://gossip.example"), node("a").host("gossip.example")] {
         let protection = async |node: NodeBuilder| {
             let node = node.start().await.expect("start");
-            node.status().await.expect("it runs").protection
+            node.status().await.expect("the node is running").protection
         };
         assert_eq!(protection(reached.clone().insecure()).await, Protection::None);
         assert_eq!(protection(reached.clone().keys(Key::random())).await, Protection::Key);
@@ -281,7 +281,7 @@ async fn write_waits_for_requested_acks() {
     assert_eq!((two.status, two.headers["rumormill-acks"].as_str()), (200, "2"), "{two:?}");
     for node in &nodes[1..] {
         assert_eq!(
-            node.get("k").await.expect("it runs"),
+            node.get("k").await.expect("the node is running"),
             Some(json!(1)),
             "the write is replicated before the response"
         );
@@ -301,7 +301,7 @@ async fn write_waits_for_requested_acks() {
         "start it with a data directory",
     );
     assert_eq!(
-        nodes[0].get("k3").await.expect("it runs"),
+        nodes[0].get("k3").await.expect("the node is running"),
         None,
         "a write that cannot be made durable is not applied"
     );
@@ -311,13 +311,13 @@ async fn write_waits_for_requested_acks() {
 /// it.
 #[tokio::test]
 async fn keep_alive_connection_outlives_header_timeout() {
-    let node = node("patient").start().await.expect("it starts");
-    let mut stream = TcpStream::connect(node.local_addr()).await.expect("it listens");
+    let node = node("patient").start().await.expect("the node starts");
+    let mut stream = TcpStream::connect(node.local_addr()).await.expect("the node listens");
     for pause in [0, 7] {
         tokio::time::sleep(std::time::Duration::from_secs(pause)).await;
-        stream.write_all(b"GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n").await.expect("it reads");
+        stream.write_all(b"GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n").await.expect("the peer reads");
         let mut answer = [0; 512];
-        let length = stream.read(&mut answer).await.expect("it answers");
+        let length = stream.read(&mut answer).await.expect("the node responds");
         assert!(answer[..length].starts_with(b"HTTP/1.1 200"), "after {pause} s");
     }
 }
@@ -325,7 +325,7 @@ async fn keep_alive_connection_outlives_header_timeout() {
 /// RFC 6455, section 4.2.2, and RFC 9110, section 15.5.22.
 #[tokio::test]
 async fn invalid_upgrade_gets_426_with_upgrade_headers() {
-    let node = node("sockets").start().await.expect("it starts");
+    let node = node("sockets").start().await.expect("the node starts");
     for headers in
         [&[][..], &[("connection", "upgrade"), ("upgrade", "websocket"), ("sec-websocket-version", "8")]]
     {

@@ -48,7 +48,7 @@ async fn check(messages: Vec<Message>, code: u16, label: &str, reason: &str) {
     assert!(why.contains(reason), "{why}");
     let name = format!("rumormill_links_closed_total{{code=\"{label}\"}}");
     assert_eq!(metric(&node, &name).await, 1);
-    node.set("still", "here").await.expect("the node goes on");
+    node.set("still", "here").await.expect("the node is still running");
     let mut next = Client::gossip(&node, Codec::Postcard).await;
     next.send(greeting()).await;
     assert!(matches!(next.next().await, Message::Binary(_)), "a new link still gets a handshake");
@@ -140,7 +140,7 @@ async fn frame_far_over_limit_closes_link() {
     }
     assert_eq!(code, Some(4413));
     writing.abort();
-    node.set("still", "here").await.expect("the node goes on");
+    node.set("still", "here").await.expect("the node is still running");
 }
 
 #[tokio::test]

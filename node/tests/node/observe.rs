@@ -143,10 +143,10 @@ async fn observer_queries_and_configures_other_members() {
         assert_eq!((own.len(), &own[0]["id"]), (1, &json!(at)));
         let health = shown(observer.ask(id + 1, look(PeerQuery::Services)).await);
         assert!(health["services"].is_array());
-        let generation = nodes[2].status().await.expect("it runs").generation;
+        let generation = nodes[2].status().await.expect("the node is running").generation;
         let seen = look(PeerQuery::Seen { node: there.clone(), generation });
         let asked = nodes.iter().find(|node| node.id() == at).expect("it is one of them");
-        until("the write", async || asked.get("seen").await.expect("it runs")).await;
+        until("the write", async || asked.get("seen").await.expect("the node is running")).await;
         assert!(shown(observer.ask(id + 20, seen).await)["writes"].as_u64() >= Some(1));
         let config = shown(observer.ask(id + 2, look(PeerQuery::Config)).await);
         assert_eq!(config["fanout"], 1);
@@ -154,7 +154,7 @@ async fn observer_queries_and_configures_other_members() {
         let text = trace.to_string();
         assert!(!text.contains("\"round\"") && !text.contains("\"sent\""), "{text}");
         until("a noted round", async || {
-            let records = asked.trace().await.expect("it runs");
+            let records = asked.trace().await.expect("the node is running");
             let is_round = |event: &TraceEvent| matches!(event, TraceEvent::Node(Event::Round { .. }));
             records.iter().any(|record| is_round(&record.event)).then_some(())
         })
@@ -183,7 +183,7 @@ async fn observer_queries_and_configures_other_members() {
         let tuned = shown(observer.ask(id + 4, Command::Configure { at: at.clone(), changes }).await);
         assert_eq!(tuned["fanout"], 3);
     }
-    assert_eq!(nodes[2].tuning().await.expect("it runs").fanout, 3);
+    assert_eq!(nodes[2].tuning().await.expect("the node is running").fanout, 3);
     let changes = Map::from_iter([("fanout".to_owned(), json!("many"))]);
     let refused = observer.ask(20, Command::Configure { at: there.clone(), changes }).await;
     assert!(matches!(&refused, Reply::Refused(why) if why.contains("fanout")), "{refused:?}");
@@ -268,7 +268,7 @@ async fn observer_commands_return_results() {
     observer.0.text("not even JSON").await;
     let (code, why) = observer.0.closed().await;
     assert_eq!(code, 4400, "{why}");
-    nodes[0].set("still", "here").await.expect("the node goes on");
+    nodes[0].set("still", "here").await.expect("the node is still running");
 }
 
 #[tokio::test]
@@ -287,7 +287,7 @@ async fn the_trace_follows_a_change_through_the_node() {
     observer
         .trace_where(|record| matches!(&record.event, TraceEvent::Node(Event::Received { news: true, .. })))
         .await;
-    let recent = nodes[0].trace().await.expect("the node runs");
+    let recent = nodes[0].trace().await.expect("the node is running");
     assert!(matches!(recent[0].event, TraceEvent::Started { .. }), "{:?}", recent[0]);
 }
 
@@ -363,10 +363,10 @@ async fn tracing_ends_with_the_last_observer() {
     drop(observer);
     // Rounds still send messages, but these are no longer traced. Fetching the trace re-enables message
     // tracing, so fetch it only once.
-    let rounds = async || nodes[0].status().await.expect("the node runs").totals.rounds;
+    let rounds = async || nodes[0].status().await.expect("the node is running").totals.rounds;
     let before = rounds().await;
     until("forty rounds", async || (rounds().await >= before + 40).then_some(())).await;
-    let recent = nodes[0].trace().await.expect("the node runs");
+    let recent = nodes[0].trace().await.expect("the node is running");
     let mut newest = recent.iter().rev().take(20);
     assert!(
         newest.all(|record| matches!(&record.event, TraceEvent::Node(Event::Round { .. }))),
@@ -392,7 +392,7 @@ async fn past_query_returns_members_and_full_trace() {
     all_read(&nodes, "remembered", &json!(1)).await;
     for node in [&nodes[0], &nodes[2]] {
         until("some rounds", async || {
-            (node.status().await.expect("the node runs").totals.rounds > 2).then_some(())
+            (node.status().await.expect("the node is running").totals.rounds > 2).then_some(())
         })
         .await;
     }
@@ -424,12 +424,12 @@ async fn past_query_returns_members_and_full_trace() {
 #[tokio::test]
 async fn trace_request_enables_message_tracing_for_ten_seconds() {
     let nodes = cluster(2, |builder| builder).await;
-    nodes[0].trace().await.expect("the node runs");
-    let clock = async || nodes[0].status().await.expect("the node runs").at_us;
+    nodes[0].trace().await.expect("the node is running");
+    let clock = async || nodes[0].status().await.expect("the node is running").at_us;
     let asked_us = clock().await;
     // Do not fetch the trace in the meantime, because that would restart the ten seconds.
     until("twelve seconds later", async || (clock().await > asked_us + 12_000_000).then_some(())).await;
-    let recent = nodes[0].trace().await.expect("the node runs");
+    let recent = nodes[0].trace().await.expect("the node is running");
     let last_us = |wanted: fn(&Event) -> bool| {
         let is_wanted =
             |record: &&TraceRecord| matches!(&record.event, TraceEvent::Node(event) if wanted(event));

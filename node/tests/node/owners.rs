@@ -8,7 +8,8 @@ use tokio::time::timeout;
 
 #[tokio::test]
 async fn ownership_is_balanced_and_only_lost_nodes_keys_move() {
-    let own = node("model").start().await.expect("start").members().await.expect("it runs").remove(0);
+    let own =
+        node("model").start().await.expect("start").members().await.expect("the node is running").remove(0);
     let member = |name| MemberView { id: NodeId::new(name).expect("a name"), ..own.clone() };
     let before = ["a", "b", "c", "d", "e"].map(member);
     assert_eq!(
@@ -34,15 +35,15 @@ async fn ownership_is_balanced_and_only_lost_nodes_keys_move() {
 #[tokio::test]
 async fn nodes_agree_on_owners_and_watch_reports_failover() {
     let nodes = cluster(3, |builder| builder).await;
-    let order = nodes[0].owners("a/b", 3).await.expect("it runs");
+    let order = nodes[0].owners("a/b", 3).await.expect("the node is running");
     let [first, last] = [0, 2].map(|at| nodes.iter().find(|node| *node.id() == order[at]).expect("a member"));
     assert_eq!(ask(last, "GET", "/api/v1/owners/a/b?n=2", &[], "").await.json()["owners"], json!(order[..2]));
     check_problem(&ask(last, "GET", "/api/v1/owners/a?n=0", &[], "").await, 400, "invalid-query", "n");
     let client = Client::new(&last.url()).expect("a URL");
-    let mut watch = client.follow("watch/owners/a/b", None).await.expect("it answers");
+    let mut watch = client.follow("watch/owners/a/b", None).await.expect("the node responds");
     let mut next = async || {
         let list = timeout(LIMIT, watch.next_as::<OwnerList>()).await.expect("in time");
-        list.expect("it reads").flatten().map(|list| list.owners)
+        list.expect("the peer reads").flatten().map(|list| list.owners)
     };
     assert_eq!(next().await.as_deref(), Some(&order[..1]));
     first.shutdown().await;
@@ -54,9 +55,9 @@ async fn nodes_agree_on_owners_and_watch_reports_failover() {
 #[tokio::test]
 async fn tag_change_triggers_cluster_update() {
     let node = node("tagged").start().await.expect("start");
-    let mut watch = node.watch_cluster().await.expect("it runs");
+    let mut watch = node.watch_cluster().await.expect("the node is running");
     assert!(watch.next().await.expect("the initial state").members[0].tags.is_empty());
     node.set_tags([("rack".into(), "7".into())].into()).await.expect("a tag");
-    let cluster = timeout(LIMIT, watch.next()).await.expect("in time").expect("it runs");
+    let cluster = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node is running");
     assert_eq!(cluster.members[0].tags["rack"], "7");
 }

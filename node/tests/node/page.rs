@@ -17,7 +17,7 @@ impl Folder {
         let outer = std::env::temp_dir().join(format!("rumormill-page-{}-{number}", std::process::id()));
         let folder = Self(outer.join("dist"));
         for inner in ["parts", "worker-edcba9876543210"] {
-            fs::create_dir_all(folder.0.join(inner)).expect("a folder for the test");
+            fs::create_dir_all(folder.0.join(inner)).expect("a directory for the test");
         }
         fs::write(outer.join("secret.txt"), "not of the page").expect("a file for the test");
         for (name, text) in [

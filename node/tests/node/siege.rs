@@ -33,7 +33,7 @@ async fn idle_connection_flood_does_not_block_clients() {
             Some(key) => node(name).keys(key.clone()),
             None => node(name),
         };
-        let target = build("besieged").start().await.expect("it starts");
+        let target = build("besieged").start().await.expect("the node starts");
         let (mut siege, open) = (JoinSet::new(), Arc::<AtomicUsize>::default());
         for at in 0..2 * STRANGERS_MAX {
             let payload: &[u8] = [&b""[..], b"GET / HTTP/1.1\r\nhost: ", b"\x16\x03\x01"][at % 3];
@@ -43,7 +43,7 @@ async fn idle_connection_flood_does_not_block_clients() {
             (open.load(Ordering::Relaxed) > 2 * STRANGERS_MAX).then_some(())
         })
         .await;
-        let newcomer = build("newcomer").join(target.url()).start().await.expect("it starts");
+        let newcomer = build("newcomer").join(target.url()).start().await.expect("the node starts");
         holds(&target, newcomer.id(), Status::Alive).await;
         assert_eq!(ask(&target, "GET", "/healthz", &[], "").await.status, 200);
         siege.shutdown().await;
@@ -52,12 +52,12 @@ async fn idle_connection_flood_does_not_block_clients() {
 
 #[tokio::test]
 async fn incomplete_request_body_times_out() {
-    let node = node("patient").start().await.expect("it starts");
-    let mut stream = TcpStream::connect(node.local_addr()).await.expect("it listens");
+    let node = node("patient").start().await.expect("the node starts");
+    let mut stream = TcpStream::connect(node.local_addr()).await.expect("the node listens");
     let head = "PUT /api/v1/keys/k HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 9\r\n\r\n{";
-    stream.write_all(head.as_bytes()).await.expect("it reads");
+    stream.write_all(head.as_bytes()).await.expect("the peer reads");
     let mut answer = vec![0; 12];
-    timeout(LIMIT, stream.read_exact(&mut answer)).await.expect("an answer in time").expect("an answer");
+    timeout(LIMIT, stream.read_exact(&mut answer)).await.expect("a response in time").expect("a response");
     assert_eq!(answer, b"HTTP/1.1 408");
 }
 
@@ -66,7 +66,7 @@ async fn incomplete_request_body_times_out() {
 async fn token_clients_cannot_exhaust_connections_of_key_holders() {
     rlimit::raise_limit();
     let key = Key::random();
-    let target = node("besieged").keys(key.clone()).start().await.expect("it starts");
+    let target = node("besieged").keys(key.clone()).start().await.expect("the node starts");
     let token = Keys::from(key.clone()).token(CLUSTER, Role::Metrics, LIMIT);
     let request =
         format!("GET /metrics HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n");
@@ -75,10 +75,10 @@ async fn token_clients_cannot_exhaust_connections_of_key_holders() {
     for _ in 0..CONNECTIONS_MAX {
         let (target, request) = (target.local_addr(), request.clone());
         siege.spawn(async move {
-            let mut stream = TcpStream::connect(target).await.expect("it listens");
-            stream.write_all(request.as_bytes()).await.expect("it reads");
+            let mut stream = TcpStream::connect(target).await.expect("the node listens");
+            stream.write_all(request.as_bytes()).await.expect("the peer reads");
             let mut answer = [0; 12];
-            let answered = timeout(LIMIT, stream.read_exact(&mut answer)).await.expect("an answer in time");
+            let answered = timeout(LIMIT, stream.read_exact(&mut answer)).await.expect("a response in time");
             // A client that is rejected before its request is read may see a connection reset.
             (answered.is_err() || answer == *b"HTTP/1.1 503", stream)
         });
@@ -86,6 +86,6 @@ async fn token_clients_cannot_exhaust_connections_of_key_holders() {
     let open = siege.join_all().await;
     let refused = open.iter().filter(|(is_refused, _)| *is_refused).count();
     assert_eq!(refused, CONNECTIONS_MAX / 4);
-    let newcomer = node("newcomer").keys(key).join(target.url()).start().await.expect("it starts");
+    let newcomer = node("newcomer").keys(key).join(target.url()).start().await.expect("the node starts");
     holds(&target, newcomer.id(), Status::Alive).await;
 }

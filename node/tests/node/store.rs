@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 async fn read(node: &NodeHandle, key: &str) -> Option<EntryView> {
-    node.entry(key).await.expect("the node runs")
+    node.entry(key).await.expect("the node is running")
 }
 
 #[tokio::test]
@@ -64,9 +64,9 @@ async fn value_with_ttl_expires() {
     let mut watch = nodes[1].watch("soft").await.expect("watch");
     let set = nodes[0].set_for("soft", 1, Duration::from_millis(300)).await.expect("set");
     assert!(set.expires_us > set.stamp_us, "{set:?}");
-    let came = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node runs");
+    let came = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node is running");
     assert_eq!(came.entry.map(|entry| entry.value), Some(json!(1)));
-    let went = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node runs");
+    let went = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node is running");
     assert_eq!((went.key.as_str(), went.kind, went.entry), ("soft", Kind::Register, None));
     assert_eq!(nodes[1].get("soft").await, Ok(None));
     let error = nodes[0].set_for("soft", 1, Duration::ZERO).await.expect_err("a zero TTL is invalid");
@@ -97,7 +97,7 @@ async fn conditional_write_checks_current_version() {
 
 #[tokio::test]
 async fn full_store_accepts_only_deletes() {
-    let node = node("full").store_bytes_max(100).start().await.expect("it starts");
+    let node = node("full").store_bytes_max(100).start().await.expect("the node starts");
     let put = async |key: &str| {
         ask(
             &node,
@@ -123,7 +123,7 @@ async fn member_events_report_join_and_leave() {
     there.join(&here.url()).await.expect("an address");
     let mut statuses = Vec::new();
     while statuses.last() != Some(&Status::Alive) {
-        let event = timeout(LIMIT, events.next()).await.expect("in time").expect("the node runs");
+        let event = timeout(LIMIT, events.next()).await.expect("in time").expect("the node is running");
         if event.id == *there.id() {
             assert_eq!(event.was, statuses.last().copied());
             statuses.push(event.status);
@@ -132,7 +132,7 @@ async fn member_events_report_join_and_leave() {
     there.leave().await.expect("leave");
     let gone =
         events.filter(|event| std::future::ready(event.id == *there.id() && event.status == Status::Left));
-    let gone = timeout(LIMIT, Box::pin(gone).next()).await.expect("in time").expect("the node runs");
+    let gone = timeout(LIMIT, Box::pin(gone).next()).await.expect("in time").expect("the node is running");
     assert!(gone.was.is_some_and(|was| was != Status::Left), "{gone:?}");
 }
 
@@ -382,7 +382,7 @@ async fn entry_with_ttl_has_same_version_on_all_nodes() {
     let nodes = cluster(2, |builder| builder).await;
     let written = nodes[0].set_for("lock", 1, Duration::from_secs(600)).await.expect("set");
     all_read(&nodes, "lock", &json!(1)).await;
-    let read = nodes[1].entry("lock").await.expect("it runs").expect("it is there");
+    let read = nodes[1].entry("lock").await.expect("the node is running").expect("it exists");
     assert_eq!(read.version, written.version);
     nodes[1]
         .set_if("lock", 2, Condition::OneOf(vec![written.version]))
@@ -426,7 +426,7 @@ async fn conditional_headers_follow_rfc_9110() {
     check_problem(&weak, 412, "weak-tag", "a proxy");
     assert_eq!(writes("if-none-match", &format!("\"{version}\"")).await.status, 412);
     assert_eq!(writes("if-none-match", "\"x\"").await.status, 200);
-    let version = node.entry("k").await.expect("it runs").expect("it is there").version;
+    let version = node.entry("k").await.expect("the node is running").expect("it exists").version;
     assert_eq!(writes("if-match", &format!("\"x\", \"{version}\"")).await.status, 200);
     for (path, body) in [("counters/c", r#"{"by": 1}"#), ("sets/s", r#"{"add": 1}"#)] {
         let path = format!("/api/v1/{path}");
@@ -439,9 +439,9 @@ async fn conditional_headers_follow_rfc_9110() {
 #[tokio::test]
 async fn watch_sends_initial_event_id_and_disables_proxy_buffering() {
     let node = node("streaming").start().await.expect("start");
-    let mut stream = tokio::net::TcpStream::connect(node.local_addr()).await.expect("it listens");
+    let mut stream = tokio::net::TcpStream::connect(node.local_addr()).await.expect("the node listens");
     let request = "GET /api/v1/watch HTTP/1.1\r\nhost: localhost\r\n\r\n";
-    tokio::io::AsyncWriteExt::write_all(&mut stream, request.as_bytes()).await.expect("it reads");
+    tokio::io::AsyncWriteExt::write_all(&mut stream, request.as_bytes()).await.expect("the peer reads");
     let mut received = String::new();
     while !received.contains("\nid: ") || !received.ends_with("\n\n\r\n") {
         let mut bytes = [0; 1_024];

@@ -69,7 +69,7 @@ pub(crate) async fn until<T>(what: &str, condition: impl AsyncFn() -> Option<T>)
 pub(crate) async fn all_read(nodes: &[NodeHandle], key: &str, expected: &Value) {
     for node in nodes {
         until(&format!("{key} = {expected} on {}", node.id()), async || {
-            (node.get(key).await.expect("the node runs").as_ref() == Some(expected)).then_some(())
+            (node.get(key).await.expect("the node is running").as_ref() == Some(expected)).then_some(())
         })
         .await;
     }
@@ -80,7 +80,7 @@ pub(crate) async fn all_equal(nodes: &[NodeHandle]) {
     until("all stores to converge", async || {
         let mut hashes = Vec::new();
         for node in nodes {
-            hashes.push(node.status().await.expect("the node runs").store.hash);
+            hashes.push(node.status().await.expect("the node is running").store.hash);
         }
         hashes.windows(2).all(|pair| pair[0] == pair[1]).then_some(())
     })
@@ -88,7 +88,7 @@ pub(crate) async fn all_equal(nodes: &[NodeHandle]) {
 }
 
 pub(crate) async fn statuses(node: &NodeHandle) -> BTreeMap<NodeId, Status> {
-    let members = node.members().await.expect("the node runs");
+    let members = node.members().await.expect("the node is running");
     members.into_iter().map(|member| (member.id, member.status)).collect()
 }
 
@@ -161,8 +161,8 @@ pub(crate) async fn ask(
         let _ = stream.write_all(request.as_bytes()).await;
         let _ = stream.read_to_end(&mut answer).await;
     };
-    timeout(LIMIT, exchange).await.expect("the node answers in time");
-    let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").expect("an HTTP answer");
+    timeout(LIMIT, exchange).await.expect("the node responds in time");
+    let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").expect("an HTTP response");
     let head = String::from_utf8(answer[..end].to_vec()).expect("headers are text");
     let bytes = answer[end + 4..].to_vec();
     let mut lines = head.lines();

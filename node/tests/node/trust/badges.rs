@@ -16,7 +16,7 @@ const NAME_TAKEN: u16 = 4409;
 
 /// Obtains a badge from a node.
 async fn badge(node: &NodeHandle, key: &Key) -> String {
-    let mut socket = observe(node, &token(key, Role::Write)).await.expect("it may read");
+    let mut socket = observe(node, &token(key, Role::Write)).await.expect("the token allows reads");
     socket.json_where(|said| said["snapshot"]["badge"].as_str().map(str::to_owned)).await
 }
 
@@ -28,7 +28,8 @@ fn name(badge: &str) -> NodeId {
 async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, generation: u64) -> Socket {
     let offered = format!("{}, {}, {badge}", Codec::Postcard.subprotocol(), token(key, Role::Write));
     let page = [("origin", "http://127.0.0.1")];
-    let mut socket = Socket::try_connect(node, "/gossip", &offered, &page).await.expect("it may write");
+    let mut socket =
+        Socket::try_connect(node, "/gossip", &offered, &page).await.expect("the token allows writes");
     let hello = Hello {
         version: VERSION,
         cluster: CLUSTER.to_owned(),
@@ -73,7 +74,7 @@ async fn browser_client_cannot_take_another_clients_name() {
     }
     assert_eq!(linked(&node, &victim).await.generation, Generation(1));
     let _page = greet(&node, &key, &first, victim.clone(), 2).await;
-    until("a later generation of the page itself", async || {
+    until("the client to reconnect with a new generation", async || {
         (linked(&node, &victim).await.generation == Generation(2)).then_some(())
     })
     .await;
@@ -88,13 +89,13 @@ async fn badge_is_valid_while_any_signing_key_is_active() {
     assert!(code == NAME_TAKEN && why.contains("badge"), "{code}: {why}");
 
     let before = badge(&node, &old).await;
-    node.exchange_keys(&keys(&[&new, &old])).await.expect("it has keys");
+    node.exchange_keys(&keys(&[&new, &old])).await.expect("the node has a key");
     let during = badge(&node, &new).await;
     for badge in [&before, &during] {
         let _page = greet(&node, &new, badge, name(badge), 1).await;
         linked(&node, &name(badge)).await;
     }
-    node.exchange_keys(&keys(&[&new])).await.expect("it has keys");
+    node.exchange_keys(&keys(&[&new])).await.expect("the node has a key");
     let _page = greet(&node, &new, &during, name(&during), 2).await;
     linked(&node, &name(&during)).await;
     let (code, _) = greet(&node, &new, &before, name(&before), 2).await.closed().await;

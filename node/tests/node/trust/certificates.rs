@@ -55,7 +55,7 @@ impl Authority {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("certificates-{name}"));
         // Remove the files of a previous run.
         let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).expect("a folder for the test");
+        fs::create_dir_all(&folder).expect("a directory for the test");
         let issuer = CertifiedIssuer::self_signed(authority(), new_key()).expect("a CA");
         fs::write(folder.join("ca.pem"), pem("CERTIFICATE", issuer.der())).expect("a file for the test");
         Self { issuer, between: String::new(), folder }
@@ -105,7 +105,7 @@ async fn certified(name: &str, key: &Key, files: CertificateFiles) -> NodeHandle
 /// Waits until a dial fails with a reason that contains `why`.
 async fn fails_to_link(node: &NodeHandle, why: &str) {
     until(&format!("{} to be refused: {why}", node.id()), async || {
-        let trace = node.trace().await.expect("it runs");
+        let trace = node.trace().await.expect("the node is running");
         let is_it = |event: &TraceEvent| match event {
             TraceEvent::Node(Event::LinkDown { reason, .. }) => reason.contains(why),
             _ => false,
@@ -121,7 +121,7 @@ async fn ca_requires_certificate_in_addition_to_key() {
     let first = certified("first", &key, ca.sign("first", in_days(90))).await;
     let join = |name: &str| node(name).keys(key.clone()).join(first.url());
     let refused = async |builder: NodeBuilder| {
-        let stranger = builder.start().await.expect("it starts");
+        let stranger = builder.start().await.expect("the node starts");
         fails_to_link(&stranger, "requires a certificate in addition to the cluster key").await;
         assert_eq!((statuses(&stranger).await.len(), statuses(&first).await.len()), (1, 1));
         stranger
@@ -131,21 +131,23 @@ async fn ca_requires_certificate_in_addition_to_key() {
     let foreign = CertificateFiles { ca: None, ..other_ca.sign("foreign", in_days(90)) };
     refused(join("foreign").certificate(foreign)).await;
 
-    let second = join("second").certificate(ca.sign("second", in_days(90))).start().await.expect("it starts");
+    let second =
+        join("second").certificate(ca.sign("second", in_days(90))).start().await.expect("the node starts");
     holds(&first, second.id(), Status::Alive).await;
     let below = join("below").certificate(ca.intermediate().sign("below", in_days(90))).start().await;
-    let below = below.expect("it starts");
+    let below = below.expect("the node starts");
     holds(&first, below.id(), Status::Alive).await;
 
     // A node with a CA also refuses to connect to a peer without a certificate from it.
     let dialler = node("dialler").keys(key.clone()).join(plain.url());
-    let dialler = dialler.certificate(ca.sign("dialler", in_days(90))).start().await.expect("it starts");
+    let dialler =
+        dialler.certificate(ca.sign("dialler", in_days(90))).start().await.expect("the node starts");
     fails_to_link(&dialler, "certificate is not signed by this node's CA").await;
     assert_eq!(statuses(&dialler).await.len(), 1);
 
     // A certificate is not enough without the cluster key.
     let thief = node("thief").keys(Key::random()).join(first.url());
-    let thief = thief.certificate(ca.sign("thief", in_days(90))).start().await.expect("it starts");
+    let thief = thief.certificate(ca.sign("thief", in_days(90))).start().await.expect("the node starts");
     fails_to_link(&thief, "no key matched on the peer").await;
 }
 
@@ -156,10 +158,10 @@ async fn expired_certificate_does_not_stop_cluster() {
     let first = certified("first", &key, ca.sign("first", long_ago)).await;
     let second = node("second").keys(key.clone()).join(first.url());
     let second = second.certificate(ca.intermediate().sign("second", long_ago)).start().await;
-    let nodes = [first, second.expect("it starts")];
+    let nodes = [first, second.expect("the node starts")];
     nodes[0].set("k", 1).await.expect("set");
     all_read(&nodes, "k", &json!(1)).await;
-    nodes[0].ready().await.expect("it runs");
+    nodes[0].ready().await.expect("the node is running");
     assert_eq!(
         ask(&nodes[0], "GET", "/readyz", &[], "").await.status,
         200,
@@ -182,8 +184,8 @@ async fn api_clients_need_no_certificate_and_can_verify_the_node() {
     let token = Keys::from(key.clone()).token(CLUSTER, Role::Read, DAY);
     let request =
         format!("GET /api/v1/status HTTP/1.1\r\nhost: {LISTENS_AS}\r\nauthorization: Bearer {token}\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.expect("it reads");
-    let answer = head(&mut stream).await.expect("an answer");
+    stream.write_all(request.as_bytes()).await.expect("the peer reads");
+    let answer = head(&mut stream).await.expect("a response");
     assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
     let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
     let status: rumormill_api::StatusView = client.get("status").await.expect("the key is enough");
@@ -199,19 +201,19 @@ async fn api_clients_need_no_certificate_and_can_verify_the_node() {
         .replace("host: 127.0.0.1", "host: gossip.example")
         .replace(Codec::Postcard.subprotocol(), &protocols);
     let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is valid");
-    stream.write_all(request.as_bytes()).await.expect("it reads");
-    let answer = head(&mut stream).await.expect("an answer");
+    stream.write_all(request.as_bytes()).await.expect("the peer reads");
+    let answer = head(&mut stream).await.expect("a response");
     assert!(answer.starts_with("HTTP/1.1 101 "), "{answer}");
 
     let usual = start("usual", &key).await;
     assert!(connect(&tls, usual.local_addr()).await.is_err(), "the certificate is self-signed");
-    assert_eq!(usual.status().await.expect("it runs").certificate_expires_us, None);
+    assert_eq!(usual.status().await.expect("the node is running").certificate_expires_us, None);
 }
 
 /// Returns the certificate that a node presents.
 async fn shown(to: SocketAddr) -> CertificateDer<'static> {
-    let stream = connect(&connector(&TLS13), to).await.expect("it speaks TLS");
-    stream.get_ref().1.peer_certificates().expect("it shows one")[0].clone().into_owned()
+    let stream = connect(&connector(&TLS13), to).await.expect("the TLS handshake succeeds");
+    stream.get_ref().1.peer_certificates().expect("a certificate is presented")[0].clone().into_owned()
 }
 
 #[tokio::test]
@@ -230,7 +232,7 @@ async fn valid_certificate_is_reloaded_and_invalid_one_is_ignored() {
     let renewed = async { while shown(first.local_addr()).await == old {} };
     timeout(LIMIT, renewed).await.expect("the node reloads the certificate");
     let second = node("second").keys(key.clone()).join(first.url()).certificate(new).start().await;
-    holds(&first, second.expect("it starts").id(), Status::Alive).await;
+    holds(&first, second.expect("the node starts").id(), Status::Alive).await;
     let renewed = shown(first.local_addr()).await;
     fs::remove_file(&files.cert).expect("the test owns the file");
     for _ in 0..10 {

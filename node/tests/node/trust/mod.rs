@@ -62,7 +62,7 @@ async fn only_nodes_with_the_cluster_key_can_join() {
         let bearer = token.map_or_else(String::new, |token| format!("Bearer {token}"));
         let builder = node(name).join(nodes[0].url());
         let builder = if let Some(keys) = other { builder.keys(keys) } else { builder };
-        let stranger = builder.start().await.expect("it starts");
+        let stranger = builder.start().await.expect("the node starts");
         until("the stranger to be refused", async || {
             let metrics = ask(&stranger, "GET", "/metrics", &[("authorization", &bearer)], "").await.body;
             let line = metrics.lines().find_map(|line| line.strip_prefix("rumormill_links_broken_total "));
@@ -78,9 +78,10 @@ async fn only_nodes_with_the_cluster_key_can_join() {
 async fn nodes_that_share_any_key_connect_during_rotation() {
     let (old, new) = (Key::random(), Key::random());
     let first = start("first", &old).await;
-    let both = node("both").keys(keys(&[&old, &new])).join(first.url()).start().await.expect("it starts");
+    let both =
+        node("both").keys(keys(&[&old, &new])).join(first.url()).start().await.expect("the node starts");
     holds(&first, both.id(), Status::Alive).await;
-    let last = node("last").keys(new).join(both.url()).start().await.expect("it starts");
+    let last = node("last").keys(new).join(both.url()).start().await.expect("the node starts");
     holds(&both, last.id(), Status::Alive).await;
     // The first and last nodes share no key, but writes still reach them through the middle node.
     first.set("k", 1).await.expect("set");
@@ -107,21 +108,21 @@ async fn key_rotation_under_load_loses_no_node_or_write() {
         count
     });
     for node in &nodes {
-        node.exchange_keys(&keys(&[&old, &new])).await.expect("it has keys");
+        node.exchange_keys(&keys(&[&old, &new])).await.expect("the node has a key");
     }
-    let back = node("n10").keys(old.clone()).join(nodes[3].url()).start().await.expect("it starts");
+    let back = node("n10").keys(old.clone()).join(nodes[3].url()).start().await.expect("the node starts");
     holds(&nodes[0], back.id(), Status::Alive).await;
-    back.exchange_keys(&keys(&[&old, &new])).await.expect("it has keys");
+    back.exchange_keys(&keys(&[&old, &new])).await.expect("the node has a key");
     nodes.push(back);
     for keys in [keys(&[&new, &old]), keys(&[&new])] {
         for node in &nodes {
-            node.exchange_keys(&keys).await.expect("it has keys");
+            node.exchange_keys(&keys).await.expect("the node has a key");
         }
     }
     stop.send(()).expect("it writes");
     let count = writing.await.expect("every write succeeded");
     for node in &nodes {
-        let all = async || (node.keys("k/").await.expect("it runs").len() == count).then_some(());
+        let all = async || (node.keys("k/").await.expect("the node is running").len() == count).then_some(());
         until(&format!("all {count} writes at {}", node.id()), all).await;
         until("ten alive members", async || (count_of(node, Status::Alive).await == 10).then_some(())).await;
     }
@@ -131,23 +132,23 @@ async fn key_rotation_under_load_loses_no_node_or_write() {
 async fn removing_a_key_closes_its_connections() {
     let (old, new) = (Key::random(), Key::random());
     let first = start("first", &old).await;
-    let second = node("second").keys(old.clone()).join(first.url()).start().await.expect("it starts");
+    let second = node("second").keys(old.clone()).join(first.url()).start().await.expect("the node starts");
     holds(&first, second.id(), Status::Alive).await;
     let client = Client::new(&first.url()).expect("a URL").with_keys(&old.clone().into(), CLUSTER);
-    let mut watch = client.watch("", None).await.expect("it has the key");
+    let mut watch = client.watch("", None).await.expect("the client has the key");
 
-    first.exchange_keys(&keys(&[&old, &new])).await.expect("it has keys");
+    first.exchange_keys(&keys(&[&old, &new])).await.expect("the node has a key");
     first.set("k", 1).await.expect("set");
     assert!(matches!(watch.next().await, Ok(Some(_))), "the watch continues while its key is active");
-    first.exchange_keys(&new.clone().into()).await.expect("it has keys");
+    first.exchange_keys(&new.clone().into()).await.expect("the node has a key");
     let ended = timeout(Duration::from_secs(2), async { while let Ok(Some(_)) = watch.next().await {} });
     ended.await.expect("the watch ends with its key");
     holds(&first, second.id(), Status::Down).await;
 
-    second.exchange_keys(&new.into()).await.expect("it has keys");
+    second.exchange_keys(&new.into()).await.expect("the node has a key");
     first.set("k", 2).await.expect("set");
     all_read(&[second], "k", &json!(2)).await;
-    let keyless = node("keyless").start().await.expect("it starts");
+    let keyless = node("keyless").start().await.expect("the node starts");
     assert_eq!(keyless.exchange_keys(&old.into()).await, Err(ExchangeError::Keyless));
 }
 
@@ -156,14 +157,15 @@ async fn man_in_the_middle_gets_no_link_or_names() {
     let key = Key::random();
     let target = start("target", &key).await;
     let (address, captured) = middle(target.local_addr(), true).await;
-    let caller = node("caller").keys(key.clone()).join(address.to_string()).start().await.expect("it starts");
+    let caller =
+        node("caller").keys(key.clone()).join(address.to_string()).start().await.expect("the node starts");
     until("two attempts through the proxy", async || {
-        let captured = captured.lock().expect("nobody panics with it");
+        let captured = captured.lock().expect("the lock is not poisoned");
         (captured.iter().filter(|captured| captured.ends_with(b"\r\n\r\n")).count() >= 2).then_some(())
     })
     .await;
     assert_eq!((statuses(&caller).await.len(), statuses(&target).await.len()), (1, 1));
-    for captured in captured.lock().expect("nobody panics with it").iter() {
+    for captured in captured.lock().expect("the lock is not poisoned").iter() {
         let captured = String::from_utf8_lossy(captured);
         assert!(captured.is_empty() || captured.starts_with("GET /gossip"), "{captured}");
         assert!(!captured.contains("caller") && !captured.contains(CLUSTER), "{captured}");
@@ -172,9 +174,9 @@ async fn man_in_the_middle_gets_no_link_or_names() {
 
     // Control: a TCP proxy that does not terminate TLS is harmless.
     let (address, captured) = middle(target.local_addr(), false).await;
-    let caller = node("proxied").keys(key).join(address.to_string()).start().await.expect("it starts");
+    let caller = node("proxied").keys(key).join(address.to_string()).start().await.expect("the node starts");
     holds(&target, caller.id(), Status::Alive).await;
-    assert!(captured.lock().expect("nobody panics with it")[0].starts_with(&[22, 3]), "it was TLS");
+    assert!(captured.lock().expect("the lock is not poisoned")[0].starts_with(&[22, 3]), "it was TLS");
 }
 
 #[tokio::test]
@@ -189,8 +191,8 @@ async fn server_without_valid_proof_receives_no_frames() {
         Some(format!("{id}.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"))
     };
     for answer in [own, none, made_up] {
-        let (stream, _) = listener.accept().await.expect("it dials again");
-        let mut stream = acceptor.accept(stream).await.expect("it speaks TLS");
+        let (stream, _) = listener.accept().await.expect("the node dials again");
+        let mut stream = acceptor.accept(stream).await.expect("the TLS handshake succeeds");
         let asked = head(&mut stream).await.expect("a request");
         let offer = header(&asked, KEY).expect("it proves its key first");
         let accept = tungstenite::handshake::derive_accept_key(
@@ -202,7 +204,7 @@ async fn server_without_valid_proof_receives_no_frames() {
             "HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
              sec-websocket-accept: {accept}\r\nsec-websocket-protocol: {protocol}\r\n{proof}\r\n"
         );
-        stream.write_all(opened.as_bytes()).await.expect("it reads");
+        stream.write_all(opened.as_bytes()).await.expect("the peer reads");
         let mut frames = Vec::new();
         // The connection may end with an error. Only the received bytes matter.
         let _ = stream.read_to_end(&mut frames).await;
@@ -217,17 +219,17 @@ async fn replayed_proof_tls12_and_resumption_are_rejected() {
     let target = start("target", &key).await;
     // The attacker records the proof that a member sends to it.
     let (listener, address) = listen().await;
-    let member = node("member").keys(key).join(address.to_string()).start().await.expect("it starts");
-    let (stream, _) = listener.accept().await.expect("it dials");
-    let mut stream = acceptor().accept(stream).await.expect("it speaks TLS");
+    let member = node("member").keys(key).join(address.to_string()).start().await.expect("the node starts");
+    let (stream, _) = listener.accept().await.expect("the node dials");
+    let mut stream = acceptor().accept(stream).await.expect("the TLS handshake succeeds");
     let asked = head(&mut stream).await.expect("a request");
     let recorded = header(&asked, KEY).expect("a proof").to_owned();
 
     let tls = connector(&TLS13);
     for proof in ["", &format!("{KEY}: {recorded}\r\n")] {
         let mut stream = connect(&tls, target.local_addr()).await.expect("the TLS handshake needs no key");
-        stream.write_all(upgrade(proof).as_bytes()).await.expect("it reads");
-        let answer = head(&mut stream).await.expect("an answer");
+        stream.write_all(upgrade(proof).as_bytes()).await.expect("the peer reads");
+        let answer = head(&mut stream).await.expect("a response");
         assert!(answer.starts_with("HTTP/1.1 40") && header(&answer, KEY).is_none(), "{answer}");
         assert_eq!(stream.get_ref().1.handshake_kind(), Some(HandshakeKind::Full), "nothing is resumed");
     }
@@ -241,15 +243,18 @@ async fn node_with_key_dials_tls_for_every_address_form() {
     for scheme in ["http://", "ws://", ""] {
         let (listener, address) = listen().await;
         let url = format!("{scheme}{address}");
-        let caller = node("caller").keys(Key::random()).join(&url).start().await.expect("it starts");
-        let (mut stream, _) = listener.accept().await.expect("it dials");
+        let caller = node("caller").keys(Key::random()).join(&url).start().await.expect("the node starts");
+        let (mut stream, _) = listener.accept().await.expect("the node dials");
         let mut said = vec![0; 5];
         stream.read_exact(&mut said).await.expect("the client sends first");
         assert_eq!(said[..2], [22, 3], "{url}: a handshake of TLS");
         let length = usize::from(u16::from_be_bytes([said[3], said[4]]));
         let mut hello = vec![0; length];
         stream.read_exact(&mut hello).await.expect("all of it");
-        stream.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n").await.expect("it reads");
+        stream
+            .write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n")
+            .await
+            .expect("the peer reads");
         let mut rest = Vec::new();
         let _ = stream.read_to_end(&mut rest).await;
         // Only a TLS alert may follow.
@@ -263,19 +268,19 @@ async fn only_public_routes_work_without_credentials() {
     let key = Key::random();
     let target = start("target", &key).await;
     target.set("secret", "s3cret").await.expect("set");
-    let (tls, before) = (connector(&TLS13), target.entry("secret").await.expect("it runs"));
+    let (tls, before) = (connector(&TLS13), target.entry("secret").await.expect("the node is running"));
     let described = routes(&target).await;
     for (method, path, body) in
         described.iter().map(|(method, path, body)| (method.as_str(), path.as_str(), *body))
     {
-        let mut stream = connect(&tls, target.local_addr()).await.expect("it speaks TLS");
+        let mut stream = connect(&tls, target.local_addr()).await.expect("the TLS handshake succeeds");
         let length = body.len();
         let request = format!(
             "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\n\
              content-length: {length}\r\n\r\n{body}"
         );
-        stream.write_all(request.as_bytes()).await.expect("it reads");
-        let answer = head(&mut stream).await.expect("an answer");
+        stream.write_all(request.as_bytes()).await.expect("the peer reads");
+        let answer = head(&mut stream).await.expect("a response");
         // The dashboard's files are public, but the data is not.
         let is_open = method == "GET" && ["/", "/index.html", "/api/v1/openapi.json"].contains(&path);
         let is_refused =
@@ -286,7 +291,7 @@ async fn only_public_routes_work_without_credentials() {
         let answer = ask(&target, method, path, &elsewhere, body).await;
         check_problem(&answer, 403, "no-key", "--key-file");
     }
-    assert_eq!(target.entry("secret").await.expect("it runs"), before);
+    assert_eq!(target.entry("secret").await.expect("the node is running"), before);
     for headers in [[("host", "10.0.0.1:7700")], [("host", "127.0.0.1")]] {
         assert_eq!(ask(&target, "GET", "/healthz", &headers, "").await.status, 200);
     }
@@ -312,12 +317,12 @@ async fn client_sends_no_data_to_server_without_the_key() {
     let set = async |client: Client| {
         client.send::<serde_json::Value>(hyper::Method::PUT, "keys/password", Some(&body)).await
     };
-    set(client(&target.url(), &key)).await.expect("it has the key");
+    set(client(&target.url(), &key)).await.expect("the client has the key");
     assert_eq!(target.get("password").await, Ok(Some("s3cret".into())));
 
     let refused = set(client(&target.url(), &Key::random())).await;
     assert!(matches!(refused, Err(ClientError::Untrusted { .. })), "{refused:?}");
-    let plain = node("plain").start().await.expect("it starts");
+    let plain = node("plain").start().await.expect("the node starts");
     let refused = set(client(&plain.url(), &key)).await.expect_err("it has no key").to_string();
     assert!(refused.contains("does not speak TLS") && refused.contains("--insecure"), "{refused}");
     assert_eq!(plain.get("password").await, Ok(None));

@@ -127,8 +127,8 @@ async fn revoked_or_expired_token_closes_its_connections() {
     let nodes = cluster(2, |builder| builder.keys(key.clone())).await;
     let revoked = token(&key, Role::Read);
     let client = Client::new(&nodes[0].url()).expect("a URL").with_token(&revoked).expect("a token");
-    let mut watch = client.watch("", None).await.expect("it may read");
-    let mut socket = observe(&nodes[0], &revoked).await.expect("it may read");
+    let mut watch = client.watch("", None).await.expect("the token allows reads");
+    let mut socket = observe(&nodes[0], &revoked).await.expect("the token allows reads");
     let admin = token(&key, Role::Admin);
     let body = format!(r#"{{"token": "{revoked}"}}"#);
     let answer = ask_with(&nodes[1], &admin, "POST", "/api/v1/revocations", &body).await;
@@ -146,7 +146,7 @@ async fn revoked_or_expired_token_closes_its_connections() {
     check_problem(&ask_with(&nodes[0], &admin, "DELETE", &path, "").await, 403, "own-key", "the nodes' own");
 
     let short = Keys::from(key).token(CLUSTER, Role::Read, Duration::from_secs(2));
-    let mut socket = observe(&nodes[0], &short).await.expect("it may read");
+    let mut socket = observe(&nodes[0], &short).await.expect("the token allows reads");
     let ended = timeout(ENDS_WITHIN, async { while let Some(Ok(_)) = socket.0.next().await {} });
     ended.await.expect("the socket closes when the token expires");
 }
@@ -158,7 +158,7 @@ async fn login_code_is_exchanged_once_for_a_token() {
     let client = Client::new(&node.url()).expect("a URL").with_keys(&key.clone().into(), CLUSTER);
     let body = CodeBody { role: Role::Write, ttl_ms: None };
     let made: CodeView =
-        client.send(hyper::Method::POST, "codes", Some(&body)).await.expect("it has the key");
+        client.send(hyper::Method::POST, "codes", Some(&body)).await.expect("the client has the key");
     let code = made.code.expect("the cluster has a key");
     let answer = ask_with(&node, &code, "GET", "/api/v1/status", "").await;
     check_problem(&answer, 401, "no-token", "rumormill token");

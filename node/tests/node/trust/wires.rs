@@ -162,7 +162,7 @@ async fn pass(
     let (mut from_dialler, mut to_dialler) = tokio::io::split(here);
     let (mut from_node, mut to_node) = tokio::io::split(there);
     let number = {
-        let mut captured = captured.lock().expect("nobody panics with it");
+        let mut captured = captured.lock().expect("the lock is not poisoned");
         captured.push(Vec::new());
         captured.len() - 1
     };
@@ -173,7 +173,7 @@ async fn pass(
             if read == 0 {
                 return to_node.shutdown().await;
             }
-            captured.lock().expect("nobody panics with it")[number].extend(&bytes[..read]);
+            captured.lock().expect("the lock is not poisoned")[number].extend(&bytes[..read]);
             to_node.write_all(&bytes[..read]).await?;
         }
     };
