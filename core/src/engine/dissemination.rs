@@ -284,7 +284,7 @@ impl<S: State> Engine<S> {
             self.offer(Some(from));
         }
         // Who has just started was sent no rumors.
-        if self.tells_ranges() && self.repairs.is_up_to_date() {
+        if self.tells_ranges() && self.is_up_to_date() {
             self.broadcast.recent.expect_rumor(writes[0], now);
         }
     }
@@ -314,7 +314,7 @@ impl<S: State> Engine<S> {
         };
         match differs_from {
             // Few writes are named at a time, so to get them twice costs less than to wait for an answer that may be lost.
-            Some(peer) if self.tells_ranges() && self.repairs.is_up_to_date() => {
+            Some(peer) if self.tells_ranges() && self.is_up_to_date() => {
                 self.outbox(&peer).digest.get_or_insert(Mode::Push);
             }
             Some(peer) => self.outbox(&peer).ask(PendingSummary { store: true, cause: Cause::Missed }),

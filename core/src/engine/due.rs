@@ -31,6 +31,8 @@ pub enum Due {
     Absent,
     /// A round.
     Round,
+    /// A timeout of the first sync.
+    Sync,
 }
 
 /// How often the same thing may be due in a row. A guess: a million values that end at one moment end in 4,000 steps.
@@ -86,6 +88,7 @@ impl<S: State> Engine<S> {
                     (self.membership.metadata.deadline(), Due::Service),
                     (self.membership.look_at(), Due::Absent),
                     (Some(self.next_round), Due::Round),
+                    (self.first_sync.deadline(), Due::Sync),
                 ];
                 all.into_iter().min_by_key(earliest)
             }

@@ -17,7 +17,7 @@ use crate::sync::lists::{self, List, RECORDS_MAX};
 use crate::sync::{PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::wire::{
-    Cause, CloseCode, Compare, Extensions, Frame, MemberUpdate, Message, MessageKind, Refusal,
+    Cause, CloseCode, Compare, Extensions, Frame, MemberUpdate, Message, MessageKind, Refusal, SyncFlag,
 };
 use alloc::vec::Vec;
 
@@ -54,7 +54,13 @@ impl<S: State> Engine<S> {
         }
         let before = self.outputs.len();
         self.broadcast.on_tree(extensions.tree_s, now);
-        let news = self.on_message(from, frame.message, extensions.until.as_ref(), now)?;
+        if kind.has_sync_flag()
+            && !self.first_sync.is_finished()
+            && let Some(peer) = self.sync_peer(from, extensions.sync)
+        {
+            self.first_sync.on_contact(peer, now);
+        }
+        let news = self.on_message(from, frame.message, &extensions, now)?;
         if self.config.tracing {
             // Reported before what it led to: causes come first in a trace.
             let event = Event::Received { from: from.clone(), number, kind, bytes: bytes as u32, news };
@@ -68,9 +74,10 @@ impl<S: State> Engine<S> {
         &mut self,
         from: &NodeId,
         message: MessageOf<S>,
-        until: Option<&NodeId>,
+        extensions: &Extensions,
         now: Instant,
     ) -> Result<bool, Refusal> {
+        let (until, flag) = (extensions.until.as_ref(), extensions.sync);
         match message {
             // What has a time to live says how much is left of it, and nobody knows how long this has waited.
             Message::Rumor { .. } | Message::Delta { .. } if now < self.waking_until => {
@@ -79,7 +86,7 @@ impl<S: State> Engine<S> {
             Message::Summary { store, members, mode } => {
                 let ours = self.state.version().hash;
                 if store == Some(ours) && !self.links.is_guest(from) {
-                    self.on_in_sync(from);
+                    self.on_in_sync(from, flag);
                     self.on_taken(from, now);
                 }
                 match store {
@@ -98,12 +105,12 @@ impl<S: State> Engine<S> {
             Message::InSync if self.links.is_guest(from) => {}
             Message::InSync => {
                 self.repairs.on_nothing(from);
-                self.on_in_sync(from);
+                self.on_in_sync(from, flag);
             }
             Message::Deferred => self.repairs.on_nothing(from),
-            Message::Digest { digest, mode } => self.on_digest(from, digest, mode, now),
+            Message::Digest { digest, mode } => self.on_digest(from, flag, digest, mode, now),
             Message::Delta { delta, digest } => {
-                return self.on_delta(from, delta, digest.map(|Record(digest)| digest), now);
+                return self.on_delta(from, delta, digest.map(|Record(digest)| digest), extensions, now);
             }
             Message::Rumor { delta } => {
                 let merged = self.merge(delta, from, now)?;
@@ -175,14 +182,9 @@ impl<S: State> Engine<S> {
     }
 
     /// A peer's state is the same.
-    fn on_in_sync(&mut self, from: &NodeId) {
+    fn on_in_sync(&mut self, from: &NodeId, flag: SyncFlag) {
         self.state.on_compared(None);
-        self.repairs.has_caught_up |= self.keeps_up(from);
-    }
-
-    /// Does the peer fetch what it lacks? One that leaves does not, so its state says nothing of the cluster's.
-    fn keeps_up(&self, peer: &NodeId) -> bool {
-        !matches!(self.membership.list().status(peer), Some(Status::Leaving | Status::Left))
+        self.on_matched(from, flag);
     }
 
     /// A peer's state has another hash.
@@ -208,7 +210,7 @@ impl<S: State> Engine<S> {
         self.membership.list().status(peer) == Some(Status::Leaving) || self.repairs.may_begin(peer, now)
     }
 
-    fn on_digest(&mut self, from: &NodeId, theirs: S::Digest, mode: Mode, now: Instant) {
+    fn on_digest(&mut self, from: &NodeId, flag: SyncFlag, theirs: S::Digest, mode: Mode, now: Instant) {
         if !self.links.is_guest(from) {
             self.state.on_compared(Some(&theirs));
         }
@@ -225,6 +227,7 @@ impl<S: State> Engine<S> {
         }
         let push = mode.pushes() && newer;
         if !older {
+            self.on_matched(from, flag);
             self.repairs.on_nothing(from);
         }
         // Who leaves needs nothing more, and who was told already what this node has is about to answer that.
@@ -247,11 +250,13 @@ impl<S: State> Engine<S> {
         from: &NodeId,
         delta: Option<S::Delta>,
         theirs: Option<S::Digest>,
+        extensions: &Extensions,
         now: Instant,
     ) -> Result<bool, Refusal> {
         let is_page = delta.is_some();
         let is_outdated = delta.as_ref().is_some_and(|delta| self.state.is_outdated(delta));
-        let merged = delta.map_or(Ok(Merged::default()), |delta| self.merge(delta, from, now))?;
+        let merged =
+            delta.map_or(Ok(Merged::default()), |delta| self.merge_batch(delta, from, extensions, now))?;
         self.on_repaired(&merged.repaired, from, now);
         // If every page asked for the next, two questions under way would stay two, and each round would add one.
         let asks_more = merged.more.is_some() && !is_outdated;
@@ -261,21 +266,45 @@ impl<S: State> Engine<S> {
             self.repairs.put_off(from, None);
         } else {
             self.repairs.on_page(from, merged.more, now);
-            if is_page && !self.links.is_guest(from) {
-                self.repairs.on_covered(from, self.keeps_up(from), !asks_more);
-            }
         }
         let is_new = merged.news.is_some() || !merged.repaired.is_empty();
         self.on_news(merged.news, None, Some(from), now);
         self.tell_changes(merged.changes, Some(from));
         match theirs {
-            Some(theirs) => {
-                self.on_digest(from, theirs, if pulls { Mode::PushPull } else { Mode::Push }, now)
-            }
+            Some(theirs) => self.on_digest(
+                from,
+                extensions.sync,
+                theirs,
+                if pulls { Mode::PushPull } else { Mode::Push },
+                now,
+            ),
             None if asks_more => self.outbox(from).digest = Some(Mode::Push),
             None => {}
         }
         Ok(is_new)
+    }
+
+    /// Merges a repair batch, and reports it to the first sync while that is unfinished.
+    fn merge_batch(
+        &mut self,
+        delta: S::Delta,
+        from: &NodeId,
+        extensions: &Extensions,
+        now: Instant,
+    ) -> Result<Merged<S::Delta>, Refusal> {
+        let Some(peer) = self.sync_peer(from, extensions.sync).filter(|_| !self.first_sync.is_finished())
+        else {
+            return self.merge(delta, from, now);
+        };
+        let adopt = self.first_sync.adopts(peer).then_some(&extensions.deficit[..]);
+        let (merged, batch) = self.state.merge_batch(delta, adopt, now).map_err(refuse)?;
+        self.first_sync.on_batch(peer, (batch, merged.more), self.state.version().writes, now);
+        if adopt.is_some() && !batch.is_first && merged.more.is_none() {
+            // The pass began with another peer, so this one has not supplied the earlier keys.
+            self.repairs.put_off(from, None);
+        }
+        self.report_clock_skew(&merged, from);
+        Ok(merged)
     }
 
     /// Merges a delta, and tells of stamps in it that nobody should believe.
@@ -286,10 +315,14 @@ impl<S: State> Engine<S> {
         };
         let only = self.links.is_guest(from).then(writer);
         let merged = self.state.merge(delta, only.as_ref(), now).map_err(refuse)?;
+        self.report_clock_skew(&merged, from);
+        Ok(merged)
+    }
+
+    fn report_clock_skew(&mut self, merged: &Merged<S::Delta>, from: &NodeId) {
         if merged.ahead > 0 {
             self.tell(Event::ClockAhead { from: from.clone(), writes: merged.ahead });
         }
-        Ok(merged)
     }
 
     fn on_members(

@@ -10,7 +10,7 @@ use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::transport::links::{Stage, Target};
-use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal};
+use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal, SyncFlag};
 
 /// Of how many members a newcomer is told for whom there is no room. A guess:
 /// enough to go on with, and a few kilobytes.
@@ -32,7 +32,10 @@ impl<S: State> Engine<S> {
             version: wire::VERSION + u16::from(self.config.preview),
             cluster: self.config.cluster.clone(),
             oldest: wire::VERSION_OLDEST,
-            features: wire::LEAVES_OUT | wire::RANGES | if self.is_let_in { 0 } else { wire::JOINS },
+            features: wire::LEAVES_OUT
+                | wire::RANGES
+                | self.sync_flag().to_features()
+                | if self.is_let_in { 0 } else { wire::JOINS },
             node: record.id,
             incarnation: record.incarnation,
             generation: record.generation,
@@ -96,6 +99,9 @@ impl<S: State> Engine<S> {
             self.broadcast.on_old_peer(self.now);
         }
         self.on_spoken(id, &peer, self.now);
+        if let Some(peer) = self.sync_peer(&peer, SyncFlag::from_features(features)) {
+            self.first_sync.on_contact(peer, self.now);
+        }
         self.tell(Event::LinkUp { peer: peer.clone(), dialed });
         self.broadcast.plumtree.on_reached(&own.id, self.membership.list(), &peer);
 

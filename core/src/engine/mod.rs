@@ -32,13 +32,14 @@ mod services;
 mod stats;
 
 pub use crate::membership::detector::Suspicion;
+pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
 pub use departure::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
 pub use due::{Due, Watchdog};
 pub use introspection::{Backlog, PendingProbe};
 pub use links::PASSING_LINKS;
 pub use members::ForgetError;
 pub use notice::Notice;
-pub use readiness::{ALONE_MIN, Readiness};
+pub use readiness::Readiness;
 pub use stats::{Stats, Tally};
 
 use crate::broadcast::Broadcast;
@@ -49,7 +50,7 @@ use crate::membership::{Member, MemberMap, Members, Membership, Status};
 use crate::ordered::{Map, Set};
 use crate::rng::Rng;
 use crate::state::{Change, Merged, State};
-use crate::sync::{Pending, Repairs};
+use crate::sync::{FirstSync, Pending, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::{Links, Target};
 use crate::transport::seeds::Seeds;
@@ -190,6 +191,7 @@ pub struct Engine<S: State> {
     links: Links,
     pending: Pending<S>,
     repairs: Repairs,
+    first_sync: FirstSync,
     broadcast: Broadcast<S>,
     seeds: Seeds,
     /// The member held to be down that this round tries.
@@ -258,6 +260,7 @@ impl<S: State> Engine<S> {
             links: Links::default(),
             pending: Pending::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
+            first_sync: FirstSync::new(now),
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
             lost_tried: None,
@@ -324,6 +327,7 @@ impl<S: State> Engine<S> {
             Input::Sent { link } => self.on_sent(link),
             Input::Timeout => self.on_timeout(now),
         }
+        self.update_sync();
     }
 
     /// What the driver must do next, oldest first; nothing more for now, if none.
@@ -376,7 +380,9 @@ impl<S: State> Engine<S> {
         write: impl FnOnce(&mut S) -> Result<(T, Merged<S::Delta>), E>,
     ) -> Result<T, E> {
         self.tick(now);
+        let writes = self.state.version().writes;
         let (result, merged) = write(&mut self.state)?;
+        self.first_sync.own_writes += self.state.version().writes.saturating_sub(writes);
         if self.state.may_tell() {
             self.on_news(merged.news, None, None, now);
         } else if merged.news.is_some() {

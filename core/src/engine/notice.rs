@@ -5,6 +5,7 @@
 
 use super::Engine;
 use crate::state::State;
+use crate::sync::first_sync::SyncState;
 
 /// Capacity of the notice queue. Drivers written for 0.1 never read the queue, so it must be bounded.
 const NOTICES_MAX: usize = 64;
@@ -12,7 +13,10 @@ const NOTICES_MAX: usize = 64;
 /// An event returned by [`Engine::poll_notice`]. Later versions may add variants.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Notice {}
+pub enum Notice {
+    /// The first sync has entered this state.
+    Sync(SyncState),
+}
 
 impl<S: State> Engine<S> {
     /// Returns the oldest unread notice.

@@ -2,7 +2,7 @@
 //! keep the neighbours' links open and drop idle ones. What the answers mean is
 //! not known here.
 
-use super::Engine;
+use super::{Engine, SyncState};
 use crate::config::Strategy;
 use crate::engine::event::Event;
 use crate::id::NodeId;
@@ -96,8 +96,10 @@ impl<S: State> Engine<S> {
         // A cut leaves links that look open for a while.
         linked.retain(|id| !self.membership.detector.gave_up(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);
+        // The first sync must be resumed even under a strategy without anti-entropy.
+        let store = strategy.repairs() || self.sync_status().state != SyncState::Synced;
         for id in &ids {
-            self.outbox(id).ask(PendingSummary { store: strategy.repairs(), cause: Cause::Round });
+            self.outbox(id).ask(PendingSummary { store, cause: Cause::Round });
         }
         ids
     }

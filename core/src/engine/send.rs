@@ -39,7 +39,8 @@ impl<S: State> Engine<S> {
     /// Sends what is owed: first to those who have waited for a token, then to
     /// those to whom something is new.
     pub(super) fn flush(&mut self, now: Instant) {
-        for id in self.repairs.take_put_off(self.state.version().hash, now) {
+        let same = self.has_caught_up().then(|| self.state.version().hash);
+        for id in self.repairs.take_put_off(same, now) {
             if self.links.preferred(&id).is_some() && !self.is_congested() {
                 self.outbox(&id).ask(PendingSummary { store: true, cause: Cause::Missed });
             }
@@ -204,7 +205,14 @@ impl<S: State> Engine<S> {
 
     pub(super) fn send_message(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>) {
         let Outgoing { message, cause, writes, until } = next;
-        let extensions = Extensions { until, tree_s: self.broadcast.tree_s(self.now) };
+        let mut extensions =
+            Extensions { until, tree_s: self.broadcast.tree_s(self.now), ..Extensions::default() };
+        if message.kind().has_sync_flag() {
+            extensions.sync = self.sync_flag();
+        }
+        if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
+            extensions.deficit = self.state.deficit();
+        }
         let Some(codec) = self.links.get(link).map(|link| link.codec) else { return };
         let kind = message.kind();
         self.last_number += 1;

@@ -106,6 +106,16 @@ impl<D> Default for Merged<D> {
     }
 }
 
+/// The role of a merged delta in the first sync. See [`State::merge_batch`].
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Batch {
+    /// The delta begins a pass over the whole state.
+    pub is_first: bool,
+    /// The delta supplied data that the target requires.
+    pub is_progress: bool,
+}
+
 /// A delta that breaks the rules of its type (a number that no writer has, a
 /// key or value over the limit). The state is as it was.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -164,6 +174,34 @@ pub trait State: Sized {
         only: Option<&Writer>,
         now: Instant,
     ) -> Result<Merged<Self::Delta>, InvalidDelta>;
+
+    /// Merges a repair delta during the node's first sync.
+    ///
+    /// If `adopt` is set and the delta is the first of several batches, the state records what the sender has as
+    /// a target, together with the sender's own [deficit](Self::deficit), which `adopt` contains. The default
+    /// suits a state that always fits in one delta.
+    fn merge_batch(
+        &mut self,
+        delta: Self::Delta,
+        adopt: Option<&[u8]>,
+        now: Instant,
+    ) -> Result<(Merged<Self::Delta>, Batch), InvalidDelta> {
+        let _ = adopt;
+        Ok((self.merge(delta, None, now)?, Batch { is_first: true, is_progress: false }))
+    }
+
+    /// Returns `true` if the state has not reached a target that [`merge_batch`](Self::merge_batch) recorded.
+    fn has_deficit(&self) -> bool {
+        false
+    }
+
+    /// Encodes the unreached targets for a peer. The result is empty if there are none.
+    fn deficit(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    /// Discards the unreached targets.
+    fn clear_deficit(&mut self) {}
 
     /// Does this delta answer a digest that a later one has replaced? Then the repair goes on with the answer to that one.
     fn is_outdated(&self, delta: &Self::Delta) -> bool {

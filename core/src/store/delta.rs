@@ -123,7 +123,7 @@ pub(super) enum PageWrite {
 }
 
 /// Lists as they come: bounded by all that is in them.
-mod read {
+pub(super) mod read {
     use super::{
         ENTRIES_MAX, PageWrite, Place, Rumor, Runs, Seen, TOLD_MAX, Vec, WRITERS_MAX, Writer, record,
     };
@@ -133,7 +133,7 @@ mod read {
         record::list::deserialize_upto(d, TOLD_MAX, |rumor: &Rumor| rumor.dots().count())
     }
 
-    pub(super) fn seen<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<(Writer, Seen)>, D::Error> {
+    pub(in crate::store) fn seen<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<(Writer, Seen)>, D::Error> {
         record::upto(d, WRITERS_MAX, |(_, seen): &(Writer, Seen)| seen.parts())
     }
 

@@ -32,6 +32,7 @@ mod delta;
 mod rumors;
 mod question;
 mod repair;
+mod deficit;
 mod edit;
 mod counter;
 mod ending;
@@ -58,12 +59,13 @@ use crate::base::shared::Shared;
 use crate::hash::{StateHash, chain, part};
 use crate::id::{Generation, NodeId, Writer};
 use crate::state::hlc::Hlc;
-use crate::state::{self, Change, Comparison, DecodeError, InvalidDelta, Part, State, Version};
+use crate::state::{self, Batch, Change, Comparison, DecodeError, InvalidDelta, Part, State, Version};
 use crate::time::{Duration, Instant};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use context::Context;
+use deficit::Deficit;
 use doubt::Doubt;
 use question::Questions;
 use repair::Repair;
@@ -114,6 +116,7 @@ pub struct Store {
     rumors: Rumors,
     questions: Questions,
     repair: Repair,
+    deficit: Deficit,
     unsaved: Unsaved,
     doubt: Doubt,
 }
@@ -172,6 +175,7 @@ impl Store {
             rumors: Rumors::default(),
             questions: Questions::default(),
             repair: Repair::default(),
+            deficit: Deficit::default(),
             unsaved: Unsaved::default(),
             doubt,
         }
@@ -351,6 +355,27 @@ impl State for Store {
 
     fn merge(&mut self, delta: Delta, only: Option<&Writer>, now: Instant) -> Result<Merged, InvalidDelta> {
         self.merge_delta(delta, only, now)
+    }
+
+    fn merge_batch(
+        &mut self,
+        delta: Delta,
+        adopt: Option<&[u8]>,
+        now: Instant,
+    ) -> Result<(Merged, Batch), InvalidDelta> {
+        self.merge_tracked(delta, adopt, now)
+    }
+
+    fn has_deficit(&self) -> bool {
+        !self.deficit.is_empty()
+    }
+
+    fn deficit(&self) -> Vec<u8> {
+        self.encode_deficit()
+    }
+
+    fn clear_deficit(&mut self) {
+        self.discard_deficit();
     }
 
     fn is_outdated(&self, delta: &Delta) -> bool {

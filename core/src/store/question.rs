@@ -306,5 +306,6 @@ impl Store {
         if self.context.record(id, self.now, record) {
             self.questions.on_seen(id);
         }
+        self.shrink_deficit(id);
     }
 }

@@ -87,7 +87,8 @@ impl Store {
             doubts_ends: self.doubt.is_end_open(),
         };
         self.fill(&mut page, start, &lacking, 32 * differing.len(), now);
-        let end = page.end.clone();
+        // The first batch carries the context for all keys, which a starting node records as its target.
+        let end = page.end.clone().filter(|_| !start.is_empty());
         let context = |id| (id, self.seen_of(id).between(start, end.as_deref()), self.context.get(id).purged);
         page.context = differing.into_iter().map(context).collect();
         let told = page.entries.iter().flat_map(|(_, told)| told).map(PageWrite::dot);

@@ -155,7 +155,12 @@ impl Store {
 
     fn writer_record(&self, id: u32) -> Saved {
         let known = self.context.get(id);
-        saved(WRITER, &id.to_be_bytes(), Some(&(&known.writer, &*self.seen_of(id), known.purged)))
+        let (key, base) = (id.to_be_bytes(), (&known.writer, &*self.seen_of(id), known.purged));
+        // An unreached target follows as trailing bytes, which versions before 0.2.0 ignore.
+        match self.deficit.get(&id) {
+            Some(target) => saved(WRITER, &key, Some(&(base, target))),
+            None => saved(WRITER, &key, Some(&base)),
+        }
     }
 
     fn place_record(&self, place: &Place, entry: &[Write]) -> Saved {
@@ -178,13 +183,17 @@ impl Store {
         match kind {
             CLOCK => self.clock = read::<Hlc>(value)?,
             WRITER => {
-                let (writer, seen, purged): (Writer, Seen, u32) = read(value)?;
+                let ((writer, seen, purged), target): ((Writer, Seen, u32), _) =
+                    postcard::take_from_bytes(value).map_err(|_| DecodeError)?;
                 let id = self.context.id(&writer);
                 if key != id.to_be_bytes() {
                     return Err(DecodeError);
                 }
                 self.context.record(id, Instant::ZERO, |own| *own = seen);
                 self.context.note_purged(id, purged);
+                if !target.is_empty() {
+                    self.deficit.insert(id, read(target)?);
+                }
             }
             PLACE => {
                 let place = core::str::from_utf8(key).ok().and_then(|text| Place::parse(text).ok());

@@ -1,4 +1,4 @@
-//! The repair of this node's state: what it lacks comes from one peer at a time, since two would bring the same.
+//! Schedules anti-entropy repair. One peer at a time sends batches, because two would send the same writes.
 
 use crate::hash::StateHash;
 use crate::id::NodeId;
@@ -7,81 +7,70 @@ use crate::time::{Duration, Instant};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// How long a peer that was told what this node has may take to send what it lacks. A guess: a few round trips.
+/// Time for which other peers are deferred while the first batch is awaited: a few round trips.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// How long a repair waits for its next page before others are asked. A guess:
-/// two rounds.
+/// Time for which other peers are deferred while a later batch is awaited: two rounds at the default interval.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The repair under way, if there is one, and whether any has ended.
+/// The repair in progress, and the peers that wait for their turn.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Repairs {
     under_way: Option<Repair>,
-    /// Whose state differed meanwhile, and its hash, if that is known.
+    /// Deferred peers, each with the hash of its state if that is known.
     put_off: BTreeMap<NodeId, Option<StateHash>>,
-    /// Has this node had all that some peer had, at one time? Only a peer counts that keeps up itself.
-    pub(crate) has_caught_up: bool,
-    /// Has a peer that does not keep up given a page since the first one?
-    may_have_gaps: bool,
 }
 
 #[derive(Debug, Clone)]
 struct Repair {
-    /// Who gives.
     peer: NodeId,
-    /// How far it has come, once it has given anything.
+    /// `None` until the first batch has arrived.
     progress: Option<Progress>,
-    /// When others are asked, if it gives nothing.
+    /// When another peer may take over.
     until: Instant,
 }
 
 impl Repairs {
-    /// Who gives, and how far it has come.
+    /// Returns the source and the progress of a multi-batch repair.
     pub(crate) fn progress(&self) -> Option<(&NodeId, Progress)> {
         self.under_way.as_ref().and_then(|repair| Some((&repair.peer, repair.progress?)))
     }
 
-    /// Does this node lack no more than a page, as far as it knows?
-    pub(crate) fn is_up_to_date(&self) -> bool {
-        self.has_caught_up && self.progress().is_none()
-    }
-
-    /// Is no other peer busy with repairing this node's state?
+    /// Returns `true` if no other peer is repairing this node's state.
     pub(crate) fn may_begin(&self, peer: &NodeId, now: Instant) -> bool {
         let is_other = |repair: &Repair| repair.peer != *peer && now < repair.until;
         !self.under_way.as_ref().is_some_and(is_other)
     }
 
-    /// A peer is told what this node has.
+    /// Records that this node sends its digest to the peer.
     pub(crate) fn begin(&mut self, peer: &NodeId, now: Instant) {
         if self.under_way.as_ref().is_none_or(|repair| now >= repair.until) {
             self.under_way = Some(Repair { peer: peer.clone(), progress: None, until: now + ANSWER_TIMEOUT });
         }
     }
 
-    /// Was this peer told what this node has, and has not answered yet?
+    /// Returns `true` if the peer has been sent this node's digest and has not responded yet.
     pub(crate) fn is_asked(&self, peer: &NodeId, now: Instant) -> bool {
         let is_asked =
             |repair: &Repair| repair.peer == *peer && repair.progress.is_none() && now < repair.until;
         self.under_way.as_ref().is_some_and(is_asked)
     }
 
-    /// A peer that may not repair this node's state now is asked later, if its state differs then.
+    /// Defers the comparison with a peer until the current repair has ended.
     pub(crate) fn put_off(&mut self, peer: &NodeId, hash: Option<StateHash>) {
         self.put_off.insert(peer.clone(), hash);
     }
 
-    /// Whom to ask now that no repair is under way, where this is the hash of this node's state.
-    pub(crate) fn take_put_off(&mut self, ours: StateHash, now: Instant) -> Vec<NodeId> {
+    /// Returns the deferred peers if no repair is in progress. Peers whose hash equals `skip` are left out.
+    pub(crate) fn take_put_off(&mut self, skip: Option<StateHash>, now: Instant) -> Vec<NodeId> {
         if self.put_off.is_empty() || self.under_way.as_ref().is_some_and(|repair| now < repair.until) {
             return Vec::new();
         }
         let put_off = core::mem::take(&mut self.put_off).into_iter();
-        put_off.filter(|(_, hash)| !self.has_caught_up || *hash != Some(ours)).map(|(peer, _)| peer).collect()
+        put_off.filter(|(_, hash)| skip.is_none() || *hash != skip).map(|(peer, _)| peer).collect()
     }
 
-    /// A page came from a peer, and how much is to come after it; none if that was all.
+    /// Records a batch from a peer. `more` is `None` for the last one.
     pub(crate) fn on_page(&mut self, peer: &NodeId, more: Option<Progress>, now: Instant) {
         match more {
             Some(_) => {
@@ -92,28 +81,17 @@ impl Repairs {
         }
     }
 
-    /// A member has given all that it has of some keys; the last page ends the pass over all of them.
-    pub(crate) fn on_covered(&mut self, peer: &NodeId, keeps_up: bool, is_last: bool) {
-        self.may_have_gaps |= !keeps_up;
-        if is_last {
-            self.has_caught_up |= !core::mem::take(&mut self.may_have_gaps);
-            if keeps_up && !self.has_caught_up {
-                self.put_off(peer, None);
-            }
-        }
-    }
-
-    /// A peer that was told what this node has gives nothing.
+    /// Records that the peer responded to this node's digest without a batch.
     pub(crate) fn on_nothing(&mut self, peer: &NodeId) {
         self.under_way.take_if(|repair| repair.peer == *peer && repair.progress.is_none());
     }
 
-    /// The peer gives nothing any more.
+    /// Ends the repair if this peer is its source.
     pub(crate) fn on_peer_lost(&mut self, peer: &NodeId) {
         self.under_way.take_if(|repair| repair.peer == *peer);
     }
 
-    /// A page that does not come is no reason to wait: any peer can go on.
+    /// Ends a repair that has timed out. The store keeps its cursor, so any peer can continue it.
     pub(crate) fn on_round(&mut self, now: Instant) {
         self.under_way.take_if(|repair| now >= repair.until);
     }
@@ -124,28 +102,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_peer_repairs_at_a_time_until_it_is_silent() {
+    fn one_peer_repairs_at_a_time_until_it_times_out() {
         let (a, b) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));
         let at = |s| Instant::ZERO + Duration::from_secs(s);
         let mut repairs = Repairs::default();
         repairs.on_page(&a, Some(Progress { here: 1, there: 2 }), at(0));
         assert_eq!((repairs.may_begin(&a, at(1)), repairs.may_begin(&b, at(1))), (true, false));
-        assert!(repairs.may_begin(&b, at(2)), "a page that does not come is no reason to wait");
+        assert!(repairs.may_begin(&b, at(2)), "another peer may take over after the timeout");
         repairs.on_page(&b, None, at(2));
-        assert!(repairs.progress().is_some(), "the last page of another one ends nothing");
+        assert!(repairs.progress().is_some(), "the last batch of another peer does not end the repair");
         repairs.on_page(&a, None, at(2));
         assert!(repairs.progress().is_none());
-    }
-
-    #[test]
-    fn a_pass_that_began_with_a_leaving_peer_is_made_again() {
-        let (leaves, stays) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));
-        let mut repairs = Repairs::default();
-        repairs.on_covered(&leaves, false, false);
-        repairs.on_covered(&stays, true, true);
-        assert!(!repairs.has_caught_up);
-        assert_eq!(repairs.take_put_off(StateHash(0), Instant::ZERO), core::slice::from_ref(&stays));
-        repairs.on_covered(&stays, true, true);
-        assert!(repairs.has_caught_up);
     }
 }

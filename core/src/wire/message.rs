@@ -81,6 +81,39 @@ pub(crate) struct Extensions {
     /// For so many seconds at least nodes have to tell each other along the tree, because some know nothing else.
     #[serde(default)]
     pub(crate) tree_s: u8,
+    /// The sender's sync state. Set on `Summary`, `InSync`, `Digest` and `Delta`.
+    #[serde(default)]
+    pub(crate) sync: SyncFlag,
+    /// The sender's deficit, as its state encodes it. Set on `Delta`.
+    #[serde(default)]
+    pub(crate) deficit: Vec<u8>,
+}
+
+/// The sender's progress in its first sync. Versions before 0.2.0 send none, and count as synced.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct SyncFlag(u8);
+
+impl SyncFlag {
+    /// The first sync is complete.
+    pub(crate) const SYNCED: Self = Self(0);
+    /// The first sync is not complete, but no data is known to be missing.
+    pub(crate) const STARTING: Self = Self(1);
+    /// A synced node exists, and the sender has not compared with one yet.
+    pub(crate) const WAITING: Self = Self(2);
+    /// The sender has a deficit.
+    pub(crate) const PARTIAL: Self = Self(3);
+
+    /// Position of the flag in the features of a [`Hello`], where it takes bits 3 and 4.
+    const SHIFT: u32 = 3;
+
+    pub(crate) fn from_features(features: u64) -> Self {
+        Self((features >> Self::SHIFT) as u8 & 0b11)
+    }
+
+    pub(crate) fn to_features(self) -> u64 {
+        u64::from(self.0) << Self::SHIFT
+    }
 }
 
 /// What nodes say to each other. `D` is the state's digest, `X` its delta.
@@ -316,6 +349,11 @@ impl MessageKind {
             Self::Graft => "graft",
             Self::Prune => "prune",
         }
+    }
+
+    /// Returns `true` for the anti-entropy messages, which carry the sender's [`SyncFlag`].
+    pub(crate) fn has_sync_flag(self) -> bool {
+        matches!(self, Self::Summary | Self::InSync | Self::Digest | Self::Delta)
     }
 
     /// Can it carry state from one node to another?

@@ -10,8 +10,8 @@ mod message;
 pub use close::{CloseCode, Refusal};
 pub use codec::{Codec, FRAME_BYTES_MAX, decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use codec::{decode_with, encode_with, preview, preview_unknown};
-pub(crate) use message::Extensions;
 pub use message::{
     Cause, Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, MessageKind, RANGES, Report,
     VERSION, VERSION_OLDEST, update_bytes_max,
 };
+pub(crate) use message::{Extensions, SyncFlag};

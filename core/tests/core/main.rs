@@ -4,6 +4,7 @@ mod copies;
 mod deaths;
 mod departure;
 mod engines;
+mod first_sync;
 mod guests;
 mod mad;
 mod membership;

@@ -1,0 +1,102 @@
+//! The deficit: writes that this store knows to exist but has not received.
+//!
+//! The first batch of a repair carries the source's whole causal context. During its first sync a node records
+//! that context as its target. The target is fixed, so later writes do not extend it, and it is stated in dots,
+//! so any peer can supply the missing writes. A writer is removed from the deficit as soon as the store's own
+//! context covers the target for every key.
+//!
+//! For example, the source has seen writes 1 to 300 of writer `a`, and the first batch ends at key `k040`. The
+//! store has then seen `a:1..300` for the keys before `k040` and nothing for the rest, so `a` stays in the
+//! deficit until the remaining batches arrive.
+
+use super::context::{SEEN_MAX, Seen, WRITERS_MAX};
+use super::delta::{Delta, read};
+use super::{Merged, Store};
+use crate::base::record;
+use crate::id::Writer;
+use crate::ordered::Map;
+use crate::state::{Batch, InvalidDelta};
+use crate::time::Instant;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+
+/// The target of each writer that the store has not caught up with, by writer number.
+pub(super) type Deficit = Map<u32, Seen>;
+
+/// A deficit as one node sends it to another.
+#[derive(Serialize, Deserialize)]
+struct Encoded(#[serde(deserialize_with = "read::seen")] Vec<(Writer, Seen)>);
+
+impl Store {
+    /// Implements [`State::merge_batch`](crate::State::merge_batch).
+    pub(super) fn merge_tracked(
+        &mut self,
+        delta: Delta,
+        adopt: Option<&[u8]>,
+        now: Instant,
+    ) -> Result<(Merged, Batch), InvalidDelta> {
+        let page = delta.page.as_ref().filter(|page| page.asker == *self.writer());
+        let Some((page, asked)) = page.and_then(|page| Some((page, self.questions.find(page.number)?)))
+        else {
+            return Ok((self.merge_delta(delta, None, now)?, Batch::default()));
+        };
+        let (start, mut target) = (asked.start(), Vec::new());
+        if let Some(inherited) = adopt.filter(|_| start.is_empty()) {
+            Encoded(target) = record::decode(inherited).map_err(|_| InvalidDelta("malformed sync target"))?;
+            for (id, seen, _) in &page.context {
+                target.extend(delta.writers.get(*id as usize).map(|writer| (writer.clone(), seen.clone())));
+            }
+        }
+        let missing = self.missing_at(start);
+        let merged = self.merge_delta(delta, None, now)?;
+        let is_progress =
+            self.missing_at(start) < missing || (!target.is_empty() && !merged.repaired.is_empty());
+        self.extend_deficit(&target)?;
+        Ok((merged, Batch { is_first: start.is_empty(), is_progress }))
+    }
+
+    /// Returns the number of target dots that the store has not seen for the key range that contains `place`.
+    fn missing_at(&self, place: &str) -> u64 {
+        let missing = |(id, target): (&u32, &Seen)| target.at(place).without(self.seen_of(*id).at(place));
+        self.deficit.iter().map(|entry| missing(entry).count()).sum()
+    }
+
+    fn extend_deficit(&mut self, target: &[(Writer, Seen)]) -> Result<(), InvalidDelta> {
+        let mut runs = 0;
+        for (writer, seen) in target {
+            let id = self.context.id(writer);
+            let wanted = self.deficit.or_insert_with(id, Seen::default);
+            // The same bounds as for the context of a batch: they limit the work, and keep the result decodable.
+            runs += wanted.len_with(seen) + self.context.get(id).seen.len_with(seen);
+            let fits = runs <= 2 * SEEN_MAX && wanted.parts() + seen.parts() <= WRITERS_MAX;
+            if fits {
+                wanted.join(seen, "", None);
+            }
+            self.unsaved.note_writer(id);
+            self.shrink_deficit(id);
+            if !fits {
+                return Err(InvalidDelta("oversized sync target"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes a writer from the deficit if the store has seen its whole target.
+    pub(super) fn shrink_deficit(&mut self, id: u32) {
+        if self.deficit.get(&id).is_some_and(|target| target.without(&self.seen_of(id), "").is_empty()) {
+            self.deficit.remove(&id);
+        }
+    }
+
+    pub(super) fn encode_deficit(&self) -> Vec<u8> {
+        let named =
+            self.deficit.iter().map(|(id, target)| (self.context.writer(*id).clone(), target.clone()));
+        record::encode(&Encoded(named.collect()))
+    }
+
+    pub(super) fn discard_deficit(&mut self) {
+        for (id, _) in core::mem::take(&mut self.deficit) {
+            self.unsaved.note_writer(id);
+        }
+    }
+}

@@ -1,0 +1,395 @@
+//! The first sync: decides whether a node that has just started has a complete store.
+//!
+//! A node is synced when all of the following hold:
+//!
+//! 1. It has compared its store with a peer that is not leaving, or no such peer exists.
+//! 2. If it has heard from a synced peer, it has compared with a synced peer. Two nodes that have both just
+//!    started therefore cannot confirm each other while a node with data is slow to respond.
+//! 3. Its store has no deficit. The first batch from each source sets a target: the source's causal context,
+//!    plus the source's own deficit. Matching a partial peer therefore never satisfies the target.
+//!
+//! A node that finds no peer becomes synced after a short wait, because it may be the first of its cluster.
+//! That result is provisional, and so is a sync that leaves the store empty: if a multi-batch transfer starts
+//! later, the node returns to syncing. Readiness is never withdrawn.
+
+use crate::id::NodeId;
+use crate::state::{Batch, Progress};
+use crate::time::{Duration, Instant};
+use crate::wire::SyncFlag;
+use alloc::vec::Vec;
+use core::fmt;
+use serde::{Deserialize, Serialize};
+
+/// Minimum time for which a starting node waits for a peer with data. A restarted node may have no join
+/// address; its former peers dial it four times a second.
+pub const ALONE_MIN: Duration = Duration::from_millis(1_500);
+
+/// Maximum time for which a node with join addresses waits for its first peer. This covers five DNS lookups.
+const MEETING_MAX: Duration = Duration::from_secs(10);
+
+/// Default time without progress after which a syncing node becomes ready but incomplete.
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Maximum number of sources that may extend the target, so that a large cluster cannot prolong the sync.
+const SOURCES_MAX: usize = 8;
+
+/// Whether a node has received the data that its cluster had when the node started.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SyncState {
+    /// The node is waiting for its first peer.
+    Starting,
+    /// The node has found a peer, and is comparing or transferring data.
+    Syncing,
+    /// The node has every write that its source had when the transfer began, or it found no peer.
+    Synced,
+    /// Data is missing and no peer has supplied any within the timeout. The node keeps trying.
+    Incomplete,
+}
+
+impl SyncState {
+    /// Returns the state's lower-case name, as used in the HTTP API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Syncing => "syncing",
+            Self::Synced => "synced",
+            Self::Incomplete => "incomplete",
+        }
+    }
+}
+
+impl fmt::Display for SyncState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+/// The state and progress of a node's first sync.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SyncStatus {
+    /// The current state.
+    pub state: SyncState,
+    /// `true` once the node has been synced or incomplete. It never returns to `false`.
+    pub is_ready: bool,
+    /// The peer that sent the first batch, if any did.
+    pub source: Option<NodeId>,
+    /// The number of entries here and at the source, while a multi-batch transfer is unfinished.
+    pub progress: Option<Progress>,
+    /// When the node last applied missing data, or else when it found its first peer.
+    pub progressed_at: Option<Instant>,
+}
+
+/// The sender of an anti-entropy message. Browser clients are never sources.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Peer<'a> {
+    pub(crate) id: &'a NodeId,
+    pub(crate) flag: SyncFlag,
+    /// A leaving peer does not fetch new writes, so its store may lag behind the cluster.
+    pub(crate) is_leaving: bool,
+}
+
+/// The inputs of the decision that other parts of the engine own.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Facts {
+    pub(crate) is_joining: bool,
+    pub(crate) is_alone: bool,
+    pub(crate) has_deficit: bool,
+    /// Number of writes that the store has seen.
+    pub(crate) writes: u64,
+}
+
+/// The best kind of peer that the node has compared its store with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Compared {
+    None,
+    Leaving,
+    Staying,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct FirstSync {
+    status: SyncStatus,
+    started: Instant,
+    deadline: Option<Instant>,
+    pub(crate) timeout: Duration,
+    /// Number of local writes since the start. They are no evidence that the cluster's data has arrived.
+    pub(crate) own_writes: u64,
+    compared: Compared,
+    /// Set if a synced peer is known to exist, directly or through a peer that is waiting for one.
+    knows_synced_peer: bool,
+    has_synced_source: bool,
+    /// Set if the store had data after a comparison. Until then [`SyncState::Synced`] is provisional.
+    is_confirmed: bool,
+    sources: Vec<NodeId>,
+}
+
+impl FirstSync {
+    pub(crate) fn new(now: Instant) -> Self {
+        let status = SyncStatus {
+            state: SyncState::Starting,
+            is_ready: false,
+            source: None,
+            progress: None,
+            progressed_at: None,
+        };
+        Self {
+            status,
+            started: now,
+            deadline: Some(now + ALONE_MIN),
+            timeout: STALL_TIMEOUT,
+            own_writes: 0,
+            compared: Compared::None,
+            knows_synced_peer: false,
+            has_synced_source: false,
+            is_confirmed: false,
+            sources: Vec::new(),
+        }
+    }
+
+    pub(crate) fn status(&self) -> &SyncStatus {
+        &self.status
+    }
+
+    /// Returns the time at which the state changes if no further input arrives.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    /// Returns `true` if the node is synced and that result is not provisional.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.is_confirmed && self.status.state == SyncState::Synced
+    }
+
+    /// Returns `true` if the node has compared its store with a peer that is not leaving.
+    pub(crate) fn has_compared(&self) -> bool {
+        self.compared == Compared::Staying
+    }
+
+    fn awaits_synced_peer(&self) -> bool {
+        self.knows_synced_peer && !self.has_synced_source
+    }
+
+    /// Returns the flag that this node sends with its anti-entropy messages.
+    pub(crate) fn flag(&self, has_deficit: bool) -> SyncFlag {
+        match self.status.state {
+            SyncState::Synced if !has_deficit => SyncFlag::SYNCED,
+            _ if self.awaits_synced_peer() => SyncFlag::WAITING,
+            _ if has_deficit => SyncFlag::PARTIAL,
+            _ => SyncFlag::STARTING,
+        }
+    }
+
+    /// Records a handshake or an anti-entropy message.
+    pub(crate) fn on_contact(&mut self, peer: Peer<'_>, now: Instant) {
+        self.status.progressed_at.get_or_insert(now);
+        self.knows_synced_peer |= peer.flag == SyncFlag::SYNCED && !peer.is_leaving;
+    }
+
+    /// Records that the store, which has seen `writes` writes, contains everything that the peer has.
+    pub(crate) fn on_match(&mut self, peer: Peer<'_>, writes: u64) {
+        // Only a first batch carries the peer's deficit, so a match with a partial peer proves nothing.
+        if peer.flag != SyncFlag::PARTIAL {
+            self.on_compared(peer, writes);
+        }
+    }
+
+    fn on_compared(&mut self, peer: Peer<'_>, writes: u64) {
+        self.has_synced_source |= peer.flag == SyncFlag::SYNCED;
+        self.knows_synced_peer |= peer.flag == SyncFlag::WAITING;
+        self.compared =
+            self.compared.max(if peer.is_leaving { Compared::Leaving } else { Compared::Staying });
+        self.is_confirmed |= writes > 0;
+    }
+
+    /// Returns `true` if a first batch from this peer extends the target.
+    pub(crate) fn adopts(&self, peer: Peer<'_>) -> bool {
+        let is_first_synced = peer.flag == SyncFlag::SYNCED && !self.has_synced_source;
+        let is_new = !self.sources.contains(peer.id) && self.sources.len() < SOURCES_MAX;
+        !self.is_finished() && (is_first_synced || is_new)
+    }
+
+    /// Records a merged batch. `more` is set if the peer has further batches.
+    pub(crate) fn on_batch(
+        &mut self,
+        peer: Peer<'_>,
+        (batch, more): (Batch, Option<Progress>),
+        writes: u64,
+        now: Instant,
+    ) {
+        if batch.is_progress {
+            self.status.progressed_at = Some(now);
+            self.status.progress = more.or(self.status.progress);
+        }
+        if batch.is_first && self.adopts(peer) {
+            self.sources.push(peer.id.clone());
+            self.status.source.get_or_insert_with(|| peer.id.clone());
+            self.on_compared(peer, writes);
+        } else if batch.is_first && more.is_none() {
+            self.on_match(peer, writes);
+        }
+    }
+
+    /// Declares the store complete, although data is missing.
+    pub(crate) fn accept(&mut self) {
+        (self.compared, self.has_synced_source, self.is_confirmed) = (Compared::Staying, true, true);
+    }
+
+    /// Updates the state, and returns it if it has changed.
+    pub(crate) fn update(&mut self, facts: Facts, now: Instant) -> Option<SyncState> {
+        let (state, deadline) = self.evaluate(facts, now);
+        self.deadline = deadline;
+        self.status.is_ready |= matches!(state, SyncState::Synced | SyncState::Incomplete);
+        self.status.progress.take_if(|_| !facts.has_deficit);
+        (core::mem::replace(&mut self.status.state, state) != state).then_some(state)
+    }
+
+    /// Returns `true` if the node is ready, or would be after running for `uptime` without further input.
+    pub(crate) fn is_ready_after(&self, uptime: Duration, facts: Facts) -> bool {
+        let (state, _) = self.evaluate(facts, self.started + uptime);
+        self.status.is_ready || matches!(state, SyncState::Synced | SyncState::Incomplete)
+    }
+
+    /// Returns the state at `now`, and the time at which it expires.
+    fn evaluate(&self, facts: Facts, now: Instant) -> (SyncState, Option<Instant>) {
+        use SyncState::{Incomplete, Starting, Synced, Syncing};
+        if self.status.state == Synced && !facts.has_deficit {
+            return (Synced, None);
+        }
+        let needed = if facts.is_alone { Compared::Leaving } else { Compared::Staying };
+        let (state, until, next) = match self.status.progressed_at {
+            None => {
+                let wait = if facts.is_joining || !facts.is_alone { MEETING_MAX } else { ALONE_MIN };
+                (Starting, self.started + wait, if facts.has_deficit { Incomplete } else { Synced })
+            }
+            Some(at) if facts.has_deficit || self.awaits_synced_peer() || self.compared < needed => {
+                (Syncing, at + self.timeout, Incomplete)
+            }
+            Some(_) if self.has_synced_source && self.has_compared() && facts.writes > self.own_writes => {
+                return (Synced, None);
+            }
+            Some(_) => (Syncing, self.started + ALONE_MIN, Synced),
+        };
+        if now < until { (state, Some(until)) } else { (next, None) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const JOINED: Facts = Facts { is_joining: false, is_alone: false, has_deficit: false, writes: 5 };
+    const PARTIAL: Facts = Facts { has_deficit: true, ..JOINED };
+    const FIRST: (Batch, Option<Progress>) =
+        (Batch { is_first: true, is_progress: true }, Some(Progress { here: 1, there: 5 }));
+
+    fn after(span: Duration) -> Instant {
+        Instant::ZERO + span
+    }
+
+    fn state(sync: &mut FirstSync, facts: Facts, uptime: Duration) -> SyncState {
+        sync.update(facts, after(uptime));
+        sync.status.state
+    }
+
+    fn id() -> NodeId {
+        NodeId::new("peer").expect("a valid name")
+    }
+
+    fn peer(id: &NodeId, flag: SyncFlag) -> Peer<'_> {
+        Peer { id, flag, is_leaving: false }
+    }
+
+    /// Returns a node that has found a peer and has the same store as that peer.
+    fn matched(peer: Peer<'_>, writes: u64) -> FirstSync {
+        let mut sync = FirstSync::new(Instant::ZERO);
+        sync.on_contact(peer, Instant::ZERO);
+        sync.on_match(peer, writes);
+        sync
+    }
+
+    #[test]
+    fn node_is_ready_after_its_first_transfer_and_stays_ready() {
+        let (id, mut sync) = (id(), FirstSync::new(Instant::ZERO));
+        let source = peer(&id, SyncFlag::SYNCED);
+        sync.on_contact(source, Instant::ZERO);
+        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Syncing);
+        sync.on_batch(source, FIRST, 5, after(MEETING_MAX));
+        assert_eq!(state(&mut sync, PARTIAL, MEETING_MAX), SyncState::Syncing);
+        assert!(!sync.status.is_ready);
+        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Synced);
+        assert!(sync.status.is_ready && sync.is_finished());
+        assert!(!sync.adopts(source), "later repairs set no target");
+    }
+
+    #[test]
+    fn node_without_peers_is_ready_after_a_bounded_wait() {
+        let alone = Facts { is_alone: true, writes: 0, ..JOINED };
+        let joining = Facts { is_joining: true, ..alone };
+        let damaged = Facts { has_deficit: true, ..alone };
+        for (facts, wait, expected) in [
+            (alone, ALONE_MIN, SyncState::Synced),
+            (joining, MEETING_MAX, SyncState::Synced),
+            (JOINED, MEETING_MAX, SyncState::Synced),
+            (damaged, ALONE_MIN, SyncState::Incomplete),
+        ] {
+            let mut sync = FirstSync::new(Instant::ZERO);
+            assert_eq!(state(&mut sync, facts, Duration::ZERO), SyncState::Starting);
+            assert_eq!(sync.deadline(), Some(after(wait)));
+            assert_eq!(state(&mut sync, facts, wait), expected);
+            assert!(sync.status.is_ready);
+        }
+    }
+
+    #[test]
+    fn empty_or_starting_peer_does_not_shorten_the_initial_wait() {
+        let id = id();
+        for (flag, writes) in [(SyncFlag::SYNCED, 0), (SyncFlag::STARTING, 5)] {
+            let (mut sync, facts) = (matched(peer(&id, flag), writes), Facts { writes, ..JOINED });
+            assert_eq!(state(&mut sync, facts, Duration::ZERO), SyncState::Syncing);
+            assert_eq!(state(&mut sync, facts, ALONE_MIN), SyncState::Synced);
+        }
+    }
+
+    #[test]
+    fn match_with_a_partial_waiting_or_leaving_peer_does_not_complete_the_sync() {
+        let id = id();
+        let leaving = Peer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) };
+        for other in [peer(&id, SyncFlag::PARTIAL), peer(&id, SyncFlag::WAITING), leaving] {
+            let mut sync = matched(other, 5);
+            assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Syncing, "{other:?}");
+            assert_eq!(state(&mut sync, JOINED, STALL_TIMEOUT), SyncState::Incomplete, "{other:?}");
+            sync.on_match(peer(&id, SyncFlag::SYNCED), 5);
+            assert_eq!(state(&mut sync, JOINED, STALL_TIMEOUT), SyncState::Synced, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn leaving_source_suffices_when_no_other_member_exists() {
+        let id = id();
+        let mut sync = matched(Peer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) }, 5);
+        let alone = Facts { is_alone: true, ..JOINED };
+        assert_eq!(state(&mut sync, alone, Duration::ZERO), SyncState::Syncing, "the member list may follow");
+        assert_eq!(state(&mut sync, alone, ALONE_MIN), SyncState::Synced);
+    }
+
+    #[test]
+    fn starting_peer_is_no_substitute_for_a_slow_synced_peer() {
+        let id = id();
+        let mut sync = matched(peer(&id, SyncFlag::STARTING), 0);
+        sync.on_contact(peer(&id, SyncFlag::SYNCED), Instant::ZERO);
+        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Syncing);
+        assert_eq!(sync.flag(false), SyncFlag::WAITING);
+    }
+
+    #[test]
+    fn provisional_result_is_withdrawn_by_a_later_transfer_but_readiness_is_not() {
+        let (id, mut sync) = (id(), FirstSync::new(Instant::ZERO));
+        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Synced);
+        sync.on_batch(peer(&id, SyncFlag::SYNCED), FIRST, 5, after(STALL_TIMEOUT));
+        assert_eq!(state(&mut sync, PARTIAL, STALL_TIMEOUT), SyncState::Syncing);
+        assert!(sync.status.is_ready && !sync.is_finished());
+    }
+}

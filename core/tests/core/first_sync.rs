@@ -1,0 +1,226 @@
+//! The first sync of a node that starts without data, over a link that carries a few batches a second.
+
+use crate::net::{Net, config};
+use rumormill_core::config::LimiterConfig;
+use rumormill_core::engine::{Notice, Readiness, SyncState};
+use rumormill_core::store::{Key, Limits, Value};
+use rumormill_core::{Duration, Generation, Store, Strategy, Tuning, Writer};
+
+const KEYS: usize = 200;
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Returns a tuning whose rate limiter paces the batches.
+fn paced() -> Tuning {
+    let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 8, reserve: 2 };
+    Tuning { limiter, ..Tuning::default() }
+}
+
+/// Returns limits under which each batch holds one key.
+fn small_batches() -> Limits {
+    Limits { page_bytes: 1, ..Limits::default() }
+}
+
+fn write(net: &mut Net, name: &str, key: &str) {
+    let (key, value) = (Key::new(key).expect("a valid key"), Value::text("value").expect("a short value"));
+    net.command(name, |engine, now| engine.set(&key, value, None, now)).expect("the key is a register");
+}
+
+fn filled(names: &[&str], tuning: Tuning, keys: usize) -> Net {
+    let mut net = Net::joined_with(names, tuning, small_batches());
+    (0..keys).for_each(|number| write(&mut net, names[0], &format!("k{number:04}")));
+    net.run_until("all nodes have the keys", Net::agree);
+    net
+}
+
+/// Starts `name`, and returns when its transfer is in progress.
+fn join(net: &mut Net, name: &str, seed: &str, tuning: Tuning) {
+    net.start(config(name, &[seed], tuning), 1);
+    net.run_until("the transfer has begun", |net| net.engine(name).state().len() >= 10);
+    assert_eq!(state(net, name), SyncState::Syncing);
+}
+
+fn state(net: &Net, name: &str) -> SyncState {
+    net.engine(name).sync_status().state
+}
+
+fn is_ready(net: &Net, name: &str) -> bool {
+    Readiness::default().check(net.engine(name), Duration::ZERO).is_ok()
+}
+
+fn run_until_synced(net: &mut Net, name: &str) {
+    net.run_until("the node is synced", |net| state(net, name) == SyncState::Synced);
+}
+
+#[test]
+fn paused_transfer_is_not_ready_until_the_timeout_and_then_resumes() {
+    for strategy in [Strategy::Hybrid, Strategy::Tree] {
+        let tuning = Tuning { strategy, ..paced() };
+        let mut net = filled(&["a"], tuning, KEYS);
+        join(&mut net, "b", "a", tuning);
+        net.cut(&["a"], &["b"]);
+        net.run(Duration::from_secs(119));
+        assert!(Readiness::default().check(net.engine("b"), Duration::from_secs(119)).is_err());
+        net.run(Duration::from_secs(2));
+        assert_eq!((state(&net, "b"), is_ready(&net, "b")), (SyncState::Incomplete, true));
+        let progress = net.engine("b").sync_status().progress.expect("the transfer is unfinished");
+        assert_eq!((progress.here, progress.there), (net.engine("b").state().len() as u64, KEYS as u64));
+        net.cuts.clear();
+        net.run(Duration::from_secs(30));
+        run_until_synced(&mut net, "b");
+        assert_eq!(net.engine("b").state().len(), KEYS);
+        let notices =
+            net.command("b", |engine, _| std::iter::from_fn(|| engine.poll_notice()).collect::<Vec<_>>());
+        let states = [SyncState::Syncing, SyncState::Incomplete, SyncState::Syncing, SyncState::Synced];
+        assert_eq!(notices, states.map(Notice::Sync));
+    }
+}
+
+#[test]
+fn node_is_not_ready_while_a_long_transfer_makes_progress() {
+    let mut net = filled(&["a"], paced(), 1_500);
+    join(&mut net, "b", "a", paced());
+    let (started, timeout) = (net.now, Duration::from_secs(3));
+    net.command("b", |engine, _| engine.set_sync_timeout(timeout));
+    while net.engine("b").state().len() < 1_500 {
+        assert!(!is_ready(&net, "b"));
+        net.run(Duration::from_millis(100));
+    }
+    assert!(net.now.since(started) > timeout * 4);
+    assert_eq!(state(&net, "b"), SyncState::Synced);
+}
+
+#[test]
+fn another_peer_completes_the_transfer_of_a_crashed_source() {
+    let mut net = filled(&["a", "b"], paced(), KEYS);
+    join(&mut net, "c", "a", paced());
+    net.kill("a");
+    net.run_until("the node is ready", |net| is_ready(net, "c"));
+    assert_eq!((state(&net, "c"), net.engine("c").state().len()), (SyncState::Synced, KEYS));
+}
+
+#[test]
+fn pass_that_began_with_a_leaving_peer_is_repeated() {
+    let mut net = filled(&["a", "b"], paced(), KEYS);
+    net.cut(&["a"], &["b", "c"]);
+    write(&mut net, "a", "before-all-other-keys");
+    net.command("b", |engine, now| engine.leave(now)).expect("the node runs");
+    net.start(config("c", &["b"], paced()), 1);
+    net.run_until("the leaving node has stopped", |net| net.engine("b").is_stopped());
+    assert!((1..KEYS).contains(&net.engine("c").state().len()));
+    net.cuts.clear();
+    run_until_synced(&mut net, "c");
+    assert_eq!(net.engine("c").state().len(), KEYS + 1);
+}
+
+#[test]
+fn node_that_copies_a_partial_peer_inherits_its_deficit() {
+    let mut net = filled(&["a"], paced(), KEYS);
+    join(&mut net, "b", "a", paced());
+    net.kill("a");
+    net.start(config("c", &["b"], paced()), 1);
+    net.run_until("the partial nodes agree", Net::agree);
+    net.run(Duration::from_secs(60));
+    assert!(!is_ready(&net, "b") && !is_ready(&net, "c"));
+    net.run(STALL_TIMEOUT);
+    assert_eq!([state(&net, "b"), state(&net, "c")], [SyncState::Incomplete; 2]);
+}
+
+#[test]
+fn new_writes_are_not_progress() {
+    let mut net = filled(&["a"], paced(), KEYS);
+    join(&mut net, "b", "a", paced());
+    net.kill("a");
+    let tuning = Tuning { strategy: Strategy::Random, ..paced() };
+    net.start(config("c", &["b"], tuning), 1);
+    for second in 0..125 {
+        write(&mut net, "c", &format!("new{second}"));
+        net.run(Duration::from_secs(1));
+    }
+    assert!(net.engine("b").state().len() > 100, "repair has delivered the new writes");
+    assert_eq!(state(&net, "b"), SyncState::Incomplete);
+}
+
+#[test]
+fn continuous_writes_do_not_prolong_the_sync() {
+    let tuning = Tuning { strategy: Strategy::Random, ..paced() };
+    let mut net = filled(&["a"], tuning, KEYS);
+    join(&mut net, "b", "a", tuning);
+    for tick in 0..600 {
+        // These keys sort first and arrive faster than the batches, so the two stores never match.
+        write(&mut net, "a", &format!("early{tick}"));
+        net.run(Duration::from_millis(100));
+    }
+    assert!(!net.agree());
+    assert_eq!(state(&net, "b"), SyncState::Synced);
+}
+
+/// Restarts a node from its saved records, without a join address.
+fn restart_from_disk(net: &mut Net, name: &str, generation: u64) {
+    let mut config = config(name, &[], paced());
+    config.generation = Generation(generation);
+    let writer = Writer { node: config.id.clone(), generation: config.generation };
+    let store = Store::decode(&net.engine(name).state().encode(), writer, small_batches());
+    net.kill(name);
+    net.add(config, store.expect("the records are valid"));
+    net.run(Duration::from_secs(2));
+}
+
+#[test]
+fn deficit_survives_a_restart_until_the_loss_is_accepted() {
+    let mut net = filled(&["a"], paced(), KEYS);
+    join(&mut net, "b", "a", paced());
+    assert!(!net.command("b", |engine, now| engine.accept_data_loss(now)), "the node is still syncing");
+    net.kill("a");
+    restart_from_disk(&mut net, "b", 2);
+    assert_eq!(state(&net, "b"), SyncState::Incomplete);
+    assert!(net.command("b", |engine, now| engine.accept_data_loss(now)));
+    assert_eq!(state(&net, "b"), SyncState::Synced);
+    restart_from_disk(&mut net, "b", 3);
+    assert_eq!(state(&net, "b"), SyncState::Synced);
+    net.start(config("c", &["b"], paced()), 1);
+    run_until_synced(&mut net, "c");
+}
+
+#[test]
+fn deficit_is_tracked_with_a_source_of_an_earlier_release() {
+    let mut net = filled(&["a"], paced(), KEYS);
+    net.released.insert(crate::net::id("a"));
+    join(&mut net, "b", "a", paced());
+    net.cut(&["a"], &["b"]);
+    net.run(Duration::from_secs(20));
+    assert!(!is_ready(&net, "b"));
+    net.cuts.clear();
+    run_until_synced(&mut net, "b");
+    assert_eq!(net.engine("b").state().len(), KEYS);
+}
+
+#[test]
+fn cold_start_from_differing_stores_ends_synced() {
+    let mut net = Net::<Store>::empty();
+    let names = ["a", "b", "c"];
+    for name in names {
+        let mut earlier = filled(&[name], paced(), 0);
+        (0..30).for_each(|number| write(&mut earlier, name, &format!("k{number}-{name}")));
+        let mut config = config(name, &names, paced());
+        config.generation = Generation(2);
+        let writer = Writer { node: config.id.clone(), generation: config.generation };
+        let store = Store::decode(&earlier.engine(name).state().encode(), writer, small_batches());
+        net.add(config, store.expect("the records are valid"));
+    }
+    for name in names {
+        run_until_synced(&mut net, name);
+        assert!(net.engine(name).state().len() >= 60, "{name} has merged the store of a peer");
+    }
+}
+
+#[test]
+fn node_behind_a_one_way_partition_is_ready_in_bounded_time() {
+    let (a, b) = (crate::net::id("a"), crate::net::id("b"));
+    for cut in [(a.clone(), b.clone()), (b, a)] {
+        let mut net = filled(&["a"], paced(), KEYS);
+        join(&mut net, "b", "a", paced());
+        net.cuts.insert(cut);
+        net.run(STALL_TIMEOUT + Duration::from_secs(2));
+        assert_eq!((state(&net, "b"), is_ready(&net, "b")), (SyncState::Incomplete, true));
+    }
+}
