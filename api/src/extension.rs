@@ -32,4 +32,18 @@ pub type ExtendedStatus = Extended<crate::StatusView, StatusExtension>;
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct StatusExtension {}
+pub struct StatusExtension {
+    /// The state of the node's first sync.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sync: Option<crate::SyncView>,
+}
+
+/// The fields of an error response that [`Problem`](crate::Problem) does not contain.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ProblemExtension {
+    /// The state of the node's first sync, if the problem type is `not-ready`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sync: Option<Box<crate::SyncView>>,
+}

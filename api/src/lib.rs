@@ -13,11 +13,12 @@ pub mod incidents;
 pub mod observe;
 pub mod role;
 pub mod room;
+mod sync;
 pub mod text;
 pub mod values;
 
 pub use cluster::{ClusterView, DnsView, OwnerList};
-pub use extension::{Extended, ExtendedStatus, StatusExtension};
+pub use extension::{Extended, ExtendedStatus, ProblemExtension, StatusExtension};
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,
@@ -29,5 +30,6 @@ pub use observe::{
     ServerMessage, TimedRequest,
 };
 pub use role::{Role, UnknownRole};
+pub use sync::SyncView;
 pub use text::{NoText, decode_text, read_text};
 pub use values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent, exact};

@@ -36,6 +36,14 @@ groups:
           summary: "{{ $labels.instance }} knows nobody who is alive"
           description: "It keeps trying its join addresses. Are they right, and is the port open?"
 
+      - alert: RumormillSyncIncomplete
+        expr: rumormill_sync_state{state="incomplete"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is missing data"
+          description: "Its first sync has stalled. Do not restart other nodes. `rumormill status` shows the progress."
+
       - alert: RumormillStoresDiffer
         expr: max by (job) (rumormill_store_version) != min by (job) (rumormill_store_version) unless on (job) sum by (job) (changes(rumormill_store_version[5m])) > 0
         for: 5m

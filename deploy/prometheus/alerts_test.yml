@@ -55,3 +55,18 @@ tests:
             exp_annotations:
               summary: "Nodes do not hold the same, though nothing is written"
               description: "Is anybody at its limit (rumormill_throttled_total), or is the strategy one without repair (tree)?"
+
+  - name: a first sync that stalls
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_sync_state{job="rumormill",instance="a",state="incomplete"}', values: "0x2 1x5 0x5" }
+    alert_rule_test:
+      - { alertname: RumormillSyncIncomplete, eval_time: 2m, exp_alerts: [] }
+      - alertname: RumormillSyncIncomplete
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: rumormill, instance: a, state: incomplete }
+            exp_annotations:
+              summary: "a is missing data"
+              description: "Its first sync has stalled. Do not restart other nodes. `rumormill status` shows the progress."
+      - { alertname: RumormillSyncIncomplete, eval_time: 12m, exp_alerts: [] }

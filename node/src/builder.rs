@@ -73,6 +73,7 @@ pub struct NodeBuilder {
     /// None where the system says it.
     pub(crate) look_up: Option<LookUp>,
     store_bytes_max: Option<u64>,
+    sync_timeout: Option<std::time::Duration>,
     tuning: Tuning,
     seed: Option<u64>,
     keys: Option<Keys>,
@@ -244,6 +245,14 @@ impl NodeBuilder {
         self
     }
 
+    /// Sets how long the first sync may make no progress before the node becomes ready but
+    /// [incomplete](crate::SyncState::Incomplete). The default is 120 s.
+    #[must_use]
+    pub fn sync_timeout(mut self, timeout: std::time::Duration) -> Self {
+        self.sync_timeout = Some(timeout);
+        self
+    }
+
     /// Strategy, intervals, limits. Default [`Tuning::default`].
     #[must_use]
     pub fn tuning(mut self, tuning: Tuning) -> Self {
@@ -390,7 +399,12 @@ impl NodeBuilder {
         let zone_tag = self.zone_tag.unwrap_or_else(|| DEFAULT_ZONE_TAG.into());
         engine.set_zone_tag(&zone_tag);
         engine.rejoin(contacts, clock.now());
+        if let Some(timeout) = self.sync_timeout {
+            engine.set_sync_timeout(crate::write::micros(timeout));
+        }
         let mut events = Events::new(&engine, traces_always, clock.now());
+        events.gate.proofs = proofs.clone();
+        let gate = events.gate.subscribe();
         events.note(TraceEvent::Started { generation }, clock.now());
         if let Some(faults) = &self.faults {
             faults.register(address.as_str(), &id);
@@ -423,6 +437,7 @@ impl NodeBuilder {
             acceptor: acceptor.clone(),
             page: self.page,
             ending,
+            gate,
             served,
             disk: watch,
             log,

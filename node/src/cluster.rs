@@ -27,7 +27,7 @@ const LABEL_BYTES_MAX: usize = 63;
 pub struct Updates<T>(BoxStream<'static, T>);
 
 impl NodeHandle {
-    /// Follows members, their tags and their services.
+    /// Waits until the node is [ready](Self::ready), then watches the members, their tags and their services.
     ///
     /// # Errors
     /// When the node has stopped.
@@ -40,6 +40,7 @@ impl NodeHandle {
         &self,
         read: impl Fn(&StoreDriver) -> T + Clone + Send + 'static,
     ) -> Result<Updates<T>, Stopped> {
+        self.gate_opened().await?;
         let mut changes = self.call(|driver| driver.listener.watch_cluster()).await?;
         changes.mark_changed();
         let node = self.clone();

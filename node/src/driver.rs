@@ -10,7 +10,7 @@ use crate::trust::{Bond, Proofs};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use rumormill_api::Protection;
-use rumormill_core::engine::{Notice, Readiness, Stats, Watchdog};
+use rumormill_core::engine::{Notice, Stats, Watchdog};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
     Address, CloseCode, Codec, Engine, Event, Input, Instant, LinkId, NodeId, Output, State,
@@ -172,7 +172,6 @@ pub(crate) struct Driver<S: State, L> {
     /// How far that is ahead of the engine's, in microseconds.
     unix_ahead: i64,
     peer_clocks: PeerClocks,
-    pub(crate) readiness: Readiness,
     /// Should nobody send anything new from now on? What comes is still answered.
     pub(crate) is_draining: bool,
     pub(crate) listener: L,
@@ -232,7 +231,6 @@ where
             machine_clock: clock::unix,
             unix_ahead: 0,
             peer_clocks: PeerClocks::default(),
-            readiness: Readiness::default(),
             is_draining: false,
             listener,
             ending: watch::Sender::new(None),

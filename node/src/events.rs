@@ -7,6 +7,7 @@
 use crate::convert;
 use crate::disk::DiskWatch;
 use crate::driver::Listener;
+use crate::gate::Gate;
 use crate::incidents::Incidents;
 use crate::minutes::Minutes;
 use crate::timings::Timings;
@@ -179,6 +180,7 @@ pub(crate) struct Events {
     pub(crate) timings: Timings,
     pub(crate) minutes: Minutes,
     pub(crate) incidents: Incidents,
+    pub(crate) gate: Gate,
     /// How the node's disk does, if it has one.
     pub(crate) disk: Option<DiskWatch>,
 }
@@ -198,6 +200,7 @@ impl Events {
             changes: VecDeque::new(),
             changed: 0,
             timings: Timings::new(now),
+            gate: Gate::default(),
             minutes: Minutes::new(engine, now),
             incidents: Incidents::default(),
             disk: None,
@@ -374,6 +377,7 @@ impl Listener<Store> for Events {
     }
 
     fn on_drained(&mut self, engine: &Engine<Store>) {
+        self.gate.update(engine);
         let list = (engine.members().hash().0, engine.members().len());
         self.cluster.send_if_modified(|last| mem::replace(last, list) != list);
     }

@@ -10,7 +10,7 @@ use crate::driver::ExitReason;
 use crate::log::LogControl;
 use crate::store_driver::{StoreCaller, StoreDriver, extended_status, status};
 use rumormill_api::{EntryView, ExtendedStatus, MemberView, StatusView};
-use rumormill_core::engine::LEAVE_GRACE;
+use rumormill_core::engine::{LEAVE_GRACE, SyncState};
 use rumormill_core::store::Key;
 use rumormill_core::{Address, ConfigError, ForgetError, NodeId, TraceRecord, Tuning};
 use serde::de::DeserializeOwned;
@@ -127,6 +127,8 @@ pub(crate) struct Inner {
     /// The folder of its page, if that is not built in.
     pub(crate) page: Option<std::path::PathBuf>,
     pub(crate) ending: watch::Receiver<Option<ExitReason>>,
+    /// `true` once the node has been ready.
+    pub(crate) gate: watch::Receiver<bool>,
     pub(crate) served: watch::Receiver<()>,
     pub(crate) disk: Option<DiskWatch>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
@@ -316,7 +318,8 @@ impl NodeHandle {
         Ok(forget.await??)
     }
 
-    /// Comes back when there is use in sending work here: when the first repair is done, or has taken too long.
+    /// Waits until the node is ready: its first sync is complete, or has made no progress for the
+    /// [timeout](crate::NodeBuilder::sync_timeout).
     ///
     /// # Errors
     /// When the node has stopped.
@@ -325,6 +328,37 @@ impl NodeHandle {
             sleep(JOIN_PAUSE).await;
         }
         Ok(())
+    }
+
+    /// Waits until the node is [synced](SyncState::Synced). Unlike [`NodeHandle::ready`], this does not return
+    /// while data is missing, so use it between the steps of a rolling update.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn synced(&self) -> Result<(), Stopped> {
+        self.gate_opened().await?;
+        while self.call(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
+            sleep(JOIN_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until the node is ready, and marks it as synced if it is [incomplete](SyncState::Incomplete).
+    /// Returns `true` if it was. Use this only if every node that had the missing data is permanently lost.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn accept_data_loss(&self) -> Result<bool, Stopped> {
+        self.gate_opened().await?;
+        let accept = self.call(|driver| {
+            let now = driver.now();
+            driver.engine.accept_data_loss(now)
+        });
+        accept.await.inspect(|was_incomplete| {
+            if *was_incomplete {
+                tracing::warn!(node = %self.id(), "an operator accepted the loss of the missing data");
+            }
+        })
     }
 
     /// Says that nobody should send new work here, because the node will leave: `/readyz` answers so from now on. It still

@@ -40,6 +40,7 @@ mod discovery;
 pub mod disk;
 pub mod draft;
 mod driver;
+mod gate;
 mod log;
 mod revocation;
 mod stopped;
@@ -67,16 +68,19 @@ pub use cluster::Updates;
 pub use disk::FlushError;
 pub use driver::ExitReason;
 pub use faults::Faults;
+pub use gate::NotReady;
 pub use handle::{ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError};
 pub use http::{HostName, InvalidOrigin, Origin};
+pub use revocation::REVOKED_PREFIX;
 pub use services::PublishError;
 pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};
 
 /// What the handle gives and tells: the same types that the HTTP API speaks.
 pub use rumormill_api::{
-    ClusterView, EntryView, ExtendedStatus, MemberEvent, MemberView, StatusView, WatchEvent,
+    ClusterView, EntryView, ExtendedStatus, MemberEvent, MemberView, StatusView, SyncView, WatchEvent,
 };
+pub use rumormill_core::engine::SyncState;
 /// What a node is tuned with, and what it publishes.
 pub use rumormill_core::{
     Duration, Health, Kind, LimiterConfig, Mode, NodeId, Service, Status, Strategy, Tuning,

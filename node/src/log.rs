@@ -2,7 +2,7 @@
 //! went, who was refused and why), at `debug` every exchange. What goes on and on
 //! is a warning once, and `debug` after that. It only words things.
 
-use rumormill_core::engine::{Due, Notice};
+use rumormill_core::engine::{Due, Notice, SyncState};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Address, CloseCode, Engine, Event, Health, LinkId, NodeId, State};
 use std::collections::HashMap;
@@ -48,7 +48,15 @@ struct Trouble {
 
 /// Logs an engine notice.
 pub(crate) fn notice(node: &NodeId, notice: &Notice) {
-    debug!(%node, ?notice, "engine notice");
+    match notice {
+        Notice::Sync(SyncState::Incomplete) => warn!(
+            %node,
+            "the first sync has stalled and data is missing; the node serves what it has and keeps trying; \
+             do not restart other nodes until it is synced"
+        ),
+        Notice::Sync(state) => info!(%node, %state, "sync state changed"),
+        _ => debug!(%node, ?notice, "engine notice"),
+    }
 }
 
 /// Has this gone on for so long, and is there something new in saying it?

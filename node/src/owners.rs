@@ -13,11 +13,12 @@ use xxhash_rust::xxh3::xxh3_64;
 
 impl NodeHandle {
     /// Returns up to `count` healthy owners of a key, in order of preference. The key need not exist in the
-    /// store. Before the node is [ready](Self::ready), it may know no other members.
+    /// store. Waits until the node is [ready](Self::ready), because its member list may be partial before that.
     ///
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn owners(&self, key: &str, count: usize) -> Result<Vec<NodeId>, Stopped> {
+        self.gate_opened().await?;
         Ok(owners(key, count, &self.members().await?))
     }
 

@@ -5,7 +5,8 @@ use crate::convert::{VERSION, hash};
 use crate::disk::DiskWatch;
 use crate::driver::{Caller, Driver};
 use crate::events::Events;
-use rumormill_api::{ExtendedStatus, RepairView, StatusExtension, StatusView, StoreView, Totals};
+use rumormill_api::{ExtendedStatus, RepairView, StatusExtension, StatusView, StoreView, SyncView, Totals};
+use rumormill_core::engine::Readiness;
 use rumormill_core::{Duration, State, Status, Store};
 use std::collections::BTreeMap;
 
@@ -18,14 +19,19 @@ impl StoreDriver {
         if self.is_draining {
             return Err("the node is about to leave");
         }
-        let uptime = self.clock.uptime().as_micros().try_into().unwrap_or(u64::MAX);
-        self.readiness.check(&self.engine, Duration::from_micros(uptime))
+        // The engine's own timers decide, so that readiness and the gate always agree.
+        Readiness::default().check(&self.engine, Duration::ZERO)
     }
+}
+
+pub(crate) fn sync_view(driver: &StoreDriver) -> SyncView {
+    SyncView::new(driver.engine.sync_status(), driver.now())
 }
 
 /// Returns the node's status, including the fields that were added after 0.1.1.
 pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
-    let extension = StatusExtension::default();
+    let mut extension = StatusExtension::default();
+    extension.sync = Some(sync_view(driver));
     ExtendedStatus::new(status(driver), extension)
 }
 

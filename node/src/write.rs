@@ -3,6 +3,7 @@
 //! once and spreads from here, or is refused and changes nothing.
 
 use crate::convert::{self, Entry, plain};
+use crate::gate::{NotReady, write_needs_gate};
 use crate::handle::{NodeHandle, Stopped};
 use crate::store_driver::StoreDriver;
 use rumormill_api::EntryView;
@@ -115,6 +116,9 @@ pub enum ChangeError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
+    /// The change is conditional or removes data, and the node's first sync has not ended.
+    #[error(transparent)]
+    NotReady(#[from] NotReady),
 }
 
 fn unmet(key: &Key, current: Option<&EntryView>) -> String {
@@ -278,6 +282,9 @@ impl NodeHandle {
         condition: Condition,
     ) -> Result<(bool, Option<Entry>), ChangeError> {
         let key = Key::new(key)?;
+        if write_needs_gate(&change, &condition) {
+            self.pass_gate().await?;
+        }
         self.call(move |driver| {
             if !still_in(&driver.engine) {
                 return Err(ChangeError::Left);
@@ -404,7 +411,7 @@ impl Checked {
     }
 }
 
-fn micros(span: Duration) -> rumormill_core::Duration {
+pub(crate) fn micros(span: Duration) -> rumormill_core::Duration {
     rumormill_core::Duration::from_micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX))
 }
 

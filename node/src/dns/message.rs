@@ -1,6 +1,6 @@
 //! From the bytes of a query to those of its response.
 
-use super::zone::{APEX, Zone};
+use super::zone::{APEX, SERVICES, Zone};
 use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode};
 use hickory_proto::rr::rdata::{CNAME, SOA};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
@@ -24,7 +24,7 @@ pub(super) enum Transport {
 pub(super) struct Source<'a> {
     pub(super) zone: &'a Zone,
     pub(super) ttl_s: u32,
-    /// A node that is not ready cannot know that something does not exist.
+    /// A node that is not ready knows neither that a name does not exist nor all instances of a service.
     pub(super) is_ready: bool,
 }
 
@@ -73,7 +73,7 @@ impl Source<'_> {
         for _ in 0..ALIASES_MAX {
             let found = self.select(&name, query.query_type);
             let alias = match found.first().map(|record| &record.data) {
-                None if !self.is_ready => break,
+                first if !self.is_ready && (first.is_none() || SERVICES.zone_of(&name)) => break,
                 None => {
                     // It says for how long the absence may be cached (RFC 2308).
                     response.authorities = self.select(&APEX, RecordType::SOA);

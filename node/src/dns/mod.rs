@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::{Mutex, watch};
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use zone::Zone;
 
 /// Most TCP connections; a new one closes the oldest. A guess.
@@ -28,6 +28,10 @@ const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause after a socket's error, such as too many open files. A guess.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
+
+/// How long after startup queries wait for the node instead of failing. This covers the start of a node that has
+/// little to fetch. The deadline is shared, because UDP queries are answered one at a time.
+const STARTUP_WAIT: Duration = Duration::from_secs(2);
 
 /// Longest query over UDP. As RFC 6891, section 6.2.5, suggests.
 const QUERY_BYTES_MAX: usize = 4_096;
@@ -65,6 +69,7 @@ impl DnsServer {
         let responder = Arc::new(Responder {
             node: node.clone(),
             ttl_s,
+            wait_until: Instant::now() + STARTUP_WAIT,
             cache: Mutex::new(Cache { changes, zone: None }),
         });
         node.0.dns.get_or_init(|| self.local);
@@ -89,6 +94,8 @@ pub(crate) async fn status(node: &NodeHandle) -> Result<Option<DnsView>, Stopped
 struct Responder {
     node: NodeHandle,
     ttl_s: u32,
+    /// Until when a query waits for the node to become ready.
+    wait_until: Instant,
     cache: Mutex<Cache>,
 }
 
@@ -101,7 +108,7 @@ struct Cache {
 
 impl Responder {
     async fn respond(&self, query: &[u8], transport: Transport) -> Option<Vec<u8>> {
-        let is_ready = self.node.call(|driver| driver.check_ready().is_ok()).await.ok()?;
+        let is_ready = timeout_at(self.wait_until, self.node.gate_opened()).await == Ok(Ok(()));
         let Cache { changes, zone } = &mut *self.cache.lock().await;
         if changes.borrow_and_update().has_changed() {
             *zone = None;

@@ -13,6 +13,9 @@ use std::sync::LazyLock;
 /// The zone's own name.
 pub(super) static APEX: LazyLock<Name> = LazyLock::new(|| name(&[]).expect("it is one label"));
 
+/// The parent of all service names.
+pub(super) static SERVICES: LazyLock<Name> = LazyLock::new(|| name(&["service"]).expect("a valid label"));
+
 #[derive(Default)]
 pub(super) struct Zone {
     /// Every name that exists, also those that only have names below them (RFC 8020).

@@ -13,7 +13,6 @@ use super::server::Admission;
 use super::{cluster, sse};
 use crate::events::{Preamble, Start};
 use crate::handle::NodeHandle;
-use crate::store_driver::StoreDriver;
 use crate::trust::{InvalidTokenId, TokenId};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
@@ -45,6 +44,7 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .merge(config::router())
         .routes(routes!(join))
         .routes(routes!(leave))
+        .routes(routes!(super::readiness::accept_loss))
         .routes(routes!(trace))
         .routes(routes!(minutes))
         .routes(routes!(incidents))
@@ -55,13 +55,6 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
 pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static str, Failure> {
     node.tuning().await?;
     Ok("ok\n")
-}
-
-/// Is there any use in sending work here?
-pub(crate) async fn readyz(State(node): State<NodeHandle>) -> Result<&'static str, Failure> {
-    let ready = node.call(StoreDriver::check_ready).await?;
-    let not_ready = |why| problem(StatusCode::SERVICE_UNAVAILABLE, "not-ready", "Not ready", why);
-    ready.map(|()| "ready\n").map_err(not_ready)
 }
 
 /// Shows the node as it sees itself.
@@ -226,6 +219,9 @@ async fn watch(
 ) -> Result<Response, Failure> {
     let header = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let start = header.or(last_event_id).map_or(Start::Now, Start::After);
+    if matches!(start, Start::After(_)) {
+        node.pass_gate().await?;
+    }
     let (told, events) = node.watch_from(&prefix, start).await?;
     let reset = || Event::default().event("reset").data("{}");
     let first = match told {

@@ -15,7 +15,7 @@ use axum::response::IntoResponse;
 use prometheus::{
     Gauge, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
-use rumormill_core::engine::Tally;
+use rumormill_core::engine::{SyncState, Tally};
 use rumormill_core::{CloseCode, MessageKind, State as _, Status};
 use std::time::SystemTime;
 
@@ -78,6 +78,9 @@ fn render(
     if let Some(tokens) = engine.tokens(driver.now()) {
         page.gauge("limiter_tokens", "Tokens left to send with; absent without a limit.", tokens.into())?;
     }
+    let states = [SyncState::Starting, SyncState::Syncing, SyncState::Synced, SyncState::Incomplete];
+    let states = states.map(|state| ([state.as_str()], u64::from(state == engine.sync_status().state)));
+    page.gauges("sync_state", "1 for the current state of the first sync, otherwise 0.", ["state"], states)?;
     page.gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
     page.gauge("store_bytes", "Size of all keys and values.", engine.state().bytes() as u64)?;
     page.counter(

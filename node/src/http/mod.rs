@@ -27,6 +27,7 @@ mod openapi;
 mod origin;
 mod page;
 mod problem;
+mod readiness;
 mod requests;
 mod room;
 mod server;
@@ -45,6 +46,7 @@ pub use server::{CONNECTIONS_MAX, STRANGERS_MAX};
 
 use crate::client;
 use crate::driver::Acceptor;
+use crate::gate::{self, Need};
 use crate::handle::NodeHandle;
 use crate::trust::KEY;
 use axum::body::{Body, HttpBody};
@@ -92,7 +94,7 @@ pub(crate) fn router(node: NodeHandle, acceptor: Acceptor, access: Access, door:
         .merge(openapi::described(api::router))
         .route("/metrics", get(metrics::metrics))
         .route("/healthz", get(api::healthz))
-        .route("/readyz", get(api::readyz))
+        .route("/readyz", get(readiness::readyz))
         .merge(observe::router())
         .with_state(node)
         .merge(gossip::router(acceptor))
@@ -143,7 +145,26 @@ async fn middleware(
         Some(node) => origin::nodes(node).await,
         None => Vec::new(),
     };
-    let guest = door.admit(&access, &head, nodes).await;
+    // Read before the token is checked: a token that passes while the gate is closed must be checked again.
+    let syncing = node.as_ref().filter(|node| !node.is_gate_open());
+    let mut guest = door.admit(&access, &head, nodes).await;
+    let mut not_ready = None;
+    if let (Some(node), Ok(Guest { grant, .. })) = (syncing, &guest)
+        && grant.check(need(&method, uri.path())).is_ok()
+    {
+        let has_token = grant.token.is_some() && !grant.is_new;
+        let waits = match gate::route_need(method.as_str(), uri.path()) {
+            Need::Nothing => false,
+            Need::Revocations | Need::Depends => has_token,
+            Need::Ready | Need::Synced => true,
+        };
+        if waits && !is_preflight(&method, &head.headers) {
+            not_ready = node.pass_gate().await.err().map(Failure::from);
+            if has_token {
+                guest = door.admit(&access, &head, nodes).await;
+            }
+        }
+    }
     // Whoever balances load or restarts nodes asks these, by whatever name. They tell nothing else.
     let is_probe = matches!(head.uri.path(), "/healthz" | "/readyz");
     let mut response = match &guest {
@@ -157,7 +178,7 @@ async fn middleware(
         guest => {
             let grant = guest.as_ref().map_or(Grant::NOTHING, |guest| guest.grant.clone());
             let refusal = grant.check(need(&head.method, head.uri.path())).err();
-            match refusal.or_else(|| meant_for_another(&head.headers, node.as_ref())) {
+            match refusal.or_else(|| meant_for_another(&head.headers, node.as_ref())).or(not_ready) {
                 Some(refusal) => refusal.into_response(),
                 None if grant.bond.is_some() && !is_let_in(&head.extensions, grant.has_key) => full(),
                 None => {

@@ -17,7 +17,7 @@ use super::config::{self, Configuration};
 use crate::handle::NodeHandle;
 use axum::routing::get;
 use axum::{Json, Router};
-use rumormill_api::{Problem, StatusExtension, StatusView};
+use rumormill_api::{Problem, ProblemExtension, StatusExtension, StatusView};
 use serde_json::{Value, json};
 use utoipa::{OpenApi, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -36,7 +36,7 @@ const BASE: &str = "/api/v1";
         (name = "cluster", description = "The node, its members, and what may change while it runs"),
         (name = "access", description = "Who may ask, where the cluster has a key"),
     ),
-    components(schemas(Problem, StatusExtension)),
+    components(schemas(Problem, ProblemExtension, StatusExtension)),
 )]
 struct Document;
 
@@ -55,6 +55,7 @@ pub(crate) fn described(routes: fn() -> OpenApiRouter<NodeHandle>) -> Router<Nod
 
 /// What is true of every route, which the routes do not repeat.
 fn complete(document: &mut Value) {
+    extend::<Problem, ProblemExtension>(&mut document["components"]["schemas"]);
     extend::<StatusView, StatusExtension>(&mut document["components"]["schemas"]);
     document["components"]["schemas"][Configuration::name().as_ref()] = config::described();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
@@ -70,7 +71,10 @@ fn complete(document: &mut Value) {
                 responses.entry(status).or_insert_with(|| json!({ "description": why }));
             };
             may_answer("400", "Something in the path, the query or the headers is not as described");
-            may_answer("503", "The node is stopping");
+            may_answer(
+                "503",
+                "The node is stopping, or the request needs a complete store and the node is not ready",
+            );
             may_answer("401", "The cluster has a key, and the request no token that is good");
             may_answer(
                 "403",

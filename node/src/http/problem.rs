@@ -11,7 +11,7 @@ use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rumormill_api::Problem;
+use rumormill_api::{Extended, Problem, ProblemExtension, SyncView};
 use rumormill_core::store::{InvalidKey, InvalidValue, WriteError};
 use rumormill_core::{ConfigError, ForgetError};
 use serde::de::value::MapAccessDeserializer;
@@ -25,7 +25,7 @@ pub(super) const BODY_BYTES_MAX: usize = 8 * rumormill_core::store::VALUE_BYTES_
 
 /// An error answer.
 #[derive(Debug)]
-pub(crate) struct Failure(Problem);
+pub(crate) struct Failure(Problem, ProblemExtension);
 
 impl Failure {
     /// What went wrong, in words.
@@ -41,13 +41,23 @@ pub(crate) fn problem(
     title: &'static str,
     detail: impl Into<String>,
 ) -> Failure {
-    Failure(Problem {
-        kind: format!("/problems/{kind}"),
-        title: title.to_owned(),
-        status: status.as_u16(),
-        detail: detail.into(),
-        current: None,
-    })
+    Failure(
+        Problem {
+            kind: format!("/problems/{kind}"),
+            title: title.to_owned(),
+            status: status.as_u16(),
+            detail: detail.into(),
+            current: None,
+        },
+        ProblemExtension::default(),
+    )
+}
+
+/// Returns a 503 that reports the state of the first sync.
+pub(super) fn not_ready(detail: String, sync: Box<SyncView>) -> Failure {
+    let mut failure = problem(StatusCode::SERVICE_UNAVAILABLE, "not-ready", "Not ready", detail);
+    failure.1.sync = Some(sync);
+    failure
 }
 
 /// There is no room; the connection ends, so that it takes none.
@@ -71,7 +81,7 @@ pub(crate) fn no_such_service(name: &str) -> Failure {
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = (status, Json(self.0)).into_response();
+        let mut response = (status, Json(Extended::new(self.0, self.1))).into_response();
         let kind = HeaderValue::from_static("application/problem+json");
         response.headers_mut().insert(header::CONTENT_TYPE, kind);
         if status == StatusCode::SERVICE_UNAVAILABLE {
@@ -123,11 +133,12 @@ impl From<ChangeError> for Failure {
             ChangeError::Write(error) => error.into(),
             ChangeError::PreconditionFailed { current, .. } => {
                 let title = "Not as expected";
-                let Failure(problem) =
+                let Failure(problem, extension) =
                     problem(StatusCode::PRECONDITION_FAILED, "precondition-failed", title, detail);
-                Self(Problem { current, ..problem })
+                Self(Problem { current, ..problem }, extension)
             }
             ChangeError::Full { .. } => problem(StatusCode::INSUFFICIENT_STORAGE, "full", "No room", detail),
+            ChangeError::NotReady(error) => not_ready(detail, error.sync),
             ChangeError::Left => problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node leaves", detail),
             ChangeError::Stopped(error) => error.into(),
         }

@@ -4,7 +4,9 @@
 mod ask;
 mod key;
 
-pub(crate) use ask::{Ask, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs};
+pub(crate) use ask::{
+    Ask, BackupArgs, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
+};
 pub(crate) use key::KeyArgs;
 
 use crate::words;

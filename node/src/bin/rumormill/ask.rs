@@ -11,9 +11,10 @@ use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, DiskView, DnsView, ExtendedStatus, JoinBody, JoiningView,
-    MemberList, MemberView, Protection, RevokeBody, SetKind, StatusView, StoreView,
+    MemberList, MemberView, Protection, RevokeBody, SetKind, StatusView, StoreView, SyncView,
 };
 use rumormill_core::{Generation, Kind};
+use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::trust::RENEW_BEFORE;
 use serde::Serialize;
@@ -53,7 +54,8 @@ pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
         Ask::Service(command) => service::run(command).await,
         Ask::Owners(args) => owners::run(&args).await,
         Ask::Revoke { revoked, target } => revoke(revoked, &target).await,
-        Ask::Backup { prefix, target } => backup::backup(&prefix, &target).await,
+        Ask::Backup(args) => backup::backup(&args).await,
+        Ask::AcceptLoss(target) => accept_loss(&target).await,
         Ask::Restore(args) => backup::restore(&args).await,
         Ask::Keyring(target) => keyring::run(&target).await,
         Ask::Forget { node, target } => forget(&node, &target).await,
@@ -78,7 +80,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
     if target.json {
         return print_json(&Whole { status, dns });
     }
-    let ExtendedStatus { base: status, .. } = status;
+    let ExtendedStatus { base: status, extension, .. } = status;
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
     let (store, done) = (&status.store, &status.totals);
@@ -89,6 +91,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("address", status.address.clone().unwrap_or_else(|| "cannot be dialled".to_owned())),
         ("members", members.join(", ")),
         ("store", format!("{} entries, {} writes seen, hash {}", store.keys, store.version, store.hash)),
+        ("sync", extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), sync)),
         ("repair", repair(store)),
         ("disk", disk(status.disk.as_ref())),
         ("sent", format!("{} messages, {} bytes", done.sent_messages, done.sent_bytes)),
@@ -119,6 +122,19 @@ fn disk(disk: Option<&DiskView>) -> String {
         Some(DiskView { refused: Some(why), .. }) => format!("REFUSES what changes: {why}"),
         Some(DiskView { commits, .. }) => format!("{commits} commits"),
     }
+}
+
+fn sync(sync: &SyncView) -> String {
+    match sync.state {
+        SyncState::Incomplete => format!("{sync}; DATA IS MISSING, do not restart other nodes"),
+        _ => sync.to_string(),
+    }
+}
+
+async fn accept_loss(target: &Target) -> anyhow::Result<()> {
+    let sync: SyncView =
+        client(target)?.send(Method::POST, "sync/accept-loss", None::<&()>).await.map_err(explain)?;
+    if target.json { print_json(&sync) } else { print(&format!("the node is {sync}\n")) }
 }
 
 fn repair(store: &StoreView) -> String {

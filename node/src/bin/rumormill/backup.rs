@@ -1,20 +1,22 @@
 //! `rumormill backup` and `rumormill restore`: what can be read in a cluster, one key to a line of JSON. Members, deletes and
 //! who wrote what are no part of it, so a copy can go to any cluster, and as often as one likes.
 
-use crate::args::{RestoreArgs, Target};
+use crate::args::{BackupArgs, RestoreArgs};
 use crate::connect::{Method, client, explain, print_json};
 use crate::exit::Exit;
 use crate::input;
 use crate::table::print;
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use futures_util::{StreamExt, stream};
 use hyper::{StatusCode, header};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, SetChange};
-use rumormill_api::{CounterBody, SetKind};
-use rumormill_core::Kind;
+use rumormill_api::{CounterBody, ExtendedStatus, RevokeBody, SetKind, StatusView};
 use rumormill_core::store::{self, Key};
+use rumormill_core::{Generation, Kind};
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
+use rumormill_node::trust::TokenId;
 use rumormill_node::write::OWN_PREFIX;
+use rumormill_node::{REVOKED_PREFIX, SyncState};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::HashMap;
@@ -55,6 +57,13 @@ struct Line {
     expires_us: Option<u64>,
 }
 
+impl Line {
+    /// Returns the token that this line revokes, if it is a revocation.
+    fn revoked_token(&self) -> Option<TokenId> {
+        self.key.strip_prefix(REVOKED_PREFIX)?.parse().ok()
+    }
+}
+
 /// What became of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Restored {
@@ -67,25 +76,74 @@ enum Restored {
     Ended,
 }
 
-pub(crate) async fn backup(prefix: &str, target: &Target) -> anyhow::Result<()> {
-    let client = client(target)?;
-    let begun = Instant::now();
-    while let Err(why) = client.readiness().await.map_err(explain)? {
-        if begun.elapsed() > READY_WAIT {
-            bail!("{why}, so a backup would lack keys; ask another node with --url, or this one later");
-        }
-        sleep(READY_PAUSE).await;
-    }
-    list(&client, prefix, |keys| {
-        // What nodes write for themselves is for one cluster.
-        let of_people = keys.into_iter().filter(|entry| !entry.key.starts_with(OWN_PREFIX));
+pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
+    let client = client(&args.target)?;
+    let generation = wait_for_sync(&client, "back up", args.force).await?;
+    let export = |keys: Vec<EntryView>| {
         let mut lines = String::new();
-        for EntryView { key, kind, value, expires_us, .. } in of_people {
+        for EntryView { key, kind, value, expires_us, .. } in keys {
             lines += &(serde_json::to_string(&Line { key, kind, value, expires_us })? + "\n");
         }
         print(&lines)
+    };
+    let mut revocations = Vec::new();
+    list(&client, REVOKED_PREFIX, |keys| {
+        revocations.extend(keys);
+        Ok(())
     })
-    .await
+    .await?;
+    if args.revocations {
+        export(revocations)?;
+    } else if !revocations.is_empty() {
+        warn!(
+            revocations = revocations.len(),
+            "the backup omits token revocations, so a cluster restored from it would accept the revoked tokens; \
+             use --revocations to include them"
+        );
+    }
+    list(&client, &args.prefix, |mut keys| {
+        keys.retain(|entry| !entry.key.starts_with(OWN_PREFIX));
+        export(keys)
+    })
+    .await?;
+    let status: StatusView = client.get("status").await.map_err(explain)?;
+    ensure!(
+        status.generation == generation,
+        "the node restarted during the backup; discard the output and retry"
+    );
+    Ok(())
+}
+
+/// Waits briefly until the node has a complete store, and returns its generation.
+///
+/// With `force`, a node that is ready but still missing data is accepted.
+async fn wait_for_sync(client: &Client, operation: &str, force: bool) -> anyhow::Result<Generation> {
+    let started = Instant::now();
+    loop {
+        let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
+        let reason = match status.extension.sync {
+            Some(sync) if sync.state == SyncState::Synced => return Ok(status.base.generation),
+            Some(sync) if sync.ready && force => {
+                warn!("the node is {sync}, so data is missing; continuing because of --force");
+                return Ok(status.base.generation);
+            }
+            Some(sync) if sync.state == SyncState::Incomplete => bail!(
+                "cannot {operation}: the node is {sync}, so data is missing; use another node with --url, or \
+                 --force to continue anyway"
+            ),
+            Some(sync) => format!("the node is {sync}"),
+            // Versions before 0.2.0 report only readiness.
+            None => match client.readiness().await.map_err(explain)? {
+                Ok(()) => return Ok(status.base.generation),
+                Err(reason) => reason,
+            },
+        };
+        ensure!(
+            started.elapsed() <= READY_WAIT,
+            "cannot {operation}: {reason}; retry later, or use another node with --url"
+        );
+        sleep(READY_PAUSE).await;
+    }
 }
 
 /// Hands over all entries whose keys begin so, a page at a time.
@@ -107,16 +165,22 @@ async fn list(
 /// Brings back the keys of a backup: those that are missing, or with `overwrite` all of them. Nothing is written if anything in
 /// the file makes no sense.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
-    let RestoreArgs { file, overwrite, dry_run, target } = args;
+    let RestoreArgs { file, overwrite, dry_run, force, target } = args;
     let path = file.as_deref().unwrap_or(Path::new("-"));
     let name = if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() };
     let lines = input::read(path).and_then(|text| parsed(&text));
     let lines = lines.map_err(|why| Exit::usage(format!("{name}: {why}; nothing was written")))?;
     let (client, all) = (client(target)?, lines.len());
+    wait_for_sync(&client, "restore", *force).await?;
     let standing = if all < LISTED_MIN { None } else { Some(standing(&client).await?) };
     let restorer = &Restorer { client, standing, overwrite: *overwrite, dry_run: *dry_run };
-    let done = stream::iter(lines).map(|line| async move { (restorer.restore(&line).await, line.key) });
-    let mut done = std::pin::pin!(done.buffer_unordered(AT_ONCE));
+    let restore_all = |lines: Vec<Line>| {
+        let done = stream::iter(lines).map(|line| async move { (restorer.restore(&line).await, line.key) });
+        done.buffer_unordered(AT_ONCE)
+    };
+    // Revocations come first, so that a client without the admin role fails before it has restored any data.
+    let (revocations, data) = lines.into_iter().partition(|line| line.revoked_token().is_some());
+    let mut done = std::pin::pin!(restore_all(revocations).chain(restore_all(data)));
     let (mut written, mut replaced, mut kept, mut ended, mut refused) =
         (0_usize, 0_usize, 0_usize, 0_usize, 0_usize);
     while let Some((restored, key)) = done.next().await {
@@ -128,7 +192,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
             Err(error) => {
                 // What is wrong with one key need not be with the next one; who may not write, may not at all.
                 let ends = match error.downcast_ref() {
-                    Some(ClientError::Refused(problem)) => [401, 403].contains(&problem.status),
+                    Some(ClientError::Refused(problem)) => [401, 403, 503].contains(&problem.status),
                     Some(_) => true,
                     None => false,
                 };
@@ -214,7 +278,7 @@ fn sum(value: &Json) -> Option<i64> {
 /// Can there be such a key? Then its value is laid out as nodes do it.
 fn checked(mut line: Line) -> Result<Line, String> {
     Key::new(&line.key).map_err(|error| error.to_string())?;
-    if line.key.starts_with(OWN_PREFIX) {
+    if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {
         return Err(format!("'{}' is a key of the nodes", line.key));
     }
     let value = store::Value::raw(&line.value.0).map_err(|error| format!("'{}': {error}", line.key))?;
@@ -282,6 +346,13 @@ impl Restorer {
                 Err(error) => return Err(error.into()),
             },
         };
+        if let Some(token) = line.revoked_token() {
+            if there.is_none() && !self.dry_run {
+                let body = RevokeBody { token: token.to_string() };
+                self.client.send::<Value>(Method::POST, "revocations", Some(&body)).await?;
+            }
+            return Ok(if there.is_none() { Restored::Written } else { Restored::Kept });
+        }
         let is_same_kind = there.as_ref().is_some_and(|entry| entry.kind == *kind);
         let standing = there.as_ref().filter(|_| is_same_kind).map(|entry| &entry.value);
         let (wanted, held) =

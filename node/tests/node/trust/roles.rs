@@ -54,6 +54,7 @@ fn needed(method: &str, path: &str) -> Option<Role> {
         | ("DELETE", "/api/v1/services/secret") => Role::Write,
         ("PATCH", "/api/v1/config")
         | ("DELETE", "/api/v1/members/secret")
+        | ("POST", "/api/v1/sync/accept-loss")
         | ("POST", "/api/v1/join" | "/api/v1/leave" | "/api/v1/revocations") => Role::Admin,
         other => panic!("{other:?} is a new route: add its required role here"),
     })

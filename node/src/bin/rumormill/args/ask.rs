@@ -104,16 +104,11 @@ pub(crate) enum Ask {
         target: Target,
     },
     /// Export all keys with their values and TTLs as JSON Lines
-    #[command(after_help = "Examples:\n  rumormill backup > all.jsonl\n  rumormill backup app/ > app.jsonl")]
-    Backup {
-        /// Include only keys with this prefix
-        #[arg(default_value = "")]
-        prefix: String,
-        #[command(flatten)]
-        target: Target,
-    },
+    Backup(BackupArgs),
     /// Restore missing keys and missing set elements from a backup, keeping existing values
     Restore(RestoreArgs),
+    /// Mark an incomplete node as synced after its missing data has been permanently lost
+    AcceptLoss(Target),
     /// Remove a permanently failed member from the member list of all nodes
     #[command(after_help = "Examples:\n  rumormill forget db-7")]
     Forget {
@@ -141,6 +136,24 @@ pub(crate) enum Ask {
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(
+    after_help = "Examples:\n  rumormill backup --revocations > all.jsonl\n  rumormill backup app/ > app.jsonl"
+)]
+pub(crate) struct BackupArgs {
+    /// Include only keys with this prefix
+    #[arg(default_value = "")]
+    pub(crate) prefix: String,
+    /// Also export the token revocations. Restoring them requires the admin role
+    #[arg(long)]
+    pub(crate) revocations: bool,
+    /// Export the keys even if the node is known to be missing data
+    #[arg(long)]
+    pub(crate) force: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(
     after_help = "Examples:\n  rumormill restore all.jsonl\n  rumormill restore all.jsonl --overwrite --dry-run\n  \
                         grep '\"app/' all.jsonl | rumormill restore"
 )]
@@ -154,6 +167,10 @@ pub(crate) struct RestoreArgs {
     /// Report what would be written without writing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Restore even if the node is known to be missing data. If that data returns, counters are counted twice
+    /// and newer values are replaced
+    #[arg(long)]
+    pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) target: Target,
 }

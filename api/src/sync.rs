@@ -1,0 +1,60 @@
+//! The state of a node's first sync, as reported by `GET status` and by a 503 response.
+
+use rumormill_core::engine::{SyncState, SyncStatus};
+use rumormill_core::{Instant, NodeId};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Whether a node has received the data that its cluster had when the node started.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct SyncView {
+    /// `starting`, `syncing`, `synced`, or `incomplete` if data is missing and no peer supplies it.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub state: SyncState,
+    /// Whether the node has been synced or incomplete since it started.
+    pub ready: bool,
+    /// The peer that sent the first batch.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<NodeId>,
+    /// Number of entries on this node after the latest batch of an unfinished transfer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<u64>,
+    /// Number of entries on the peer that sent that batch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub of: Option<u64>,
+    /// Milliseconds since the sync last made progress. Absent when the node is synced or has found no peer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stalled_ms: Option<u64>,
+}
+
+impl SyncView {
+    /// Describes an engine's sync status at the engine's time `now`.
+    pub fn new(status: &SyncStatus, now: Instant) -> Self {
+        let progressed_at = status.progressed_at.filter(|_| status.state != SyncState::Synced);
+        Self {
+            state: status.state,
+            ready: status.is_ready,
+            source: status.source.clone(),
+            keys: status.progress.map(|progress| progress.here),
+            of: status.progress.map(|progress| progress.there),
+            stalled_ms: progressed_at.map(|at| now.since(at).as_micros() / 1_000),
+        }
+    }
+}
+
+/// Formats as, for example, `syncing (26 of 1500 entries, no progress for 11 s)`.
+impl fmt::Display for SyncView {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let progress = self.keys.zip(self.of).map(|(keys, of)| format!("{keys} of {of} entries"));
+        let stall =
+            self.stalled_ms.filter(|ms| *ms >= 2_000).map(|ms| format!("no progress for {} s", ms / 1_000));
+        let details: Vec<String> = progress.into_iter().chain(stall).collect();
+        match details.is_empty() {
+            true => write!(f, "{}", self.state),
+            false => write!(f, "{} ({})", self.state, details.join(", ")),
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! The readiness probe, and the route that ends an incomplete sync.
+
+#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+
+use super::problem::{Failure, not_ready, problem};
+use crate::handle::NodeHandle;
+use crate::store_driver::sync_view;
+use axum::Json;
+use axum::extract::State;
+use axum::http::{StatusCode, Uri};
+use rumormill_api::SyncView;
+use rumormill_core::engine::SyncState;
+
+/// Responds with 200 if the node should receive traffic. With `?complete`, the node must also be synced.
+pub(super) async fn readyz(State(node): State<NodeHandle>, uri: Uri) -> Result<&'static str, Failure> {
+    // Load balancers may append other parameters. A value does not disable the check, so a typo is harmless.
+    let mut parameters = uri.query().unwrap_or_default().split('&');
+    let wants_complete = parameters.any(|parameter| parameter.split('=').next() == Some("complete"));
+    let (ready, sync) = node.call(|driver| (driver.check_ready(), sync_view(driver))).await?;
+    let is_lacking = sync.state != SyncState::Synced;
+    let detail = match ready {
+        Err(_) if !sync.ready && sync.state == SyncState::Syncing => format!("the node is {sync}"),
+        Err(reason) => reason.to_owned(),
+        Ok(()) if wants_complete && is_lacking => format!("the node is {sync}"),
+        Ok(()) => return Ok("ready\n"),
+    };
+    Err(not_ready(detail, Box::new(sync)))
+}
+
+/// Marks an incomplete node as synced, although data is missing.
+///
+/// Use this only if every node that had the missing data is permanently lost. It affects this node only.
+#[utoipa::path(post, path = "/sync/accept-loss", tag = "cluster", responses(
+    (status = 200, description = "The node is synced", body = SyncView),
+    (status = 409, description = "The node is still receiving data"),
+))]
+pub(super) async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, Failure> {
+    node.accept_data_loss().await?;
+    let sync = node.call(|driver| sync_view(driver)).await?;
+    if sync.state != SyncState::Synced {
+        let detail = format!("cannot accept a loss while the node is {sync}; wait for the sync to end");
+        return Err(problem(StatusCode::CONFLICT, "syncing", "Sync in progress", detail));
+    }
+    Ok(Json(sync))
+}
