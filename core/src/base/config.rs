@@ -226,10 +226,10 @@ impl LimiterConfig {
     pub fn invalid(&self) -> Option<&'static str> {
         match *self {
             Self::Bucket { capacity, reserve, .. } if capacity > 0 && reserve >= capacity => {
-                Some("rate limiter reserve must be less than its capacity")
+                Some("rate limiter reserve must be below its capacity")
             }
             Self::Window { tokens, reserve, .. } if tokens > 0 && reserve >= tokens => {
-                Some("rate limiter reserve must be less than its tokens")
+                Some("rate limiter reserve must be below its tokens")
             }
             Self::Window { period_us, .. } if period_us.is_zero() => {
                 Some("rate limiter period must be greater than 0")
@@ -312,7 +312,7 @@ pub enum ConfigError {
     LocalHealth,
     /// `forget_us` is less than ten times `probe_us`, so a member could be removed before the cluster learns
     /// that it is down.
-    #[error("forget time must be at least 10 times the probe timeout")]
+    #[error("forget time must be at least ten times the probe timeout")]
     Forget,
     /// `links_max` is less than 4, which is too few for both the broadcast and the gossip round.
     #[error("link limit must be at least 4")]
