@@ -142,6 +142,14 @@ pub trait State: Sized {
     /// Which version this is.
     fn version(&self) -> Version;
 
+    /// Returns the writers whose writes this state has seen, or an empty list if the state contains no data.
+    ///
+    /// The engine compares them to detect that two unrelated clusters have merged. The default disables that
+    /// check.
+    fn writers(&self) -> Vec<&Writer> {
+        Vec::new()
+    }
+
     /// What this state has seen: a question for what it lacks. To answer a
     /// peer's digest it may have to tell more.
     fn digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest;
