@@ -65,9 +65,6 @@ spec:
             # A pod that is to stop answers for six more seconds. By then nobody sends it anything new.
             - name: RUMORMILL_DRAIN_MS
               value: "6000"
-            # In memory, keys and values take a few times as many bytes: see the limit below.
-            - name: RUMORMILL_STORE_BYTES_MAX
-              value: "16777216"
             - name: RUMORMILL_LOG_FORMAT
               value: json
           ports:
@@ -82,7 +79,9 @@ spec:
           volumeMounts:
             - { name: key, mountPath: /etc/rumormill, readOnly: true }
           resources:
-            requests: { cpu: 20m, memory: 32Mi }
+            # The node derives store_memory_max from the memory limit: 48 MiB, or about 190,000 small keys. Every pod
+            # stores all data, so all pods fill up together. The request equals the limit to protect them from eviction.
+            requests: { cpu: 20m, memory: 128Mi }
             limits: { memory: 128Mi }
           securityContext:
             allowPrivilegeEscalation: false

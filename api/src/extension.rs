@@ -36,6 +36,42 @@ pub struct StatusExtension {
     /// The state of the node's first sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync: Option<crate::SyncView>,
+    /// The store's limits and its usage of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<CapacityView>,
+}
+
+/// The limits on the size of a node's store, and how much of them is used.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct CapacityView {
+    /// How close the store is to the nearer limit.
+    pub level: CapacityLevel,
+    /// Percentage used of the nearer limit, rounded down. It can exceed 100.
+    pub used_percent: u32,
+    /// Limit on the total size of keys and values (`store.bytes`), in bytes.
+    pub bytes_max: u64,
+    /// Estimated memory use of the store, in bytes. Tombstones that can be collected early are not included.
+    pub memory: u64,
+    /// Limit on `memory`, in bytes. Absent if there is no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_max: Option<u64>,
+}
+
+/// How close a store is to the nearer of its limits.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum CapacityLevel {
+    /// Less than 80% is used.
+    #[default]
+    Ok,
+    /// At least 80% is used.
+    NearlyFull,
+    /// The limit is reached. Client writes that would grow the store are rejected.
+    Full,
 }
 
 /// The fields of an error response that [`Problem`](crate::Problem) does not contain.

@@ -18,7 +18,9 @@ pub mod text;
 pub mod values;
 
 pub use cluster::{ClusterView, DnsView, OwnerList};
-pub use extension::{Extended, ExtendedStatus, ProblemExtension, StatusExtension};
+pub use extension::{
+    CapacityLevel, CapacityView, Extended, ExtendedStatus, ProblemExtension, StatusExtension,
+};
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,

@@ -82,3 +82,28 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} was suspected {{ $value | humanize }} times in ten minutes, and lives"
           description: "Others reach it badly. A longer probe_ms hides it; the network or the machine is where it comes from."
+
+      - alert: RumormillStoreNearlyFull
+        expr: rumormill_store_usage_ratio >= 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store of {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its limit"
+          description: "`rumormill status` shows the limits. Delete keys, or raise store_bytes_max or store_memory_max on all nodes."
+
+      # A store with expiring keys hovers around its limit, so rejected writes count as well.
+      - alert: RumormillStoreFull
+        expr: rumormill_store_usage_ratio >= 1 or increase(rumormill_store_writes_rejected_total[5m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The store of {{ $labels.instance }} is full"
+          description: "Writes that would grow the store fail with 507. Delete keys, or raise the limit that `rumormill status` shows on all nodes."
+
+      - alert: RumormillDiskWritesFailing
+        expr: rumormill_disk_refuses == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its data directory"
+          description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."

@@ -70,3 +70,50 @@ tests:
               summary: "a is missing data"
               description: "Its first sync has stalled. Do not restart other nodes. `rumormill status` shows the progress."
       - { alertname: RumormillSyncIncomplete, eval_time: 12m, exp_alerts: [] }
+
+  - name: a store fills up and is then cleaned up
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_store_usage_ratio{job="rumormill",instance="a"}', values: "0.79x9 0.8x9 1x9 0.5x9" }
+    alert_rule_test:
+      - { alertname: RumormillStoreNearlyFull, eval_time: 9m, exp_alerts: [] }
+      - alertname: RumormillStoreNearlyFull
+        eval_time: 19m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill, instance: a }
+            exp_annotations:
+              summary: "The store of a is at 80% of its limit"
+              description: "`rumormill status` shows the limits. Delete keys, or raise store_bytes_max or store_memory_max on all nodes."
+      - { alertname: RumormillStoreFull, eval_time: 19m, exp_alerts: [] }
+      - alertname: RumormillStoreFull
+        eval_time: 22m
+        exp_alerts: &store_full
+          - exp_labels: { severity: critical, job: rumormill, instance: a }
+            exp_annotations:
+              summary: "The store of a is full"
+              description: "Writes that would grow the store fail with 507. Delete keys, or raise the limit that `rumormill status` shows on all nodes."
+      - { alertname: RumormillStoreNearlyFull, eval_time: 31m, exp_alerts: [] }
+      - { alertname: RumormillStoreFull, eval_time: 31m, exp_alerts: [] }
+
+  - name: a store rejects writes but is below its limit at every scrape
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_store_usage_ratio{job="rumormill",instance="a"}', values: "0.99x10" }
+      - { series: 'rumormill_store_writes_rejected_total{job="rumormill",instance="a"}', values: "0+5x10" }
+    alert_rule_test:
+      - { alertname: RumormillStoreFull, eval_time: 10m, exp_alerts: *store_full }
+
+  - name: disk writes fail briefly, then for ten minutes
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_disk_refuses{job="rumormill",instance="a"}', values: "0 1 0 1x9 0x5" }
+    alert_rule_test:
+      - { alertname: RumormillDiskWritesFailing, eval_time: 1m, exp_alerts: [] }
+      - alertname: RumormillDiskWritesFailing
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: rumormill, instance: a }
+            exp_annotations:
+              summary: "a cannot write to its data directory"
+              description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."
+      - { alertname: RumormillDiskWritesFailing, eval_time: 15m, exp_alerts: [] }

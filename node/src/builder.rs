@@ -3,6 +3,7 @@
 //! and knows nothing of what they do.
 
 use crate::address::{GOSSIP_PATH, InvalidAddress, OutOfReach, check_reach, is_link_local, join_address};
+use crate::capacity::Capacity;
 use crate::clock::{Clock, first_writer};
 use crate::discovery::{self, LookUp};
 use crate::disk::{Keeper, Pace};
@@ -73,6 +74,7 @@ pub struct NodeBuilder {
     /// None where the system says it.
     pub(crate) look_up: Option<LookUp>,
     store_bytes_max: Option<u64>,
+    store_memory_max: Option<u64>,
     sync_timeout: Option<std::time::Duration>,
     tuning: Tuning,
     seed: Option<u64>,
@@ -245,6 +247,21 @@ impl NodeBuilder {
         self
     }
 
+    /// Limits the store's estimated memory use, in bytes. The limit is enforced like
+    /// [`store_bytes_max`](Self::store_bytes_max), and 0 disables it.
+    ///
+    /// The estimate includes about 250 bytes of overhead per key or set element. The process needs additional memory
+    /// for connections, responses and queued changes, so allow it twice this limit plus 32 MiB.
+    ///
+    /// If the process has a cgroup memory limit, the default is half of what remains of that limit after 32 MiB, and at
+    /// least an eighth of it. Otherwise there is no limit. Set the limit explicitly if the node shares its cgroup with
+    /// other nodes or with an application that needs much memory.
+    #[must_use]
+    pub fn store_memory_max(mut self, bytes: u64) -> Self {
+        self.store_memory_max = Some(bytes);
+        self
+    }
+
     /// Sets how long the first sync may make no progress before the node becomes ready but
     /// [incomplete](crate::SyncState::Incomplete). The default is 120 s.
     #[must_use]
@@ -394,6 +411,8 @@ impl NodeBuilder {
         if let Some(proofs) = &proofs {
             recall_revoked(&store, proofs);
         }
+        let bytes_max = self.store_bytes_max.unwrap_or(STORE_BYTES_MAX);
+        let capacity = Capacity::new(bytes_max, self.store_memory_max, &mut store);
         let mut engine = Engine::new(config, store, seed, clock.now())?;
         engine.set_tags(self.tags, clock.now())?;
         let zone_tag = self.zone_tag.unwrap_or_else(|| DEFAULT_ZONE_TAG.into());
@@ -412,7 +431,9 @@ impl NodeBuilder {
 
         let (mut driver, caller, acceptor) = Driver::new(engine, clock, events, self.faults);
         (driver.proofs, driver.protection) = (proofs.clone(), protection);
-        driver.store_bytes_max = self.store_bytes_max.unwrap_or(STORE_BYTES_MAX);
+        driver.capacity = capacity;
+        driver.after_outputs =
+            |driver| driver.capacity.log_changes(driver.engine.id(), driver.engine.state());
         if protection == Protection::None {
             warn!(node = %id, "INSECURE: no key keeps strangers out; `rumormill keygen` makes one");
         }

@@ -2,6 +2,7 @@
 //! clock did, performs what the engine wants, and sleeps until the engine's
 //! deadline. It decides nothing about gossip.
 
+use crate::capacity::Capacity;
 use crate::clock::{self, Clock, PeerClocks};
 use crate::faults::Faults;
 use crate::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
@@ -181,7 +182,9 @@ pub(crate) struct Driver<S: State, L> {
     pub(crate) proofs: Option<Arc<Proofs>>,
     /// What it says of that.
     pub(crate) protection: Protection,
-    pub(crate) store_bytes_max: u64,
+    pub(crate) capacity: Capacity,
+    /// Called whenever the engine's outputs have been performed.
+    pub(crate) after_outputs: fn(&mut Self),
     watchdog: Watchdog,
     faults: Option<Faults>,
     links: HashMap<LinkId, LinkHandle>,
@@ -236,7 +239,8 @@ where
             ending: watch::Sender::new(None),
             proofs: None,
             protection: Protection::Loopback,
-            store_bytes_max: u64::MAX,
+            capacity: Capacity::UNLIMITED,
+            after_outputs: |_| {},
             watchdog: Watchdog::default(),
             faults,
             links: HashMap::new(),
@@ -442,6 +446,7 @@ where
             self.listener.on_notice(notice, &self.engine, now);
         }
         self.listener.on_drained(&self.engine);
+        (self.after_outputs)(self);
     }
 
     fn note_end(&self, event: &Event) {

@@ -35,6 +35,8 @@ pub mod owners;
 #[cfg(feature = "dns")]
 pub mod dns;
 pub mod address;
+mod capacity;
+mod cgroup;
 mod clock;
 mod discovery;
 pub mod disk;

@@ -32,6 +32,7 @@ pub(crate) fn sync_view(driver: &StoreDriver) -> SyncView {
 pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
     let mut extension = StatusExtension::default();
     extension.sync = Some(sync_view(driver));
+    extension.capacity = Some(driver.capacity.view(driver.engine.state()));
     ExtendedStatus::new(status(driver), extension)
 }
 

@@ -2,6 +2,7 @@
 //! only if the key still reads as the writer believes. A change is made here at
 //! once and spreads from here, or is refused and changes nothing.
 
+use crate::capacity::{Exceeded, Growth};
 use crate::convert::{self, Entry, plain};
 use crate::gate::{NotReady, write_needs_gate};
 use crate::handle::{NodeHandle, Stopped};
@@ -110,6 +111,18 @@ pub enum ChangeError {
         /// What it holds.
         bytes: usize,
     },
+    /// The write would grow a store whose estimated memory use has reached `store_memory_max`.
+    #[error(
+        "the store is full: it uses about {memory} bytes of memory, and `store_memory_max` is {limit}; delete keys, or \
+         give all nodes more memory and raise the limit"
+    )]
+    #[non_exhaustive]
+    MemoryFull {
+        /// The store's estimated memory use, in bytes.
+        memory: u64,
+        /// The limit, in bytes.
+        limit: u64,
+    },
     /// The node leaves its cluster, or has left it; a write would reach nobody.
     #[error("the node leaves the cluster, so a write might reach nobody; ask another one")]
     Left,
@@ -119,6 +132,15 @@ pub enum ChangeError {
     /// The change is conditional or removes data, and the node's first sync has not ended.
     #[error(transparent)]
     NotReady(#[from] NotReady),
+}
+
+impl Exceeded {
+    fn into_error(self) -> ChangeError {
+        match self {
+            Self::Bytes { bytes } => ChangeError::Full { bytes },
+            Self::Memory { memory, limit } => ChangeError::MemoryFull { memory, limit },
+        }
+    }
 }
 
 fn unmet(key: &Key, current: Option<&EntryView>) -> String {
@@ -298,9 +320,10 @@ impl NodeHandle {
                     });
                 }
             }
-            let bytes = driver.engine.state().bytes();
-            if change.adds() && bytes as u64 >= driver.store_bytes_max {
-                return Err(ChangeError::Full { bytes });
+            // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
+            if !key.as_str().starts_with(OWN_PREFIX) {
+                let store = driver.engine.state();
+                driver.capacity.admit(store, || change.growth(store, &key)).map_err(Exceeded::into_error)?;
             }
             let now = driver.now();
             let (kind, what) = (change.kind(), change.in_words());
@@ -370,9 +393,24 @@ impl Checked {
         }
     }
 
-    /// May there be more after it?
-    fn adds(&self) -> bool {
-        !matches!(self, Self::Remove(_) | Self::Delete)
+    /// Returns how this change to `key` would affect the size of the store.
+    fn growth(&self, store: &Store, key: &Key) -> Growth {
+        let fits_multi_value = |new: &[Value]| {
+            let old = store.values(key);
+            new.len() <= old.len()
+                && new.iter().map(Value::len).sum::<usize>() <= old.into_iter().map(Value::len).sum()
+        };
+        let fits = match self {
+            Self::Set(value, _) => store.register(key).is_some_and(|old| value.len() <= old.len()),
+            Self::Put(value) => fits_multi_value(std::slice::from_ref(value)),
+            Self::PutAll(values) => fits_multi_value(values),
+            Self::Increment(_) if store.has_counter_share(key) => true,
+            Self::Increment(_) if store.counter(key).is_some() => return Growth::CounterShare,
+            Self::Increment(_) => false,
+            Self::Add(element) => store.contains(key, element),
+            Self::Remove(_) | Self::Delete => true,
+        };
+        if fits { Growth::None } else { Growth::Data }
     }
 
     /// Which of a key's entries its writer wants to read afterwards.

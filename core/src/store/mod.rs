@@ -38,6 +38,7 @@ mod counter;
 mod ending;
 mod doubt;
 mod limits;
+mod memory;
 mod read;
 mod save;
 #[cfg(test)]
@@ -67,6 +68,7 @@ use alloc::vec::Vec;
 use context::Context;
 use deficit::Deficit;
 use doubt::Doubt;
+use memory::Memory;
 use question::Questions;
 use repair::Repair;
 use rumors::Rumors;
@@ -111,6 +113,7 @@ pub struct Store {
     len: usize,
     /// The size of all places and values.
     bytes: usize,
+    memory: Memory,
     /// A hash of all values but those that end by themselves.
     contents: StateHash,
     rumors: Rumors,
@@ -171,6 +174,7 @@ impl Store {
             groups: Shared::default(),
             len: 0,
             bytes: 0,
+            memory: Memory::default(),
             contents: StateHash::default(),
             rumors: Rumors::default(),
             questions: Questions::default(),
@@ -231,7 +235,12 @@ impl Store {
     fn change(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
         self.unsaved.note_place(place);
         more.iter().for_each(|write| self.note_write(place, write));
-        let entry = self.entries.entry(place.clone()).or_default();
+        let entry = self.entries.entry(place.clone());
+        for write in &more {
+            // Share the map's copy of the key. An overwrite would otherwise keep a second copy alive.
+            self.standing.insert(write.dot, entry.key().clone());
+        }
+        let entry = entry.or_default();
         let before = read::visible_value(place.kind(), entry, &self.context);
         let removed = entry.replace(gone, more);
         let after = read::visible_value(place.kind(), entry, &self.context);
@@ -269,7 +278,7 @@ impl Store {
 
     fn note_write(&mut self, place: &Place, write: &Write) {
         self.bytes += write.size_at(place);
-        self.standing.insert(write.dot, place.clone());
+        self.memory.add(place, write);
         if let Content::Taken(_) = write.content {
             self.taken.insert((write.ends, write.dot));
         } else if write.content.is_delete() {
@@ -288,6 +297,7 @@ impl Store {
 
     fn forget_write(&mut self, place: &Place, write: &Write) {
         self.bytes -= write.size_at(place);
+        self.memory.remove(place, write);
         self.standing.remove(&write.dot);
         if let Content::Taken(_) = write.content {
             self.taken.remove(&(write.ends, write.dot));
@@ -312,6 +322,7 @@ impl Store {
         let groups = &mut *self.groups;
         if !groups.contains_key(place.group()) {
             groups.insert(place.group().into(), Group::default());
+            self.memory.add_group(place.group());
             self.len += 1;
         }
         let group = groups.get_mut(place.group()).expect("it was made if there was none");
@@ -319,6 +330,7 @@ impl Store {
         group.sum += i128::from(after.sum) - i128::from(before.sum);
         if group.parts == 0 {
             groups.remove(place.group());
+            self.memory.remove_group(place.group());
             self.len -= 1;
         }
     }
@@ -408,10 +420,12 @@ impl State for Store {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.ends_at()
+        self.excess_tombstone().map(|_| self.now).or_else(|| self.ends_at())
     }
 
     fn expire(&mut self, now: Instant) -> Vec<Change> {
-        self.expire_until(now)
+        let changes = self.expire_until(now);
+        self.collect_excess_tombstones();
+        changes
     }
 }

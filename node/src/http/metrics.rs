@@ -83,6 +83,7 @@ fn render(
     page.gauges("sync_state", "1 for the current state of the first sync, otherwise 0.", ["state"], states)?;
     page.gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
     page.gauge("store_bytes", "Size of all keys and values.", engine.state().bytes() as u64)?;
+    page.capacity(driver)?;
     page.counter(
         "store_mended_total",
         "Values written again because a peer had lost them. Not zero: a defect.",
@@ -112,11 +113,7 @@ fn render(
     page.histogram(&driver.listener.timings.propagation)?;
     page.histogram(&driver.listener.timings.merge)?;
     if let Some(ahead_s) = driver.ahead_of_peers() {
-        page.seconds(
-            "clock_ahead_seconds",
-            "How far this machine's clock is ahead of other nodes'.",
-            ahead_s,
-        )?;
+        page.float("clock_ahead_seconds", "How far this machine's clock is ahead of other nodes'.", ahead_s)?;
     }
     page.gauge("uptime_seconds", "How long the node has run.", driver.clock.uptime().as_secs())?;
     page.process()?;
@@ -130,6 +127,36 @@ fn render(
 struct Page(Registry);
 
 impl Page {
+    /// Adds the store's limits and its usage of them.
+    fn capacity(&self, driver: &StoreDriver) -> prometheus::Result<()> {
+        let (capacity, store) = (&driver.capacity, driver.engine.state());
+        let view = capacity.view(store);
+        self.gauge("store_bytes_max", "Limit on the total size of keys and values.", view.bytes_max)?;
+        self.gauge(
+            "store_memory_bytes",
+            "Estimated memory use of the store, without tombstones.",
+            view.memory,
+        )?;
+        if let Some(max) = view.memory_max {
+            self.gauge(
+                "store_memory_max_bytes",
+                "Limit on the estimated memory use; absent without a limit.",
+                max,
+            )?;
+        }
+        let help =
+            "Estimated memory use of tombstones, which are collected early when the store needs the space.";
+        self.gauge("store_tombstone_memory_bytes", help, store.tombstone_memory() as u64)?;
+        let help =
+            "Fraction used of the nearer store limit. At 1, writes that would grow the store are rejected.";
+        self.float("store_usage_ratio", help, capacity.usage(store).0)?;
+        self.counter(
+            "store_writes_rejected_total",
+            "Client writes rejected because the store was full.",
+            capacity.rejected,
+        )
+    }
+
     fn counter(&self, name: &str, help: &str, value: u64) -> prometheus::Result<()> {
         let counter = IntCounter::with_opts(opts(name, help))?;
         counter.inc_by(value);
@@ -167,7 +194,7 @@ impl Page {
         self.0.register(Box::new(gauge))
     }
 
-    fn seconds(&self, name: &str, help: &str, value: f64) -> prometheus::Result<()> {
+    fn float(&self, name: &str, help: &str, value: f64) -> prometheus::Result<()> {
         let gauge = Gauge::with_opts(opts(name, help))?;
         gauge.set(value);
         self.0.register(Box::new(gauge))

@@ -137,7 +137,9 @@ impl From<ChangeError> for Failure {
                     problem(StatusCode::PRECONDITION_FAILED, "precondition-failed", title, detail);
                 Self(Problem { current, ..problem }, extension)
             }
-            ChangeError::Full { .. } => problem(StatusCode::INSUFFICIENT_STORAGE, "full", "No room", detail),
+            ChangeError::Full { .. } | ChangeError::MemoryFull { .. } => {
+                problem(StatusCode::INSUFFICIENT_STORAGE, "full", "No room", detail)
+            }
             ChangeError::NotReady(error) => not_ready(detail, error.sync),
             ChangeError::Left => problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node leaves", detail),
             ChangeError::Stopped(error) => error.into(),

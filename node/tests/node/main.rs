@@ -17,6 +17,8 @@ mod access;
 mod trust;
 /// Every kind of value, conditions, pages and the watch, through handle and HTTP.
 mod store;
+/// Limits on the size of the store.
+mod capacity;
 /// Which nodes a key belongs to.
 mod owners;
 /// Frames that no node would send, and a client that speaks by hand.

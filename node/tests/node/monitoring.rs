@@ -20,7 +20,9 @@ fn named(text: &str) -> BTreeSet<&str> {
 
 #[tokio::test]
 async fn dashboard_and_alerts_name_metrics_that_there_are() {
-    let node = node("monitored").start().await.expect("start");
+    // The disk metrics exist only on a node with a data directory.
+    let data = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("monitored");
+    let node = node("monitored").data_dir(data).start().await.expect("start");
     let page = ask(&node, "GET", "/metrics", &[], "").await.body;
     let told: BTreeSet<&str> = page
         .lines()

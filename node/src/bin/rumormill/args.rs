@@ -297,6 +297,9 @@ pub(crate) struct RunArgs {
     /// Most bytes of keys and values that the node takes from its writers [default: 1073741824]
     #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) store_bytes_max: Option<u64>,
+    /// Limit on the store's estimated memory use; 0 disables it [default: derived from the cgroup memory limit, if any]
+    #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) store_memory_max: Option<u64>,
     /// How long the node goes on serving after SIGTERM while /readyz says that it is not ready, in milliseconds
     /// [default: 1000]
     #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]

@@ -10,8 +10,9 @@ use anyhow::anyhow;
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
 use rumormill_api::{
-    CounterBody, CounterView, DeleteView, DiskView, DnsView, ExtendedStatus, JoinBody, JoiningView,
-    MemberList, MemberView, Protection, RevokeBody, SetKind, StatusView, StoreView, SyncView,
+    CapacityLevel, CapacityView, CounterBody, CounterView, DeleteView, DiskView, DnsView, ExtendedStatus,
+    JoinBody, JoiningView, MemberList, MemberView, Protection, RevokeBody, SetKind, StatusView, StoreView,
+    SyncView,
 };
 use rumormill_core::{Generation, Kind};
 use rumormill_node::SyncState;
@@ -91,6 +92,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("address", status.address.clone().unwrap_or_else(|| "cannot be dialled".to_owned())),
         ("members", members.join(", ")),
         ("store", format!("{} entries, {} writes seen, hash {}", store.keys, store.version, store.hash)),
+        ("capacity", capacity(store, extension.capacity.as_ref())),
         ("sync", extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), sync)),
         ("repair", repair(store)),
         ("disk", disk(status.disk.as_ref())),
@@ -114,6 +116,24 @@ fn names(DnsView { listen, left_out }: DnsView) -> String {
     } else {
         format!("{listen}; LEFT OUT, no valid name: {}", left_out.join(", "))
     }
+}
+
+fn capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
+    let Some(CapacityView { level, used_percent, bytes_max, memory, memory_max, .. }) = capacity else {
+        return "not reported by this version".to_owned();
+    };
+    let memory_max =
+        memory_max.map_or_else(|| "no limit".to_owned(), |max| format!("store_memory_max {max}"));
+    let usage = format!(
+        "{used_percent}% used: {} bytes of data (store_bytes_max {bytes_max}), about {memory} bytes of memory ({memory_max})",
+        store.bytes
+    );
+    let warning = match level {
+        CapacityLevel::NearlyFull => "NEARLY FULL",
+        CapacityLevel::Full => "FULL",
+        _ => return usage,
+    };
+    format!("{warning}, {usage}; delete keys, or raise the limit on all nodes")
 }
 
 fn disk(disk: Option<&DiskView>) -> String {

@@ -51,6 +51,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     if let Some(folder) = &settings.data_dir {
         builder = builder.data_dir(folder);
     }
+    if let Some(bytes) = settings.store_memory_max {
+        builder = builder.store_memory_max(bytes);
+    }
     if let Some(advertise) = &settings.advertise {
         builder = builder.advertise(advertise);
     }

@@ -186,6 +186,7 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
         ("interval_ms", "--interval-ms", tuning.interval_ms),
         ("probe_ms", "--probe-ms", tuning.probe_ms),
         ("store_bytes_max", "--store-bytes-max", args.store_bytes_max),
+        ("store_memory_max", "--store-memory-max", args.store_memory_max),
         ("drain_ms", "--drain-ms", args.drain_ms),
         ("leave_timeout_ms", "--leave-timeout-ms", args.leave_timeout_ms),
     ];

@@ -1,0 +1,218 @@
+//! An estimate of the store's heap memory, and early tombstone collection under a memory limit.
+//!
+//! The estimate is updated on every change, so reading it takes constant time. It models a 64-bit target and an
+//! allocator with size classes, and is the same on all platforms. It assumes that B-tree nodes are about half full,
+//! which is the case when keys are inserted in order. Caches whose size is bounded by [`Limits`](super::Limits) are not
+//! included.
+//!
+//! A tombstone takes about as much memory as a small value, so deleting small values frees nothing at first. Tombstones
+//! only make repair cheaper, however, and can be collected at any time. They are therefore counted separately, and the
+//! oldest are collected when the values need the space.
+
+use super::Store;
+use super::place::Place;
+use super::value::Value;
+use super::write::{Content, Dot, Write};
+use crate::state::key::{Key, Kind};
+use alloc::string::ToString;
+
+/// Bytes per write in `Store::entries` (128) and `Store::standing` (64).
+const WRITE_BYTES: usize = 192;
+
+/// Bytes per entry of an index that is ordered by expiry time.
+const EXPIRY_BYTES: usize = 40;
+
+/// Bytes per set or counter in `Store::groups`, without its name.
+const GROUP_BYTES: usize = 112;
+
+/// Bytes per known writer in the causal context.
+const WRITER_BYTES: usize = 256;
+
+/// Tombstones may always use the memory limit divided by this number, so that a full store keeps its most recent ones.
+const TOMBSTONE_DIVISOR: usize = 16;
+
+/// Running totals of the estimate, in bytes.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Memory {
+    live: usize,
+    tombstones: usize,
+    max: Option<usize>,
+}
+
+impl Memory {
+    pub(super) fn add(&mut self, place: &Place, write: &Write) {
+        *self.total_for(write) += write_bytes(place, write);
+    }
+
+    pub(super) fn remove(&mut self, place: &Place, write: &Write) {
+        *self.total_for(write) -= write_bytes(place, write);
+    }
+
+    pub(super) fn add_group(&mut self, name: &str) {
+        self.live += GROUP_BYTES + arc_bytes(name.len());
+    }
+
+    pub(super) fn remove_group(&mut self, name: &str) {
+        self.live -= GROUP_BYTES + arc_bytes(name.len());
+    }
+
+    /// The tombstone of a counter ([`Content::Taken`]) cannot be collected early, so it counts as live.
+    fn total_for(&mut self, write: &Write) -> &mut usize {
+        if matches!(write.content, Content::Deleted) { &mut self.tombstones } else { &mut self.live }
+    }
+}
+
+fn write_bytes(place: &Place, write: &Write) -> usize {
+    let content = match &write.content {
+        Content::Value(value) => arc_bytes(value.len()),
+        Content::Taken(taken) => arc_bytes(size_of_val(&**taken)),
+        Content::Deleted | Content::Element | Content::Total { .. } => 0,
+    };
+    WRITE_BYTES + arc_bytes(place.as_str().len()) + content
+}
+
+/// Returns the size of the allocation for an `Arc` of `len` bytes: two reference counts and the data, rounded up to
+/// one of four size classes per power of two.
+fn arc_bytes(len: usize) -> usize {
+    let size = len + 16;
+    size.next_multiple_of((size.next_power_of_two() / 8).max(16))
+}
+
+impl Store {
+    /// Returns the estimated heap memory of the stored keys, values and indexes, in bytes. Takes constant time.
+    ///
+    /// Tombstones that can be collected early are counted by [`tombstone_memory`](Self::tombstone_memory) instead.
+    pub fn memory(&self) -> usize {
+        let expiring = self.mortal.len() + self.taken.len();
+        self.memory.live + expiring * EXPIRY_BYTES + self.context.len() as usize * WRITER_BYTES
+    }
+
+    /// Returns the estimated heap memory of the tombstones that can be collected early, in bytes.
+    pub fn tombstone_memory(&self) -> usize {
+        self.memory.tombstones + self.deletes.len() * EXPIRY_BYTES
+    }
+
+    /// Makes the store collect its oldest tombstones early when they do not fit into `bytes` together with
+    /// [`memory`](Self::memory). Tombstones may always use a sixteenth of `bytes`.
+    ///
+    /// The store never rejects a write because of this limit; that is up to the caller.
+    pub fn collect_tombstones_above(&mut self, bytes: usize) {
+        self.memory.max = Some(bytes);
+    }
+
+    /// Returns `true` if the set under `key` contains `element`.
+    pub fn contains(&self, key: &Key, element: &Value) -> bool {
+        self.is_element(&Place::of_element(key, element))
+    }
+
+    /// Returns `true` if this store's writer has a share of the counter under `key`. An increment then replaces that
+    /// share and needs no additional memory.
+    pub fn has_counter_share(&self, key: &Key) -> bool {
+        let place = Place::new(key, Kind::Counter, &self.writer().to_string());
+        self.entry(&place).iter().any(|write| matches!(write.content, Content::Total { .. }))
+    }
+
+    /// Returns the oldest tombstone if the tombstones use more memory than the limit leaves for them.
+    pub(super) fn excess_tombstone(&self) -> Option<Dot> {
+        let max = self.memory.max?;
+        let allowed = max.saturating_sub(self.memory()).max(max / TOMBSTONE_DIVISOR);
+        self.deletes.first().filter(|_| self.tombstone_memory() > allowed).map(|(_, dot)| *dot)
+    }
+
+    /// Collects one batch of excess tombstones.
+    pub(super) fn collect_excess_tombstones(&mut self) {
+        for _ in 0..self.limits.ended_at_once {
+            let Some(dot) = self.excess_tombstone() else { break };
+            self.purge(dot);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{Generation, NodeId};
+    use crate::state::State;
+    use crate::time::{Duration, Instant};
+    use alloc::format;
+    use alloc::vec::Vec;
+
+    const NOW: Instant = Instant::from_micros(1_000_000);
+
+    fn store(name: &str) -> Store {
+        Store::new(NodeId::new(name).expect("a valid name"), Generation(1))
+    }
+
+    fn key(number: usize) -> Key {
+        Key::new(&format!("job-{number:07}")).expect("a valid key")
+    }
+
+    fn value() -> Value {
+        Value::text("").expect("a valid value")
+    }
+
+    fn expire(store: &mut Store, now: Instant) {
+        while store.deadline().is_some_and(|deadline| deadline <= now) {
+            store.expire(now);
+        }
+    }
+
+    #[test]
+    fn estimate_counts_every_kind_and_returns_to_its_initial_value() {
+        let mut store = store("a");
+        let empty = store.memory();
+        let writes: [fn(&mut Store); 6] = [
+            |store| drop(store.set(&key(0), value(), None, NOW)),
+            |store| drop(store.set(&key(1), value(), Some(Duration::from_secs(1)), NOW)),
+            |store| drop(store.put_all(&key(2), Vec::from([value(), value()]), NOW)),
+            |store| drop(store.increment(&key(3), 1, None, NOW)),
+            |store| drop(store.add(&key(4), &value(), None, NOW)),
+            |store| drop(store.add(&key(4), &Value::text("other").expect("a valid value"), None, NOW)),
+        ];
+        for (write, expected) in writes.into_iter().zip([256, 296, 512, 368, 368, 240]) {
+            let before = store.memory();
+            write(&mut store);
+            assert_eq!(store.memory() - before, expected);
+            write(&mut store);
+            assert_eq!(store.memory() - before, expected, "repeating a write needs no memory");
+        }
+        (0..5).for_each(|number| drop(store.delete(&key(number), NOW)));
+        assert_eq!((store.memory(), store.tombstone_memory()), (empty, 5 * 264 + 280));
+        expire(&mut store, NOW + store.limits.deletes_us);
+        assert_eq!((store.memory(), store.tombstone_memory()), (empty, 0));
+    }
+
+    #[test]
+    fn overwrite_does_not_allocate_the_key_twice() {
+        let mut store = store("a");
+        (0..2).for_each(|_| drop(store.set(&key(0), value(), None, NOW)));
+        let (indexed, stored) = (store.standing.values().next(), store.entries.keys().next());
+        assert!(core::ptr::eq(indexed.expect("indexed").as_str(), stored.expect("stored").as_str()));
+    }
+
+    #[test]
+    fn tombstones_give_way_to_values_and_deletes_still_replicate() {
+        fn repair(to: &mut Store, from: &mut Store) {
+            loop {
+                let question = to.digest(Some(&from.digest(None)));
+                let batch = from.delta(&question, NOW).expect("a response").delta;
+                if to.merge(batch, None, NOW).expect("a valid delta").more.is_none() {
+                    return;
+                }
+            }
+        }
+        let (mut full, mut peer) = (store("a"), store("b"));
+        (0..1_000).for_each(|number| drop(full.set(&key(number), value(), None, NOW)));
+        repair(&mut peer, &mut full);
+        let max = full.memory();
+        full.collect_tombstones_above(max);
+        for number in 0..500 {
+            full.delete(&key(number), NOW);
+            full.set(&key(1_000 + number), value(), None, NOW).expect("a register");
+            expire(&mut full, NOW);
+        }
+        assert_eq!((full.memory(), full.deletes()), (max, max / TOMBSTONE_DIVISOR / 264));
+        repair(&mut peer, &mut full);
+        assert_eq!((peer.len(), peer.register(&key(0)), peer.version()), (1_000, None, full.version()));
+    }
+}
