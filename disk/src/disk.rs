@@ -3,6 +3,7 @@
 
 use crate::Medium;
 use crate::file::{Failure, File, Owner};
+use redb::StorageBackend;
 use rumormill_core::store::{Limits, Saved, Store};
 use rumormill_core::{Address, Writer};
 use std::collections::BTreeMap;
@@ -105,6 +106,8 @@ pub struct Disk<M: Medium> {
     owner: Owner,
     /// Was anything ever committed to the file?
     is_begun: bool,
+    /// `true` if the last commit failed with [`CommitError::Refused`].
+    is_failing: bool,
     /// What no commit has brought to the disk yet.
     pending: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     /// The contacts that the disk has.
@@ -117,11 +120,13 @@ impl<M: Medium> Disk<M> {
     pub fn open(medium: M, cluster: &str, writer: Writer, limits: Limits) -> Result<Opened<M>, OpenError> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
         let (pending, contacts) = Default::default();
-        let mut disk = Self { file: None, medium, owner, is_begun: false, pending, contacts };
+        let mut disk =
+            Self { file: None, medium, owner, is_begun: false, is_failing: false, pending, contacts };
         let mut set_aside = None;
         loop {
             match disk.read(writer.clone(), limits) {
                 Ok(store) => {
+                    disk.medium.reserve_space();
                     let contacts = disk.contacts.clone();
                     return Ok(Opened { disk, store, contacts, set_aside });
                 }
@@ -138,7 +143,9 @@ impl<M: Medium> Disk<M> {
         if self.pending.is_empty() && self.contacts == contacts {
             return Ok(());
         }
-        let why = match self.write(contacts) {
+        let result = self.write(contacts);
+        self.is_failing = matches!(result, Err(Failure::Refused(_)));
+        let why = match result {
             Ok(()) => {
                 self.is_begun = true;
                 self.pending.clear();
@@ -167,7 +174,14 @@ impl<M: Medium> Disk<M> {
     }
 
     fn open_file(&self) -> Result<File, Failure> {
-        let file = File::open(self.medium.open().map_err(redb::Error::Io)?)?;
+        let backend = self.medium.open().map_err(redb::Error::Io)?;
+        let is_new = backend.len().is_ok_and(|len| len == 0);
+        let file = File::open(backend).inspect_err(|failure| {
+            // A partly initialised file would be reported as damaged by the next attempt.
+            if is_new && matches!(failure, Failure::Refused(_)) {
+                let _ = self.medium.open().map(|backend| backend.set_len(0));
+            }
+        })?;
         match file.owner()? {
             Some(owner) if owner != self.owner => Err(Failure::Foreign(owner)),
             None if self.is_begun => Err(Failure::Damaged("an empty file is in its place".into())),
@@ -183,7 +197,18 @@ impl<M: Medium> Disk<M> {
             Some(file) => file,
             None => self.open_file()?,
         };
-        self.file.insert(file).commit(&self.owner, &self.pending, contacts)
+        let file = self.file.insert(file);
+        // Only a commit that frees space may use the reserve. Any other would consume it permanently.
+        if !(self.is_failing && file.shrinks_with(&self.pending)?) {
+            return file.commit(&self.owner, &self.pending, contacts, false);
+        }
+        self.medium.release_space();
+        let result = file.commit(&self.owner, &self.pending, contacts, true);
+        if result.is_err() || file.compact().is_err() {
+            self.file = None;
+        }
+        self.medium.reserve_space();
+        result
     }
 
     fn set_aside(&mut self, why: String) -> io::Result<SetAside> {

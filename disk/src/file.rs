@@ -131,17 +131,46 @@ impl File {
         })
     }
 
+    /// Returns `true` if committing `records` would reduce the total size of the stored records.
+    pub(crate) fn shrinks_with(&self, records: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<bool, Failure> {
+        guarded(|| {
+            let table = match self.database().begin_read()?.open_table(RECORDS) {
+                Err(TableError::TableDoesNotExist(_)) => return Ok(false),
+                table => table?,
+            };
+            let (mut before, mut after) = (0, 0);
+            for (key, value) in records {
+                before += table.get(key.as_slice())?.map_or(0, |old| key.len() + old.value().len());
+                after += value.as_ref().map_or(0, |new| key.len() + new.len());
+            }
+            Ok(after < before)
+        })
+    }
+
+    /// Returns the file's unused pages to the file system. A crash during compaction loses no data.
+    pub(crate) fn compact(&mut self) -> Result<(), Failure> {
+        let database = self.0.as_mut().expect("the database is taken only on drop");
+        guarded(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
+    }
+
     /// Commits records of an owner, and whom to ask first.
     pub(crate) fn commit(
         &self,
         owner: &Owner,
         records: &BTreeMap<Vec<u8>, Option<Vec<u8>>>,
         contacts: &[Address],
+        is_short_of_space: bool,
     ) -> Result<(), Failure> {
         guarded(|| {
             let transaction = self.database().begin_write()?;
             {
                 let mut table = transaction.open_table(RECORDS)?;
+                if is_short_of_space {
+                    // Removal merges pages. Overwriting a large value would leave its tombstone on a page of its own.
+                    for key in records.keys() {
+                        table.remove(key.as_slice())?;
+                    }
+                }
                 for (key, value) in records {
                     match value {
                         Some(value) => drop(table.insert(key.as_slice(), value.as_slice())?),

@@ -2,13 +2,18 @@
 
 use crate::{Medium, OpenError};
 use redb::backends::FileBackend;
+use rumormill_core::rng::Rng;
 use std::cell::Cell;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io;
+use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 const FILE: &str = "state.redb";
 const LOCK: &str = "lock";
+const RESERVE: &str = "reserve";
+
+/// Size of the reserve file: room for 256 database pages, or for several values of the maximum size.
+const RESERVE_BYTES: u64 = 1 << 20;
 
 /// A folder that this process uses until this is dropped, or the process ends in any way.
 #[derive(Debug)]
@@ -64,6 +69,29 @@ impl Medium for Folder {
         self.flush()?;
         Ok(free.display().to_string())
     }
+
+    fn reserve_space(&self) {
+        let path = self.path.join(RESERVE);
+        let existed = path.exists();
+        // An existing reserve takes back as much as fits. A new one must not use up the last free space.
+        if fill_reserve(&path).is_err() && !existed {
+            let _ = fs::remove_file(path);
+        }
+    }
+
+    fn release_space(&self) {
+        // If this fails, the commit that needs the space reports the full disk.
+        let _ = OpenOptions::new().write(true).truncate(true).open(self.path.join(RESERVE));
+    }
+}
+
+/// Extends the reserve file to its full size, with data that a file system cannot compress.
+fn fill_reserve(path: &Path) -> io::Result<()> {
+    let mut file = open(path)?;
+    let len = file.seek(SeekFrom::End(0))?;
+    let mut rng = Rng::new(len);
+    let words = (len..RESERVE_BYTES).step_by(8).map(|_| rng.below(u64::MAX).to_le_bytes());
+    file.write_all(words.collect::<Vec<_>>().as_flattened())
 }
 
 /// May this process use the folder whose lock was asked for?

@@ -34,4 +34,12 @@ pub trait Medium {
 
     /// Puts a damaged file aside and returns its new name. There is no file then.
     fn set_aside(&self) -> io::Result<String>;
+
+    /// Occupies some space outside the file, if there is enough, for [`release_space`](Self::release_space) to free.
+    ///
+    /// The database is copy-on-write, so even a commit that deletes data needs free space.
+    fn reserve_space(&self) {}
+
+    /// Frees the reserved space.
+    fn release_space(&self) {}
 }

@@ -7,8 +7,8 @@ use crate::stopped::Stopped;
 use rumormill_api::DiskView;
 use rumormill_core::{NodeId, Store};
 use rumormill_disk::{CommitError, Disk, Folder};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::task::spawn_blocking;
@@ -64,6 +64,8 @@ struct Progress {
     /// The last batch of changes that is on disk, by its number.
     committed: u64,
     commits: u64,
+    /// Number of commits that have failed.
+    failures: u64,
     refused: Option<String>,
 }
 
@@ -72,6 +74,8 @@ struct Progress {
 pub(crate) struct DiskWatch {
     /// How many batches were taken from the store.
     taken: Arc<AtomicU64>,
+    /// The batch that must be on disk for a shutdown to lose nothing.
+    last: Arc<OnceLock<u64>>,
     wanted: Arc<Notify>,
     changes_max: usize,
     progress: watch::Receiver<Progress>,
@@ -101,9 +105,26 @@ impl DiskWatch {
 
     /// What the node is about to stop with is committed, if the disk takes it in time.
     pub(crate) async fn finish(&self) {
-        if !matches!(timeout(LAST_COMMIT_MAX, self.flush()).await, Ok(Ok(()))) {
-            error!("what changed last is not on disk");
+        let last = *self.last.get_or_init(|| self.taken.load(Ordering::SeqCst) + 1);
+        self.wanted.notify_one();
+        let mut progress = self.progress.clone();
+        // Unlike `flush`, wait for one more attempt if the disk is failing: space may have been freed since the last.
+        let failures = progress.borrow().failures;
+        let attempted =
+            progress.wait_for(|progress| progress.committed >= last || progress.failures > failures);
+        let _ = timeout(LAST_COMMIT_MAX, attempted).await;
+        if self.final_result().is_err() {
+            error!("failed to write the latest changes to disk before shutdown");
         }
+    }
+
+    /// Returns an error if changes that were made before [`finish`](Self::finish) are not on disk.
+    pub(crate) fn final_result(&self) -> Result<(), FlushError> {
+        let progress = self.progress.borrow();
+        if self.last.get().is_some_and(|last| progress.committed >= *last) {
+            return Ok(());
+        }
+        Err(progress.refused.clone().map_or(Stopped.into(), FlushError::Refused))
     }
 
     /// Comes back when the file is closed.
@@ -137,14 +158,21 @@ impl Keeper {
     ) -> (Self, DiskWatch) {
         let (taken, wanted) = (Arc::new(AtomicU64::new(0)), Arc::new(Notify::new()));
         let (progress, watched) = watch::channel(Progress::default());
-        let watch =
-            DiskWatch { taken: taken.clone(), wanted: wanted.clone(), changes_max, progress: watched };
+        let watch = DiskWatch {
+            taken: taken.clone(),
+            last: Arc::default(),
+            wanted: wanted.clone(),
+            changes_max,
+            progress: watched,
+        };
         (Self { node, disk, every, taken, wanted, progress }, watch)
     }
 
     /// Commits until the node is gone.
     pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>) {
         let Self { node, mut disk, every, taken, wanted, progress } = self;
+        // The size of the store when the last batch was taken.
+        let mut batch_size = (0, 0);
         loop {
             let is_refused = progress.borrow().refused.is_some();
             if is_refused {
@@ -156,17 +184,20 @@ impl Keeper {
                     () = caller.ended() => break,
                 }
             }
-            // While the disk refuses, what it was given last is tried again, and the rest waits in the store.
+            // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
+            // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
             let count = taken.clone();
             let changes = caller.call(move |driver| {
                 let contacts = driver.engine.contacts();
-                if is_refused {
-                    return (Vec::new(), contacts);
+                let size = (driver.engine.state().bytes(), driver.engine.state().deletes());
+                if is_refused && size >= batch_size {
+                    return (Vec::new(), contacts, batch_size);
                 }
                 count.fetch_add(1, Ordering::SeqCst);
-                (driver.engine.save(), contacts)
+                (driver.engine.save(), contacts, size)
             });
-            let Some((changes, contacts)) = changes.await else { break };
+            let Some((changes, contacts, size)) = changes.await else { break };
+            batch_size = size;
             let has_changes = is_refused || !changes.is_empty();
             let committed = spawn_blocking(move || {
                 let outcome = disk.commit(changes, &contacts);
@@ -190,7 +221,10 @@ impl Keeper {
                     if !is_refused {
                         error!(%node, %why, "the disk refuses what has changed; the node goes on, and tries again");
                     }
-                    progress.send_modify(|progress| progress.refused = Some(why));
+                    progress.send_modify(|progress| {
+                        progress.failures += 1;
+                        progress.refused = Some(why);
+                    });
                 }
                 Err(lost @ CommitError::Lost(_)) => {
                     error!(%node, "{lost}");

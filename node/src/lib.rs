@@ -45,6 +45,7 @@ mod driver;
 mod gate;
 mod log;
 mod revocation;
+mod shutdown;
 mod stopped;
 mod store_driver;
 mod incidents;

@@ -14,7 +14,7 @@ use rumormill_core::Address;
 use rumormill_node::dns::DnsServer;
 use rumormill_node::trust::file::default_path;
 use rumormill_node::trust::{KeyFileError, Keys};
-use rumormill_node::{ExitReason, LogControl, Node, NodeBuilder, NodeHandle};
+use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle};
 use std::io::{IsTerminal, stdin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -118,9 +118,20 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
             }
         }
     }
-    node.shutdown().await;
+    node.shutdown_checked().await.map_err(unsaved)?;
     info!("stopped");
     Ok(())
+}
+
+fn unsaved(error: FlushError) -> anyhow::Error {
+    let cause = match error {
+        FlushError::Refused(why) => why,
+        _ => "the write did not complete in time".to_owned(),
+    };
+    anyhow!(
+        "failed to save the latest changes before exiting: {cause}; changes that no other node received are lost. \
+         Check the data directory's disk before restarting"
+    )
 }
 
 /// The name server takes its port first, so that no node joins its cluster only to end again.

@@ -5,9 +5,10 @@ use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::Client;
 use rumormill_node::trust::file;
 use serde_json::{Value, json};
+use std::io::Read;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
@@ -301,4 +302,106 @@ fn a_node_with_a_full_disk_goes_on_and_says_so() {
     std::fs::remove_file(format!("{root}/filler")).expect("it is there");
     until("the disk to take what changes", || why(&node).is_none().then_some(()));
     write(writes + 1).expect("there is room");
+}
+
+/// A small tmpfs in a private mount namespace. It exists until this value is dropped.
+struct SmallDisk {
+    _holder: super::Running,
+    /// The mount point, as seen from outside the namespace.
+    path: PathBuf,
+}
+
+impl SmallDisk {
+    /// Mounts a file system of this size. Returns `None` if the system does not allow user namespaces.
+    fn mount(name: &str, kibibytes: usize) -> Option<Self> {
+        let mount_point = place(name);
+        std::fs::create_dir_all(&mount_point).expect("create the mount point");
+        let script = format!("mount -t tmpfs -o size={kibibytes}k none \"$1\" && echo && exec cat");
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c", &script, "sh"]).arg(&mount_point);
+        let holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().ok().map(super::Running);
+        let mounted = holder.and_then(|mut holder| {
+            holder.0.stdout.as_mut()?.read_exact(&mut [0]).ok()?;
+            let path = format!("/proc/{}/root{}", holder.0.id(), mount_point.display()).into();
+            Some(Self { _holder: holder, path })
+        });
+        if mounted.is_none() {
+            eprintln!("skipped: this system does not allow mounting a tmpfs in a user namespace");
+        }
+        mounted
+    }
+}
+
+/// Writes a value of this size and waits until it is on disk. Returns `false` if the node responds with 507.
+fn write_durably(node: &Process, key: &str, bytes: usize) -> bool {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let (path, body) = (format!("keys/{key}?durable=true"), json!({ "value": "x".repeat(bytes) }));
+    let result = runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&body)));
+    result.inspect_err(|error| assert_eq!(error.status().map(u16::from), Some(507), "{error}")).is_ok()
+}
+
+/// Writes the keys `0`, `1`, ... until the disk is full. Returns the number of keys.
+fn fill(node: &Process, value_bytes: usize) -> usize {
+    let failed = (0..10_000).find(|key| !write_durably(node, &key.to_string(), value_bytes));
+    failed.expect("the disk fills up") + 1
+}
+
+fn exit_code_after_sigterm(node: &mut Process) -> Option<i32> {
+    super::terminate(&node.running.0);
+    until("the node to exit", || node.running.0.try_wait().expect("wait")).code()
+}
+
+#[test]
+fn deleting_keys_frees_a_disk_that_the_state_file_filled() {
+    let Some(disk) = SmallDisk::mount("filled", 4_096) else { return };
+    let mut node = start("a", "127.0.0.1:0", &disk.path, &["--drain-ms", "0"]);
+    // Deleting all keys, then only the oldest half. The second round needs the reserve to have been restored.
+    for (value_bytes, divisor) in [(50_000, 1), (20_000, 2)] {
+        let keys = fill(&node, value_bytes);
+        for key in 0..keys / divisor {
+            node.ask(&["del", &key.to_string()]);
+        }
+        until("a durable write", || write_durably(&node, "after", 10).then_some(()));
+        assert!((0..3).all(|key| write_durably(&node, &key.to_string(), value_bytes)));
+    }
+    let keys = |node: &Process| node.ask(&["status"])["store"]["keys"].clone();
+    let before = keys(&node);
+    assert_eq!(exit_code_after_sigterm(&mut node), Some(0));
+    assert_eq!(keys(&start("a", "127.0.0.1:0", &disk.path, &[])), before);
+}
+
+#[test]
+fn failed_first_start_on_a_full_disk_leaves_no_damaged_file() {
+    for free_kibibytes in [0, 4, 8, 12] {
+        let Some(disk) = SmallDisk::mount("first", 256) else { return };
+        let filler = disk.path.join("filler");
+        std::fs::write(&filler, vec![0; (256 - free_kibibytes) * 1024]).expect("fill the disk");
+        let data = disk.path.display().to_string();
+        // Standard input is empty, so a node that starts stops immediately.
+        let run =
+            ["run", "--name", "a", "--listen", "127.0.0.1:0", "--data-dir", &data, "--until-stdin-ends"];
+        let first = text(&output(&run).stderr);
+        assert!(first.contains("No space left"), "{free_kibibytes} KiB free: {first}");
+        std::fs::remove_file(filler).expect("remove the filler");
+        let second = output(&run);
+        let log = text(&second.stderr);
+        assert!(second.status.success() && !log.contains("damaged"), "{free_kibibytes} KiB free: {log}");
+    }
+}
+
+#[test]
+fn sigterm_exits_with_1_only_if_changes_remain_unsaved() {
+    for is_space_freed in [false, true] {
+        let Some(disk) = SmallDisk::mount("unsaved", 1_024) else { return };
+        let filler = disk.path.join("filler");
+        std::fs::write(&filler, vec![0; 700 * 1024]).expect("fill the disk");
+        let mut command = super::rumormill(&[]);
+        command.env("RUMORMILL_DRAIN_MS", "0").env("RUMORMILL_DATA_DIR", &disk.path);
+        let mut node = Process::start_by(command, "a", "127.0.0.1:0", &[]);
+        fill(&node, 50_000);
+        if is_space_freed {
+            std::fs::remove_file(filler).expect("remove the filler");
+        }
+        assert_eq!(exit_code_after_sigterm(&mut node), Some(i32::from(!is_space_freed)));
+    }
 }
