@@ -1,5 +1,5 @@
-//! A node's disk: opened once, then handed what has changed. A damaged file is put aside, and what
-//! could not be written is kept and tried again with the next commit.
+//! Opens a node's data and commits changes to it. A damaged file is quarantined. Changes that could not be
+//! written are kept and retried with the next commit.
 
 use crate::Medium;
 use crate::file::{Failure, File, Owner};
@@ -9,30 +9,30 @@ use rumormill_core::{Address, Writer};
 use std::collections::BTreeMap;
 use std::io;
 
-/// Why a node cannot start with its data.
+/// The reason that a node's data could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process has it open.
+    /// Another process has the data open.
     #[error("another process uses this data: stop it, or give this node a data directory of its own")]
     InUse,
-    /// The file has another format.
+    /// The file has an unsupported format version.
     #[error(
         "this data was written by another version (format {0}): start that version, or move the data away: \
          the node then gets its state from the others"
     )]
     Format(u32),
-    /// It is another node's.
+    /// The data belongs to another node or cluster.
     #[error(
         "this is the data of node '{node}' of the cluster '{cluster}': start under these names, or give this \
          node a data directory of its own"
     )]
     Foreign {
-        /// The cluster that it belongs to.
+        /// The cluster name stored in the file.
         cluster: String,
-        /// The node that it belongs to.
+        /// The node name stored in the file.
         node: String,
     },
-    /// The disk refuses.
+    /// An I/O operation failed.
     #[error("the data cannot be opened: {0}")]
     Refused(String),
 }
@@ -62,61 +62,61 @@ impl From<Failure> for OpenError {
     }
 }
 
-/// Why a commit did not succeed.
+/// The reason that a commit failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CommitError {
-    /// The disk refuses. What was to be written is kept, and is part of the next commit.
+    /// An I/O operation failed. The changes are kept and become part of the next commit.
     #[error("{0}")]
     Refused(String),
-    /// The file was lost. The next commit must bring everything: see
+    /// The file was damaged or removed. The next commit must contain the whole store; see
     /// [`Store::forget_saved`].
     #[error("the file on disk was lost, and a new one begins: {0}")]
     Lost(SetAside),
 }
 
-/// A damaged file that was put aside.
+/// A damaged file that was quarantined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{why}; it is kept as {name}")]
 pub struct SetAside {
-    /// Its name now.
+    /// The file's new name.
     pub name: String,
-    /// What is wrong with it.
+    /// A description of the damage.
     pub why: String,
 }
 
-/// What was found on a disk.
+/// The result of opening a node's data.
 #[derive(Debug)]
 pub struct Opened<M: Medium> {
-    /// To commit what changes from now on.
+    /// The handle for committing further changes.
     pub disk: Disk<M>,
-    /// The store as it was last committed; empty if it never was, or was damaged.
+    /// The store as of the last commit. It is empty if there was no commit or the file was damaged.
     pub store: Store,
-    /// Whom to ask first for the cluster.
+    /// Addresses through which the node rejoins its cluster.
     pub contacts: Vec<Address>,
-    /// The damaged file that was found instead, if one was.
+    /// The quarantined file, if the data was damaged.
     pub set_aside: Option<SetAside>,
 }
 
-/// The disk of a running node.
+/// The persistent storage of a running node.
 #[derive(Debug)]
 pub struct Disk<M: Medium> {
-    /// None after an error: redb wants the file to be opened again then. Closed before the medium is given back.
+    /// `None` after an error, because redb then requires reopening. Declared first so that it is closed
+    /// before the medium is released.
     file: Option<File>,
     medium: M,
     owner: Owner,
-    /// Was anything ever committed to the file?
+    /// `true` once the file contains a commit.
     is_begun: bool,
     /// `true` if the last commit failed with [`CommitError::Refused`].
     is_failing: bool,
-    /// What no commit has brought to the disk yet.
+    /// Records that have not been committed yet.
     pending: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
-    /// The contacts that the disk has.
+    /// The contacts as of the last commit.
     contacts: Vec<Address>,
 }
 
 impl<M: Medium> Disk<M> {
-    /// Opens the data of a node, or begins it. The store goes on as this writer, which must never
-    /// have written.
+    /// Opens or creates a node's data. The store continues as `writer`, which must never have written.
     pub fn open(medium: M, cluster: &str, writer: Writer, limits: Limits) -> Result<Opened<M>, OpenError> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
         let (pending, contacts) = Default::default();
@@ -136,8 +136,8 @@ impl<M: Medium> Disk<M> {
         }
     }
 
-    /// Commits what has changed, with all that an earlier commit could not write. When this returns
-    /// without an error the disk has it. It may take long.
+    /// Commits `changes`, together with the changes of earlier commits that failed. On success the data is
+    /// durable. This call blocks, possibly for a long time.
     pub fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
         self.pending.extend(changes.into_iter().map(|Saved { key, value }| (key, value)));
         if self.pending.is_empty() && self.contacts == contacts {
@@ -158,7 +158,7 @@ impl<M: Medium> Disk<M> {
                 return Err(CommitError::Refused(OpenError::from(failure).to_string()));
             }
         };
-        // Where even that is refused the damaged file is met again by the next commit.
+        // If quarantining fails, the next commit finds the damaged file again.
         let set_aside = self.set_aside(why).map_err(|error| CommitError::Refused(error.to_string()))?;
         self.pending.clear();
         Err(CommitError::Lost(set_aside))

@@ -1,6 +1,5 @@
-//! The file of a node: a redb database with two tables. One holds the store's records, the other
-//! says whose they are. Everything that redb can answer becomes one of the few failures that
-//! make a difference here.
+//! The state file: a redb database with one table for the store's records and one for metadata, such as the
+//! owner. All redb errors are mapped to the few cases that callers handle differently.
 
 use redb::{Database, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
 use rumormill_core::store::{Limits, Store};
@@ -9,27 +8,28 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Which format the file has. It changes with the records of the store and the two tables.
+/// The format version. It must change when the store's records or the tables change.
 const FORMAT: u32 = 1;
 
-/// How much of the file is kept in memory. The store is there anyway, and a node takes 9 MB in all.
+/// Size of redb's page cache. It is small because reads are served from the store, and an empty node uses
+/// only about 9 MB.
 const CACHE_BYTES: usize = 1024 * 1024;
 
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
 const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");
 
-/// Why the file cannot be used.
+/// The reason that the file cannot be used.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// What it holds is not what was written.
+    /// The content is corrupt.
     Damaged(String),
-    /// Another process has it open.
+    /// Another process has the file open.
     InUse,
-    /// It has another format.
+    /// The file has an unsupported format version.
     Format(u32),
-    /// It is another node's.
+    /// The file belongs to another node or cluster.
     Foreign(Owner),
-    /// The disk refuses: it is full, say.
+    /// An I/O operation failed, for example because the disk is full.
     Refused(String),
 }
 
@@ -51,19 +51,19 @@ impl From<Error> for Failure {
     }
 }
 
-/// Whose data it is.
+/// The node to which a file belongs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Owner {
     pub(crate) cluster: String,
     pub(crate) node: String,
 }
 
-/// An open file.
+/// An open state file.
 #[derive(Debug)]
 pub(crate) struct File(Option<Database>);
 
 impl File {
-    /// Opens the file and checks every page of it, because redb trusts what it reads later.
+    /// Opens the file and verifies every page, because redb does not verify later reads.
     pub(crate) fn open(backend: impl StorageBackend) -> Result<Self, Failure> {
         guarded(|| {
             let mut builder = Database::builder();
@@ -76,7 +76,7 @@ impl File {
         self.0.as_ref().expect("it is taken only to be dropped")
     }
 
-    /// Whose data it is; nobody's if nothing was ever committed.
+    /// Returns the owner, or `None` if nothing has been committed.
     pub(crate) fn owner(&self) -> Result<Option<Owner>, Failure> {
         let format = self.about("format", |bytes| Some(u32::from_le_bytes(bytes.try_into().ok()?)))?;
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).ok();
@@ -90,12 +90,12 @@ impl File {
         }
     }
 
-    /// Whom to ask first for the cluster.
+    /// Returns the addresses through which the node rejoins its cluster.
     pub(crate) fn contacts(&self) -> Result<Vec<Address>, Failure> {
         Ok(self.about("contacts", |bytes| postcard::from_bytes(bytes).ok())?.unwrap_or_default())
     }
 
-    /// What is said under a name. Damaged if it cannot be read.
+    /// Reads a metadata value. Returns [`Failure::Damaged`] if `read` cannot decode it.
     fn about<T>(&self, name: &str, read: impl Fn(&[u8]) -> Option<T>) -> Result<Option<T>, Failure> {
         guarded(|| {
             let table = match self.database().begin_read()?.open_table(ABOUT) {
@@ -108,7 +108,7 @@ impl File {
         })
     }
 
-    /// The store that was saved, as a new writer; empty if none was.
+    /// Loads the saved store under a new writer. Returns an empty store if none was saved.
     pub(crate) fn load(&self, writer: Writer, limits: Limits) -> Result<Store, Failure> {
         guarded(|| {
             let table = match self.database().begin_read()?.open_table(RECORDS) {
@@ -153,7 +153,7 @@ impl File {
         guarded(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
     }
 
-    /// Commits records of an owner, and whom to ask first.
+    /// Commits the records, the owner and the contacts in one transaction.
     pub(crate) fn commit(
         &self,
         owner: &Owner,
@@ -192,12 +192,12 @@ impl File {
 impl Drop for File {
     fn drop(&mut self) {
         let database = self.0.take();
-        // Closing writes, and a damaged file may make it panic.
+        // Closing writes to the file, which can panic if the file is damaged.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(database)));
     }
 }
 
-/// A damaged page may make redb panic. The file is not used any more then.
+/// Runs `work` and reports a panic as damage, because a corrupt page can make redb panic.
 fn guarded<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Failure> {
     match catch_unwind(AssertUnwindSafe(work)) {
         Ok(done) => Ok(done?),

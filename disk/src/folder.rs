@@ -1,4 +1,4 @@
-//! The folder of a node, which one process uses at a time. Its files are for their owner only.
+//! A node's data directory. One process uses it at a time, and only the owner can access its files.
 
 use crate::{Medium, OpenError};
 use redb::backends::FileBackend;
@@ -15,17 +15,17 @@ const RESERVE: &str = "reserve";
 /// Size of the reserve file: room for 256 database pages, or for several values of the maximum size.
 const RESERVE_BYTES: u64 = 1 << 20;
 
-/// A folder that this process uses until this is dropped, or the process ends in any way.
+/// A data directory, locked until this value is dropped or the process exits.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
-    /// Which file was opened last, by device and number.
+    /// Device and inode number of the file that was opened last.
     opened: Cell<Option<(u64, u64)>>,
     _lock: File,
 }
 
 impl Folder {
-    /// Takes a folder, which is made if there is none.
+    /// Locks a directory, creating it if necessary.
     pub fn take(path: &Path) -> Result<Self, OpenError> {
         make_folder(path)?;
         let lock = open(&path.join(LOCK))?;
@@ -33,7 +33,7 @@ impl Folder {
         Ok(Self { path: path.to_owned(), opened: Cell::new(None), _lock: lock })
     }
 
-    /// A file is there after a power cut only if its folder was flushed, too.
+    /// Syncs the directory. A new or renamed file survives a power failure only after this.
     fn flush(&self) -> io::Result<()> {
         if cfg!(unix) { File::open(&self.path)?.sync_all() } else { Ok(()) }
     }
@@ -43,7 +43,7 @@ impl Medium for Folder {
     type File = FileBackend;
 
     fn open(&self) -> io::Result<FileBackend> {
-        // Whoever tidies up folders may have removed it while the node ran.
+        // A cleanup job may have removed the directory while the node was running.
         make_folder(&self.path)?;
         let file = open(&self.path.join(FILE))?;
         self.flush()?;
@@ -54,7 +54,7 @@ impl Medium for Folder {
     fn is_in_place(&self) -> bool {
         match fs::metadata(self.path.join(FILE)) {
             Ok(file) => identity(&file) == self.opened.get(),
-            // Whatever else is wrong, writing will show.
+            // The next write reports any other error.
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }
     }
@@ -94,11 +94,11 @@ fn fill_reserve(path: &Path) -> io::Result<()> {
     file.write_all(words.collect::<Vec<_>>().as_flattened())
 }
 
-/// May this process use the folder whose lock was asked for?
+/// Decides from the result of locking whether this process may use the directory.
 fn is_ours(answer: Result<(), TryLockError>) -> Result<(), OpenError> {
     match answer {
         Err(TryLockError::WouldBlock) => Err(OpenError::InUse),
-        // Some network file systems have no locks. The database tries one of its own as well.
+        // Some network file systems do not support locks. The database also tries to take its own lock.
         Err(TryLockError::Error(error)) if error.kind() != io::ErrorKind::Unsupported => {
             let hint = "the folder's file system cannot lock files; name a folder on a disk of this machine";
             Err(OpenError::Refused(format!("{error}: {hint}")))
@@ -113,7 +113,7 @@ fn identity(file: &fs::Metadata) -> Option<(u64, u64)> {
     Some((file.dev(), file.ino()))
 }
 
-/// Elsewhere nobody can remove a file that is open.
+/// On other systems an open file cannot be removed.
 #[cfg(not(unix))]
 fn identity(_: &fs::Metadata) -> Option<(u64, u64)> {
     None
@@ -130,7 +130,7 @@ fn make_folder(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 
-/// Opens a file for this user only, also one that was there.
+/// Opens or creates a file, and restricts its permissions to the owner.
 fn open(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
@@ -140,7 +140,7 @@ fn open(path: &Path) -> io::Result<File> {
         let file = options.mode(0o600).open(path)?;
         if file.metadata()?.permissions().mode() & 0o077 != 0 {
             match file.set_permissions(fs::Permissions::from_mode(0o600)) {
-                // It is another user's, who lets this one's group write there.
+                // The file belongs to another user and is group-writable.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
                 done => done?,
             }

@@ -1,13 +1,13 @@
-//! A node's data on disk: its store, and through whom it finds its cluster again.
+//! Persistent storage for a node's store and for the addresses through which it rejoins its cluster.
 //!
-//! The engine says what has changed ([`Saved`](rumormill_core::store::Saved)), and a [`Disk`] commits it: one
-//! commit is on the disk whole or not at all, and costs one flush of the file. At the start the
-//! file is read once, and every start is a new writer. So a disk may be behind, or come back
-//! from an old copy, and nothing is lost that others have.
+//! The engine reports changed records ([`Saved`](rumormill_core::store::Saved)), and a [`Disk`] commits them
+//! atomically, with one sync of the file per commit. The file is read only at startup, and every start uses a
+//! new writer. A disk may therefore be out of date, or be restored from an old copy, without losing data that
+//! other nodes have.
 //!
-//! The database is redb. `file` knows it, and nothing else does; `folder` is where the file lies.
-//! What lies elsewhere, on a simulated disk, implements [`Medium`]. Nothing here starts a thread or
-//! reads a clock: when to commit is the node's business.
+//! The database is redb, which the `file` module encapsulates. [`Folder`] keeps the file in a directory;
+//! other locations, such as a simulated disk, implement [`Medium`]. This crate starts no threads and reads no
+//! clock. The caller decides when to commit.
 
 mod disk;
 mod file;
@@ -19,20 +19,21 @@ pub use redb::{BackendError, StorageBackend};
 
 use std::io;
 
-/// Where the file of a node lies.
+/// The location of a node's state file.
 pub trait Medium {
-    /// The file, as the database uses it.
+    /// The storage backend for the database.
     type File: StorageBackend;
 
-    /// Opens the file; makes it if there is none.
+    /// Opens the file, creating it if necessary.
     fn open(&self) -> io::Result<Self::File>;
 
-    /// Does the file that was opened last still stand there? Somebody may have removed it, and what is written then is lost.
+    /// Returns `false` if the file that was opened last has been removed or replaced. Writes to it would then
+    /// be lost.
     fn is_in_place(&self) -> bool {
         true
     }
 
-    /// Puts a damaged file aside and returns its new name. There is no file then.
+    /// Quarantines a damaged file and returns its new name. The next [`open`](Self::open) creates a new file.
     fn set_aside(&self) -> io::Result<String>;
 
     /// Occupies some space outside the file, if there is enough, for [`release_space`](Self::release_space) to free.

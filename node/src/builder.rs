@@ -1,6 +1,5 @@
-//! How a node is started: what it is told, with every default, and what can be
-//! wrong with it. It starts the node's two tasks (the driver and the server)
-//! and knows nothing of what they do.
+//! Configures and starts a node. Starting validates the settings, binds the port, loads the data directory,
+//! and spawns the driver, the HTTP server and the background tasks.
 
 use crate::address::{GOSSIP_PATH, InvalidAddress, OutOfReach, check_reach, is_link_local, join_address};
 use crate::capacity::Capacity;
@@ -33,30 +32,31 @@ use xxhash_rust::xxh3::xxh3_64;
 
 pub use crate::log::LogControl;
 
-/// The cluster of a node that is not told another.
+/// The default cluster name.
 pub const DEFAULT_CLUSTER: &str = "rumormill";
 
-/// The tag that says in which zone a node is, if no other one is named.
+/// The default name of the tag that holds a node's zone.
 pub const DEFAULT_ZONE_TAG: &str = "zone";
 
-/// Where a node listens that is not told otherwise: only on this machine.
+/// The default listen address, which is reachable only from this machine.
 pub const DEFAULT_LISTEN: &str = "127.0.0.1:7700";
 
-/// Most bytes of keys and values that a node takes from its writers. A guess.
+/// The default limit on the total size of keys and values: 1 GiB.
 pub const STORE_BYTES_MAX: u64 = 1 << 30;
 
-/// A gossip node. See [`Node::builder`].
+/// The entry point for starting a node. See [`Node::builder`].
 #[derive(Debug)]
 pub struct Node;
 
 impl Node {
-    /// A node with every default: alone, on [`DEFAULT_LISTEN`], named after the machine and its port.
+    /// Returns a builder with default settings: the node joins no cluster, listens on [`DEFAULT_LISTEN`], and
+    /// is named after the host and the port.
     pub fn builder() -> NodeBuilder {
         NodeBuilder::default()
     }
 }
 
-/// What a node is told before it starts.
+/// The settings of a node that has not started yet.
 #[derive(Debug, Clone, Default)]
 pub struct NodeBuilder {
     name: Option<String>,
@@ -71,7 +71,7 @@ pub struct NodeBuilder {
     page: Option<PathBuf>,
     data_dir: Option<PathBuf>,
     pub(crate) pace: Pace,
-    /// None where the system says it.
+    /// Replaces the system's name resolution in tests.
     pub(crate) look_up: Option<LookUp>,
     store_bytes_max: Option<u64>,
     store_memory_max: Option<u64>,
@@ -86,161 +86,170 @@ pub struct NodeBuilder {
     log: Option<Arc<dyn LogControl>>,
 }
 
-/// Why a node did not start. Nothing runs and nothing is bound after it.
+/// The reason that a node failed to start. No task is running and no port is bound afterwards.
 #[non_exhaustive]
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// Nobody can listen there: the port is in use, or the address is not this machine's.
+    /// Binding failed, for example because the port is in use or the address is not local.
     #[error("cannot listen on {listen}: {source}")]
     Listen {
-        /// The address that was asked for.
+        /// The configured listen address.
         listen: String,
-        /// What the system said.
+        /// The error from the operating system.
         source: io::Error,
     },
-    /// The name is no name.
+    /// The node name is invalid.
     #[error("the node's name '{name}' {source}")]
     Name {
-        /// The name.
+        /// The rejected name.
         name: String,
-        /// What is wrong with it.
+        /// The rule that the name violates.
         source: InvalidName,
     },
-    /// The address that others are to dial, or one to join, is no address.
+    /// The advertised address or a join address is invalid.
     #[error(transparent)]
     Address(#[from] InvalidAddress),
-    /// An origin whose pages are to use the node, or a host's name, is none.
+    /// An allowed origin or host name is invalid.
     #[error(transparent)]
     Origin(#[from] InvalidOrigin),
-    /// There is no page in the folder.
+    /// The dashboard directory contains no `index.html`.
     #[error("there is no index.html in {0}, so it holds no page")]
     Page(PathBuf),
-    /// The node listens on every address of the machine, or on one that means something on its own network only, and
-    /// was not told at which one others can dial it.
+    /// The node listens on a wildcard or link-local address, and no advertised address is configured.
     #[error("a node that listens on {0} must be told at which address others reach it")]
     Advertise(SocketAddr),
-    /// Others than the node's own machine would reach it, and it has no keys to tell strangers by.
+    /// The node would be reachable from other machines, but has no cluster key.
     #[error("a node without a key is for its own machine only, and {0} means that others reach it")]
     NoKey(String),
-    /// The node cannot use the certificate that it was given.
+    /// The configured certificate cannot be used.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// What is on disk cannot be used.
+    /// The data directory cannot be opened.
     #[error("{folder}: {source}")]
     Disk {
         /// The data directory.
         folder: PathBuf,
-        /// What is wrong with it, and what to do.
+        /// The cause.
         source: OpenError,
     },
-    /// The node was to join another machine's, which could not reach it.
+    /// A join address is on another machine, from which this node's address is not reachable.
     #[error(transparent)]
     OutOfReach(#[from] OutOfReach),
-    /// A tag is none, or there are too many.
+    /// A tag is invalid, or there are too many tags.
     #[error(transparent)]
     Tags(#[from] InvalidMetadata),
-    /// A number is outside its limits, or the cluster's name is none.
+    /// A tuning value is out of range, or the cluster name is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
 }
 
 impl NodeBuilder {
-    /// The node's name, unique in its cluster. A node that comes back should
-    /// have the name it had. Default: the name that its [data](Self::data_dir) has, or the machine's name and the port.
+    /// Sets the node's name, which must be unique in its cluster and should stay the same across restarts.
+    ///
+    /// Defaults to the name stored in the [data directory](Self::data_dir), or else to the host name and the
+    /// port.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
         self
     }
 
-    /// The cluster's name; nodes of other clusters are refused. Default [`DEFAULT_CLUSTER`].
+    /// Sets the cluster name. Nodes of other clusters are rejected. Defaults to [`DEFAULT_CLUSTER`].
     #[must_use]
     pub fn cluster(mut self, cluster: impl Into<String>) -> Self {
         self.cluster = Some(cluster.into());
         self
     }
 
-    /// The address and port for everything: gossip, API, dashboard. Port 0
-    /// takes a free one. Where other machines reach it, the node needs
-    /// [keys](Self::keys). Default [`DEFAULT_LISTEN`].
+    /// Sets the address and port for gossip, the HTTP API and the dashboard. Port 0 selects a free port.
+    ///
+    /// An address that other machines can reach requires [cluster keys](Self::keys). Defaults to
+    /// [`DEFAULT_LISTEN`].
     #[must_use]
     pub fn listen(mut self, listen: impl Into<String>) -> Self {
         self.listen = Some(listen.into());
         self
     }
 
-    /// A label of this node, which all others see: like `zone`, `eu-1`.
+    /// Adds a tag that is visible to all members, such as `zone` with the value `eu-1`.
     #[must_use]
     pub fn tag(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.tags.insert(name.into(), value.into());
         self
     }
 
-    /// The name of the [tag](Self::tag) that says in which zone a node is, like a region or a data centre: a change crosses
-    /// once to each zone, and spreads there. Empty: there are no zones. All nodes should name the same tag. Default
-    /// [`DEFAULT_ZONE_TAG`].
+    /// Sets the name of the [tag](Self::tag) that holds a node's zone, such as its region or data centre.
+    ///
+    /// A write is sent once to each other zone and then spreads within it. An empty name disables zones. All
+    /// nodes should use the same name. Defaults to [`DEFAULT_ZONE_TAG`].
     #[must_use]
     pub fn zone_tag(mut self, name: impl Into<String>) -> Self {
         self.zone_tag = Some(name.into());
         self
     }
 
-    /// Where other nodes dial this one, if not where it listens: behind a
-    /// proxy, or when it listens on every address.
+    /// Sets the URL that other nodes dial. This is needed behind a proxy and when listening on a wildcard
+    /// address.
     #[must_use]
     pub fn advertise(mut self, url: impl Into<String>) -> Self {
         self.advertise = Some(url.into());
         self
     }
 
-    /// A node to join through; may be called several times. The node keeps
-    /// trying until it found a member there, so the other one may start later. A
-    /// name is looked up again and again, and all addresses that it stands for
-    /// are asked.
+    /// Adds a seed node to join through. Can be called several times.
+    ///
+    /// The node retries until it finds a member, so the seed may start later. A host name is resolved
+    /// repeatedly, and all of its addresses are tried.
     #[must_use]
     pub fn join(mut self, url: impl Into<String>) -> Self {
         self.join.push(url.into());
         self
     }
 
-    /// An origin whose pages may use the node from a browser, such as
-    /// `https://gossip.example`; may be called several times. The node's own
-    /// page may, and those of nodes at loopback addresses.
+    /// Allows browser requests from an origin such as `https://gossip.example`. Can be called several times.
+    ///
+    /// The node's own dashboard and those of nodes on loopback addresses are always allowed.
     #[must_use]
     pub fn origin(mut self, origin: impl Into<String>) -> Self {
         self.origins.push(origin.into());
         self
     }
 
-    /// A name by which people and programs find the node; may be called several
-    /// times. Numbers, `localhost` and the names in the node's own addresses
-    /// are known. A request for another host may come from a page whose name
-    /// was pointed at this machine, so it is refused.
+    /// Allows a name in the `Host` header. Can be called several times.
+    ///
+    /// IP addresses, `localhost` and the names in the node's own addresses are always allowed. Requests for
+    /// other hosts are rejected to prevent DNS rebinding attacks.
     #[must_use]
     pub fn host(mut self, name: impl Into<String>) -> Self {
         self.hosts.push(name.into());
         self
     }
 
-    /// The folder with the dashboard's files, which are read when they are asked
-    /// for. Default: those that were built into the program (cargo feature
-    /// `page`), or a page that says how to get the dashboard.
+    /// Serves the dashboard from a directory, whose files are read on each request.
+    ///
+    /// By default the node serves the built-in dashboard (cargo feature `dashboard` or `page`), or else a
+    /// page that explains how to get it.
     #[must_use]
     pub fn page(mut self, folder: impl Into<PathBuf>) -> Self {
         self.page = Some(folder.into());
         self
     }
 
-    /// A folder for the node's data, which is made if there is none. A node that comes back then has what it had, and
-    /// finds its cluster by itself. Default: it keeps nothing on disk, and gets everything from the others.
+    /// Sets the data directory, which is created if necessary. After a restart, the node loads its data from
+    /// there and rejoins its cluster automatically.
+    ///
+    /// By default the node stores nothing on disk and fetches all data from its peers.
     #[must_use]
     pub fn data_dir(mut self, folder: impl Into<PathBuf>) -> Self {
         self.data_dir = Some(folder.into());
         self
     }
 
-    /// Most bytes of keys and values: beyond it writes are refused here, deletes are not, and what other nodes have is still
-    /// taken. Default [`STORE_BYTES_MAX`].
+    /// Limits the total size of keys and values, in bytes. Defaults to [`STORE_BYTES_MAX`].
+    ///
+    /// At the limit, the node rejects local writes that would grow the store. It still accepts deletes,
+    /// revocations, increments of existing counters, overwrites that are not larger, and all writes
+    /// replicated from other nodes.
     #[must_use]
     pub fn store_bytes_max(mut self, bytes: u64) -> Self {
         self.store_bytes_max = Some(bytes);
@@ -270,70 +279,79 @@ impl NodeBuilder {
         self
     }
 
-    /// Strategy, intervals, limits. Default [`Tuning::default`].
+    /// Sets the gossip strategy, intervals and rate limits. Defaults to [`Tuning::default`].
     #[must_use]
     pub fn tuning(mut self, tuning: Tuning) -> Self {
         self.tuning = tuning;
         self
     }
 
-    /// Seed of the node's random choices. Default: a different one each time.
+    /// Sets the seed of the node's random choices. By default every start uses a different seed.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> Self {
         self.seed = Some(seed);
         self
     }
 
-    /// The keys of the cluster. Nodes then speak TLS with each other, and with nobody who has none of them. A key
-    /// counts for one cluster's name only. See [`trust::file`](crate::trust::file) for where keys come from.
+    /// Sets the cluster keys. The node then uses TLS between nodes, and rejects peers that have none of the
+    /// keys.
+    ///
+    /// A key is valid only together with the cluster name. See [`trust::file`](crate::trust::file) for
+    /// loading keys.
     #[must_use]
     pub fn keys(mut self, keys: impl Into<Keys>) -> Self {
         self.keys = Some(keys.into());
         self
     }
 
-    /// Where commands on this machine find a cluster's keys. A node without [keys](Self::keys) that only its own machine
-    /// reaches proves to them that it can read that file, since they tell nothing to anybody else. Default: nowhere.
+    /// Sets the key file that command-line clients on this machine use. Unset by default.
+    ///
+    /// A client that has a key sends requests only to a node that proves knowledge of it. A loopback-only
+    /// node without [cluster keys](Self::keys) reads this file to give that proof.
     #[must_use]
     pub fn commands_key(mut self, file: impl Into<PathBuf>) -> Self {
         self.commands_key = Some(file.into());
         self
     }
 
-    /// The node's own certificate, which it shows to browsers and other nodes. Needs [keys](Self::keys). Default: one that the
-    /// process makes for itself, which browsers warn of.
+    /// Sets the certificate that the node presents to browsers and other nodes. Requires [cluster
+    /// keys](Self::keys).
+    ///
+    /// By default the node generates a self-signed certificate, which causes a warning in browsers.
     #[must_use]
     pub fn certificate(mut self, files: CertificateFiles) -> Self {
         self.certificate = Some(files);
         self
     }
 
-    /// Lets a node without keys be reached by others than its own machine. Whoever does may then read and write.
+    /// Allows other machines to reach a node that has no cluster key. Anyone who can connect can then read
+    /// and write.
     #[must_use]
     pub fn insecure(mut self) -> Self {
         self.insecure = true;
         self
     }
 
-    /// A network that tests can cut.
+    /// Routes the node's connections through a fault injector, so that tests can partition the network.
     #[must_use]
     pub fn faults(mut self, faults: Faults) -> Self {
         self.faults = Some(faults);
         self
     }
 
-    /// Who decides what is logged. Default: nobody, and the log does not change.
+    /// Sets the handle through which the log filter can be changed at run time. By default the filter is
+    /// fixed.
     #[must_use]
     pub fn log(mut self, log: Arc<dyn LogControl>) -> Self {
         self.log = Some(log);
         self
     }
 
-    /// Binds the port and starts the node on the current tokio runtime. It
-    /// runs until [`NodeHandle::shutdown`] or the runtime's end.
+    /// Binds the port and starts the node on the current tokio runtime. The node runs until
+    /// [`NodeHandle::shutdown`] is called or the runtime shuts down.
     ///
     /// # Errors
-    /// When anything that the node was told makes no sense, or nobody can listen there.
+    /// Fails if a setting is invalid, the address cannot be bound, or the data directory cannot be opened.
     pub async fn start(self) -> Result<NodeHandle, StartError> {
         let listen = self.listen.as_deref().unwrap_or(DEFAULT_LISTEN);
         let join = self.join.iter().map(|url| join_address(url)).collect::<Result<Vec<_>, _>>()?;
@@ -406,7 +424,8 @@ impl NodeBuilder {
         if !(config.join.is_empty() && names.is_empty() && contacts.iter().all(|known| *known == address)) {
             store.doubt_ends(clock.now());
         }
-        // Whoever could foretell a node's choices could starve a peer, so the seed is the system's.
+        // The seed must be unpredictable: an attacker who could predict the node's choices could starve a
+        // peer.
         let seed = self.seed.unwrap_or_else(|| RandomState::new().hash_one(generation.0));
         if let Some(proofs) = &proofs {
             recall_revoked(&store, proofs);
@@ -487,8 +506,8 @@ impl NodeBuilder {
     }
 }
 
-/// What a node kept: its store, whom to ask for its cluster, and the disk itself. A node that nobody named has the name that
-/// it had: the machine's name and the port may have changed.
+/// Opens the data directory, and returns the store, the rejoin addresses and the disk. A node without a
+/// configured name takes the stored name, because the host name or the port may have changed.
 async fn open_disk(
     folder: PathBuf,
     cluster: &str,
@@ -515,14 +534,14 @@ async fn open_disk(
     Ok((store, contacts, Some(disk)))
 }
 
-/// Binds the address. Of what a name stands for that in the older numbers comes first: others look for `localhost` there.
+/// Binds the address. IPv4 is preferred, because that is where clients look for `localhost`.
 async fn bind(listen: &str) -> io::Result<TcpListener> {
     let mut places: Vec<SocketAddr> = lookup_host(listen).await?.collect();
     places.sort_by_key(SocketAddr::is_ipv6);
     TcpListener::bind(&places[..]).await
 }
 
-/// What says that others than this machine are to reach the node, if anything does.
+/// Describes the setting that makes the node reachable from other machines, if there is one.
 fn others_reach(local: SocketAddr, origins: &[String], hosts: &[String]) -> Option<String> {
     let is_open = !local.ip().to_canonical().is_loopback();
     let listening = is_open.then(|| format!("listening on {local}"));
@@ -534,13 +553,12 @@ fn checked_name(name: &str) -> Result<NodeId, StartError> {
     NodeId::new(name).map_err(|source| StartError::Name { name: name.to_owned(), source })
 }
 
-/// The machine's name, as far as it can be found and fits, and the port.
+/// Returns a node name made of the host name and the port.
 fn default_name(port: u16) -> String {
     name_of(&gethostname::gethostname().to_string_lossy(), port)
 }
 
-/// What tells machines apart mostly stands at the end of their names, but not always: of a long name the end is kept,
-/// and a hash of all of it.
+/// Shortens a long host name to its end, which usually distinguishes machines, and a hash of the whole name.
 fn name_of(host: &str, port: u16) -> String {
     const KEPT: usize = 38;
     let host: String =

@@ -1,6 +1,8 @@
-//! The node's disk: a task that commits what has changed, ten times a second, and at once where a writer or a thousand changes
-//! wait for it. Gossip never waits: commits run on threads of their own, and what changes meanwhile waits in the store, each
-//! key once. What a commit is, and what a file looks like, is the business of `rumormill-disk`.
+//! The task that writes the store's changes to the data directory.
+//!
+//! It commits ten times per second, and immediately when a durable write or 1,000 changes are waiting.
+//! Commits run on blocking threads, so they never delay gossip. Changes made in the meantime are tracked by
+//! the store, once per key. The `rumormill-disk` crate implements the commits and the file format.
 
 use crate::driver::{Caller, Listener};
 use crate::stopped::Stopped;
@@ -15,27 +17,28 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info};
 
-/// How often what has changed is committed: this much may be lost in a power cut, of writes that nobody else has. A
-/// guess; a disk that flushes in ten milliseconds is busy for a tenth of the time.
+/// Interval between commits. It bounds the unreplicated writes that a power failure can lose. A disk that
+/// syncs in 10 ms is busy for a tenth of the time.
 const COMMIT_EVERY: Duration = Duration::from_millis(100);
 
-/// So many changes wait for no time: a burst never loses more in a power cut, but for what comes during a commit. A guess.
+/// Number of pending changes that triggers an immediate commit. It bounds the loss in a burst, apart from the
+/// changes that arrive during a commit.
 const CHANGES_MAX: usize = 1_000;
 
-/// How soon a disk that refused is tried again. A guess.
+/// Interval between retries after a failed commit.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Longest that a node which stops waits for its last commit. A guess.
+/// Maximum time that a shutdown waits for the last commit before it stops the node.
 const LAST_COMMIT_MAX: Duration = Duration::from_secs(5);
 
-/// Why it is not known that a write is on disk. It was made, and spreads.
+/// The reason that a write is not known to be on disk. The write has still been applied and is replicated.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FlushError {
-    /// The node keeps nothing on disk.
+    /// The node has no data directory.
     #[error("this node keeps nothing on disk: start it with a data directory")]
     NoDisk,
-    /// The disk refuses, and is tried again and again.
+    /// Writing to disk failed for the given reason. A running node keeps retrying.
     #[error("the write stands and spreads, but the disk refuses it ({0}); it is tried again")]
     Refused(String),
     /// The node has stopped.
@@ -43,12 +46,12 @@ pub enum FlushError {
     Stopped(#[from] Stopped),
 }
 
-/// When what has changed is committed.
+/// The conditions that trigger a commit.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
-    /// After so much time, whatever there is.
+    /// Interval between commits.
     every: Duration,
-    /// As soon as so many changes wait.
+    /// Number of pending changes that triggers an immediate commit.
     changes_max: usize,
 }
 
@@ -58,10 +61,10 @@ impl Default for Pace {
     }
 }
 
-/// What the task has come to.
+/// The state of the commit task.
 #[derive(Debug, Clone, Default)]
 struct Progress {
-    /// The last batch of changes that is on disk, by its number.
+    /// Number of the last batch that is on disk.
     committed: u64,
     commits: u64,
     /// Number of commits that have failed.
@@ -69,10 +72,10 @@ struct Progress {
     refused: Option<String>,
 }
 
-/// Whoever wants to know how far the disk is. Cheap to clone.
+/// A handle for observing the commit task and requesting commits. Cloning is cheap.
 #[derive(Debug, Clone)]
 pub(crate) struct DiskWatch {
-    /// How many batches were taken from the store.
+    /// Number of batches taken from the store.
     taken: Arc<AtomicU64>,
     /// The batch that must be on disk for a shutdown to lose nothing.
     last: Arc<OnceLock<u64>>,
@@ -82,14 +85,14 @@ pub(crate) struct DiskWatch {
 }
 
 impl DiskWatch {
-    /// So many changes wait for the disk now.
+    /// Reports the number of pending changes, and triggers a commit if there are enough.
     pub(crate) fn note_waiting(&self, changes: usize) {
         if changes >= self.changes_max {
             self.wanted.notify_one();
         }
     }
 
-    /// Comes back when the disk has all that was written before.
+    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing.
     pub(crate) async fn flush(&self) -> Result<(), FlushError> {
         let next = self.taken.load(Ordering::SeqCst) + 1;
         self.wanted.notify_one();
@@ -103,7 +106,7 @@ impl DiskWatch {
         }
     }
 
-    /// What the node is about to stop with is committed, if the disk takes it in time.
+    /// Commits the last changes before a shutdown, waiting at most [`LAST_COMMIT_MAX`].
     pub(crate) async fn finish(&self) {
         let last = *self.last.get_or_init(|| self.taken.load(Ordering::SeqCst) + 1);
         self.wanted.notify_one();
@@ -127,7 +130,7 @@ impl DiskWatch {
         Err(progress.refused.clone().map_or(Stopped.into(), FlushError::Refused))
     }
 
-    /// Comes back when the file is closed.
+    /// Waits until the file is closed.
     pub(crate) async fn closed(&self) {
         let mut progress = self.progress.clone();
         while progress.changed().await.is_ok() {}
@@ -139,7 +142,7 @@ impl DiskWatch {
     }
 }
 
-/// The task that commits.
+/// The commit task.
 #[derive(Debug)]
 pub(crate) struct Keeper {
     node: NodeId,
@@ -168,7 +171,7 @@ impl Keeper {
         (Self { node, disk, every, taken, wanted, progress }, watch)
     }
 
-    /// Commits until the node is gone.
+    /// Commits changes until the node stops.
     pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>) {
         let Self { node, mut disk, every, taken, wanted, progress } = self;
         // The size of the store when the last batch was taken.
@@ -178,7 +181,7 @@ impl Keeper {
             if is_refused {
                 sleep(RETRY_AFTER).await;
             } else {
-                // Either somebody or too much waits for the disk, or it is time.
+                // Wait for the interval, a durable write or a burst of changes.
                 tokio::select! {
                     _ = timeout(every, wanted.notified()) => {}
                     () = caller.ended() => break,
@@ -203,7 +206,7 @@ impl Keeper {
                 let outcome = disk.commit(changes, &contacts);
                 (disk, outcome)
             });
-            // The runtime is about to end, and so is the process.
+            // The runtime is shutting down.
             let Ok((back, outcome)) = committed.await else { return };
             disk = back;
             match outcome {
@@ -236,7 +239,7 @@ impl Keeper {
                 }
             }
         }
-        // Closing the file may take a while, too.
+        // Closing the file can block too.
         let _ = spawn_blocking(move || drop(disk)).await;
         drop(progress);
     }

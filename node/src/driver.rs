@@ -1,6 +1,7 @@
-//! The one task that owns an engine: it hands in what links, people and the
-//! clock did, performs what the engine wants, and sleeps until the engine's
-//! deadline. It decides nothing about gossip.
+//! The task that owns an engine.
+//!
+//! The driver passes link events, calls from handles and timeouts to the engine, performs the engine's
+//! outputs, and sleeps until the next deadline. It makes no protocol decisions.
 
 use crate::capacity::Capacity;
 use crate::clock::{self, Clock, PeerClocks};
@@ -26,70 +27,71 @@ use tokio::time::{sleep_until, timeout};
 use tokio_tungstenite::WebSocketStream;
 use tracing::{Instrument, debug, debug_span};
 
-/// Most reports of links that wait for the driver; a full mailbox slows the
-/// links' reading down. A guess.
+/// Capacity of the queue of link events. When it is full, links stop reading from their sockets.
 pub(crate) const REPORTS_MAX: usize = 256;
 
-/// Most calls of handles that wait for the driver. A guess.
+/// Capacity of the queue of calls from handles.
 pub(crate) const CALLS_MAX: usize = 256;
 
-/// Most accepted connections that wait for the driver. A guess.
+/// Capacity of the queue of accepted connections.
 pub(crate) const ACCEPTED_MAX: usize = 64;
 
-/// By how much the machine's clock may be off before stamps follow it. A guess: far above what reading two clocks takes.
+/// Drift of the system clock, in microseconds, above which timestamps follow it. This is far more than the
+/// time that it takes to read both clocks.
 const CLOCK_STEP_MAX_US: u64 = 50_000;
 
-/// Reports taken in before the engine's wishes are performed.
+/// Maximum number of link events handled before the engine's outputs are performed.
 const BATCH: usize = 32;
 
-/// Whoever hears of everything that happens in an engine.
+/// Receives the events of an engine.
 pub(crate) trait Listener<S: State>: Send + 'static {
-    /// Something happened. Called in order, before the next input.
+    /// Handles an event. Events are delivered in order, before the engine's next input.
     fn on_event(&mut self, event: Event, engine: &Engine<S>, now: Instant);
 
     /// Handles a notice. Called after the events that preceded it.
     fn on_notice(&mut self, _notice: Notice, _engine: &Engine<S>, _now: Instant) {}
 
-    /// All events so far were told. Some changes, such as those of tags, have none.
+    /// Called after all pending events have been delivered. Some changes, such as those of tags, emit no
+    /// event.
     fn on_drained(&mut self, _engine: &Engine<S>) {}
 
-    /// The engine took this long to take in a message.
+    /// Records how long the engine took to process a message.
     fn record_latency(&mut self, _span: std::time::Duration) {}
 
-    /// The machine's clock was set: it says this now.
+    /// Called when the system clock has been stepped. `unix` is its new time.
     fn clock_set(&mut self, _engine: &mut Engine<S>, _unix: Instant, _now: Instant) {}
 
-    /// When `tick` wants to be called.
+    /// Returns the time at which `tick` must be called next.
     fn deadline(&self) -> Option<Instant> {
         None
     }
 
-    /// The deadline has passed.
+    /// Called when the deadline has passed.
     fn tick(&mut self, _engine: &mut Engine<S>, _now: Instant) {}
 }
 
-/// A socket that was accepted and speaks one of Rumormill's subprotocols.
+/// An accepted WebSocket connection that has negotiated a Rumormill subprotocol.
 pub(crate) struct Accepted {
     pub(crate) socket: WebSocketStream<TokioIo<hyper::upgrade::Upgraded>>,
     pub(crate) codec: Codec,
     pub(crate) remote: SocketAddr,
-    /// The key that let it in, if it needed one.
+    /// The key that authenticated the connection, if authentication is required.
     pub(crate) bond: Option<Bond>,
-    /// The name of a page, which may speak for itself only.
+    /// The name of a browser client, which may send only its own updates.
     pub(crate) guest: Option<NodeId>,
 }
 
-/// Hands accepted sockets to a driver.
+/// Passes accepted connections to a driver.
 #[derive(Debug, Clone)]
 pub(crate) struct Acceptor(mpsc::Sender<Accepted>);
 
 impl Acceptor {
-    /// Is the node gone?
+    /// Returns `true` if the node has stopped.
     pub(crate) fn is_closed(&self) -> bool {
         self.0.is_closed()
     }
 
-    /// False if the node is gone.
+    /// Queues a connection. Returns `false` if the node has stopped.
     pub(crate) async fn accept(&self, accepted: Accepted) -> bool {
         self.0.send(accepted).await.is_ok()
     }
@@ -97,7 +99,7 @@ impl Acceptor {
 
 type Call<S, L> = Box<dyn FnOnce(&mut Driver<S, L>) + Send>;
 
-/// Whoever wants something of a driver. Cheap to clone.
+/// A handle for running closures on the driver's task. Cloning is cheap.
 pub(crate) struct Caller<S: State, L> {
     calls: mpsc::Sender<Call<S, L>>,
     stop: watch::Sender<bool>,
@@ -116,71 +118,71 @@ impl<S: State, L> fmt::Debug for Caller<S, L> {
 }
 
 impl<S: State + 'static, L: Listener<S>> Caller<S, L> {
-    /// Runs something on the driver's task and brings its result back. None if the node has stopped.
+    /// Runs `call` on the driver's task and returns its result, or `None` if the node has stopped.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
         call: impl FnOnce(&mut Driver<S, L>) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, answered) = tokio::sync::oneshot::channel();
         let call: Call<S, L> = Box::new(move |driver| {
-            // A caller that has given up does not need the answer.
+            // The caller may have been cancelled.
             let _ = answer.send(call(driver));
         });
         self.calls.send(call).await.ok()?;
         answered.await.ok()
     }
 
-    /// Tells the driver to stop. It closes its links and ends.
+    /// Requests the driver to close its links and exit.
     pub(crate) fn stop(&self) {
         self.stop.send_replace(true);
     }
 
-    /// Comes back when the driver was told to stop.
+    /// Waits until a stop has been requested.
     pub(crate) async fn stopping(&self) {
         // The sender is in `self`, so waiting cannot fail.
         let _ = self.stop.subscribe().wait_for(|stop| *stop).await;
     }
 
-    /// Comes back when the driver's task has ended.
+    /// Waits until the driver's task has exited.
     pub(crate) async fn ended(&self) {
         self.calls.closed().await;
     }
 }
 
-/// How a node's life in its cluster ended.
+/// The reason that a node is no longer a member of its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ExitReason {
-    /// It said goodbye.
+    /// The node left gracefully.
     Left,
-    /// Another node has its name, so it gave way.
+    /// The node left because another node has the same name.
     NameTaken {
-        /// Where that node can be reached, if it can.
+        /// The other node's address, if it has one.
         other: Option<Address>,
     },
-    /// It was shut down.
+    /// The node was shut down without leaving.
     ShutDown,
-    /// Its engine failed, which is a defect of this library: what it was stands on stderr.
+    /// The engine panicked, which is a bug in this library. The panic message is on standard error.
     Failed,
 }
 
-/// An engine with its clock and its links.
+/// An engine together with its clock and its links.
 pub(crate) struct Driver<S: State, L> {
     pub(crate) engine: Engine<S>,
     pub(crate) clock: Clock,
-    /// What the machine's clock says. A value, so that a test can set it.
+    /// Reads the system clock. Tests replace this function.
     pub(crate) machine_clock: fn() -> Instant,
-    /// How far that is ahead of the engine's, in microseconds.
+    /// Offset of the system clock from the engine's clock, in microseconds.
     unix_ahead: i64,
     peer_clocks: PeerClocks,
-    /// Should nobody send anything new from now on? What comes is still answered.
+    /// `true` if the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
     pub(crate) listener: L,
-    /// How the engine's life in the cluster ended, once it has.
+    /// Set once the node is no longer a member of its cluster.
     pub(crate) ending: watch::Sender<Option<ExitReason>>,
-    /// What it proves itself with where the cluster has a key.
+    /// The node's credentials, if the cluster has a key.
     pub(crate) proofs: Option<Arc<Proofs>>,
-    /// What it says of that.
+    /// The protection level that `status` reports.
     pub(crate) protection: Protection,
     pub(crate) capacity: Capacity,
     /// Called whenever the engine's outputs have been performed.
@@ -201,11 +203,11 @@ struct Mail<S: State, L> {
     stop: watch::Receiver<bool>,
 }
 
-/// A link as its driver knows it.
+/// The driver's handle to the task of a link.
 #[derive(Debug)]
 struct LinkHandle {
     orders: LinkCommands,
-    /// Who is at the other end, as far as the transport knows.
+    /// The remote address, for logging.
     remote: String,
 }
 
@@ -216,7 +218,7 @@ where
     S::Delta: Send,
     L: Listener<S>,
 {
-    /// A driver that is ready to run, and how to reach it.
+    /// Creates a driver, and the handles for calling it and for passing connections to it.
     pub(crate) fn new(
         engine: Engine<S>,
         clock: Clock,
@@ -252,7 +254,7 @@ where
         (driver, Caller { calls, stop }, Acceptor(accepted))
     }
 
-    /// Runs until it is told to stop.
+    /// Runs until a stop is requested.
     pub(crate) async fn run(mut self) {
         let Some(mut mail) = self.mail.take() else { return };
         let mut batch = Vec::with_capacity(BATCH);
@@ -262,12 +264,14 @@ where
             let deadline = self.deadline();
             let is_due = deadline.is_some_and(|at| at <= self.now());
             if is_due {
-                // There is more to do at once, such as a hundred thousand values that end together: others have their turn.
+                // More work is already due, for example because many values expire together. Let other tasks
+                // run first.
                 tokio::task::yield_now().await;
             }
             let sleep = async {
                 match deadline {
-                    // Even the shortest sleep takes a millisecond, and whoever asks again and again would always be sooner.
+                    // Even the shortest sleep takes a millisecond, so a steady stream of calls would starve
+                    // the timer.
                     Some(_) if is_due => {}
                     Some(at) => sleep_until(self.clock.runtime_instant(at)).await,
                     None => std::future::pending().await,
@@ -280,7 +284,8 @@ where
                 Some(accepted) = mail.accepted.recv() => self.accept(accepted),
                 Some(call) = mail.calls.recv() => call(&mut self),
                 () = sleep => {
-                    // What has come but was not looked at yet is nobody's silence.
+                    // Handle queued messages first, so that a peer whose response has arrived does not time
+                    // out.
                     let waiting = mail.reports.len();
                     batch.extend(std::iter::from_fn(|| mail.reports.try_recv().ok()).take(waiting));
                     batch.drain(..).for_each(|event| self.on_link_event(event));
@@ -294,24 +299,24 @@ where
         self.close_all().await;
     }
 
-    /// The engine's time.
+    /// Returns the engine's monotonic time.
     pub(crate) fn now(&self) -> Instant {
         self.clock.now()
     }
 
-    /// How far the machine's clock is ahead of those of other nodes, in seconds, as the clocks stood when links to them were
-    /// made. None if no node has said what its clock says.
+    /// Returns how far the system clock is ahead of the median of the peers' clocks, in seconds, as measured
+    /// when the links were established. Returns `None` if no peer has reported its time.
     pub(crate) fn ahead_of_peers(&self) -> Option<f64> {
         let peers_ahead = self.peer_clocks.median()?;
         Some(self.unix_ahead.saturating_sub(peers_ahead) as f64 / 1e6)
     }
 
-    /// Counts since the start.
+    /// Returns the engine's counters since the node started.
     pub(crate) fn stats(&self) -> &Stats {
         self.engine.stats()
     }
 
-    /// The machine's clock may be set while the node runs.
+    /// Detects a step of the system clock and reports it to the listener.
     fn follow_clock(&mut self) {
         let (unix, now) = ((self.machine_clock)(), self.now());
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
@@ -364,7 +369,7 @@ where
                 }
             }
             LinkEvent::Down { link, failure, reason, is_refused } => {
-                // A link that was closed meanwhile is not the engine's any more.
+                // The engine no longer knows a link that it has closed in the meantime.
                 if let Some(line) = self.links.remove(&link) {
                     log::lost(&self.engine, &line.remote, &reason, is_refused);
                     let down = match failure {
@@ -407,7 +412,7 @@ where
                 outcome = link::dial(&address, own.as_ref(), proofs.as_ref(), wire.as_ref(), &clock) => outcome,
                 () = inbox.closed() => return,
             };
-            // The driver may be gone; then nobody needs to know.
+            // Sending fails only if the driver has exited.
             match outcome {
                 Ok(Dialled { socket, codec, bond, ahead }) => {
                     debug!("connected");
@@ -425,7 +430,7 @@ where
         self.tasks.spawn(dialled.instrument(span));
     }
 
-    /// Does what the engine wants done.
+    /// Performs all pending outputs of the engine.
     fn perform(&mut self) {
         while let Some(output) = self.engine.poll() {
             match output {
@@ -454,13 +459,13 @@ where
             Event::NameTaken { kept: false, address, .. } => {
                 self.ending.send_replace(Some(ExitReason::NameTaken { other: address.clone() }));
             }
-            // Whoever gave up its name stops as well; the reason is what counts.
+            // A node that lost a name conflict also emits `Stopped`. `end` keeps the first reason.
             Event::Stopped => self.end(ExitReason::Left),
             _ => {}
         }
     }
 
-    /// Notes how it ended, unless it had already.
+    /// Records the exit reason, unless one has already been recorded.
     fn end(&self, how: ExitReason) {
         self.ending.send_if_modified(|ending| {
             let is_first = ending.is_none();
@@ -473,7 +478,7 @@ where
         if let Some(line) = self.links.get(&link)
             && line.orders.frames.try_send(frame).is_err()
         {
-            // The task has ended and its report is on the way: the engine will hear of it.
+            // The link's task has exited, and its event is still queued for the engine.
             debug!(remote = %line.remote, "a frame for a link that has just ended");
         }
     }
@@ -481,11 +486,11 @@ where
     fn close(&mut self, link: LinkId, refusal: Refusal) {
         let Some(line) = self.links.remove(&link) else { return };
         log::closed(self.engine.id(), link, &line.remote, &refusal);
-        // If the task has ended already, the link is closed.
+        // If the task has already exited, the link is already closed.
         let _ = line.orders.close.send(refusal);
     }
 
-    /// Closes what is left, within the time that closing may take.
+    /// Closes the remaining links, waiting at most `link::CLOSE_TIMEOUT`.
     async fn close_all(mut self) {
         for (_, line) in self.links.drain() {
             let refusal = Refusal::new(CloseCode::GoingAway, "the node stops");

@@ -1,5 +1,5 @@
-//! The native gossip node: [`Node::builder`] starts one on a tokio runtime and
-//! gives back a [`NodeHandle`] to read and write the shared state with.
+//! An embeddable Rumormill node. [`Node::builder`] starts a node on a tokio runtime and returns a
+//! [`NodeHandle`] for reading and writing the replicated store.
 //!
 //! ```
 //! use rumormill_node::Node;
@@ -16,12 +16,14 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! What a node decides is the core engine's business; this crate gives it a
-//! clock and WebSockets, and shows it to people and programs over HTTP. Reading
-//! order: the face ([`builder`], [`handle`], [`mod@write`], [`watch`]), what drives the engine
-//! (`driver`, [`link`], [`faults`]), who may take part ([`trust`]), what others see of it ([`events`], `convert`,
-//! [`http`]), the other end of the HTTP API ([`client`]), and a driver without sockets
-//! ([`maelstrom`]).
+//! The engine in `rumormill-core` makes all protocol decisions. This crate gives it a clock and WebSocket
+//! connections, and serves the HTTP API.
+//!
+//! - [`builder`], [`handle`], [`mod@write`] and [`watch`] are the library interface.
+//! - `driver`, [`link`] and [`faults`] run the engine.
+//! - [`trust`] authenticates nodes and clients.
+//! - [`events`], `convert` and [`http`] expose the node's state, and [`client`] is a client for the HTTP API.
+//! - [`maelstrom`] runs the engine over standard input and output.
 
 #![forbid(unsafe_code)]
 
@@ -79,12 +81,12 @@ pub use services::PublishError;
 pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};
 
-/// What the handle gives and tells: the same types that the HTTP API speaks.
+/// The types that the handle returns, which are also those of the HTTP API.
 pub use rumormill_api::{
     ClusterView, EntryView, ExtendedStatus, MemberEvent, MemberView, StatusView, SyncView, WatchEvent,
 };
 pub use rumormill_core::engine::SyncState;
-/// What a node is tuned with, and what it publishes.
+/// Types for tuning a node and publishing services.
 pub use rumormill_core::{
     Duration, Health, Kind, LimiterConfig, Mode, NodeId, Service, Status, Strategy, Tuning,
 };

@@ -1,4 +1,4 @@
-//! The driver of a node with a store, and what it says of itself.
+//! The driver of a node that replicates a [`Store`], and the status that it reports.
 
 use crate::clock::unix_at;
 use crate::convert::{VERSION, hash};
@@ -14,7 +14,7 @@ pub(crate) type StoreDriver = Driver<Store, Events>;
 pub(crate) type StoreCaller = Caller<Store, Events>;
 
 impl StoreDriver {
-    /// Is there any use in sending work here? If not, why.
+    /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
     pub(crate) fn check_ready(&mut self) -> Result<(), &'static str> {
         if self.is_draining {
             return Err("the node is about to leave");
@@ -36,7 +36,7 @@ pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
     ExtendedStatus::new(status(driver), extension)
 }
 
-/// The node, as it sees itself.
+/// Returns the node's status.
 pub(crate) fn status(driver: &StoreDriver) -> StatusView {
     let (engine, clock) = (&driver.engine, &driver.clock);
     let (config, stats, now) = (engine.config(), engine.stats(), clock.now());

@@ -1,6 +1,6 @@
-//! Writing through a node's handle: every kind of change, on its own terms or
-//! only if the key still reads as the writer believes. A change is made here at
-//! once and spreads from here, or is refused and changes nothing.
+//! Conditional and unconditional writes through a [`NodeHandle`].
+//!
+//! A write is either applied locally at once and then replicated, or rejected without any effect.
 
 use crate::capacity::{Exceeded, Growth};
 use crate::convert::{self, Entry, plain};
@@ -12,103 +12,102 @@ use rumormill_core::store::{InvalidKey, InvalidValue, Key, Store, Value, WriteEr
 use rumormill_core::{Engine, Instant, Kind, Status, TraceEvent};
 use std::time::Duration;
 
-/// What the keys begin with that nodes write for themselves. Everybody may read them.
+/// The prefix of keys that only nodes may write. Clients can read them.
 pub use rumormill_core::store::RESERVED_PREFIX as OWN_PREFIX;
 
-/// Longest time to live. A guess: what should be read for longer than a year
-/// is no soft state.
+/// Maximum TTL: one year.
 pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
-/// Shortest time to live: below it a value could be over before it was sent.
+/// Minimum TTL. A value with a shorter TTL could expire before it is sent.
 pub const TTL_MIN: Duration = Duration::from_millis(1);
 
-/// What may be done to a key.
+/// An operation on a key.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Change {
-    /// Set a register, for a time or for ever.
+    /// Sets a register.
     Set {
-        /// The value: any JSON.
+        /// The new value.
         value: serde_json::Value,
-        /// How long it is to be read, by each node's own clock; for ever, if none.
+        /// The TTL, measured on each node's own clock. With `None` the value does not expire.
         ttl: Option<Duration>,
     },
-    /// Write to a multi-value register, in place of all that the node has seen there.
+    /// Writes to a multi-value register, superseding all values that this node has seen.
     Put(serde_json::Value),
-    /// Write several values to a multi-value register, as if they had been written at once.
+    /// Writes several values to a multi-value register as if they were concurrent.
     PutAll(Vec<serde_json::Value>),
-    /// Add to a counter; a negative number subtracts.
+    /// Adds to a counter. A negative number subtracts.
     Increment(i64),
-    /// Add an element to a set.
+    /// Adds an element to a set.
     Add(serde_json::Value),
-    /// Remove an element from a set.
+    /// Removes an element from a set.
     Remove(serde_json::Value),
-    /// Delete whatever can be read under the key.
+    /// Deletes all values under the key.
     Delete,
 }
 
-/// What a change depends on, as this node has seen it at the moment of the
-/// write. Other nodes may accept another change at the same time: of two such
-/// registers the later one is read, and a multi-value register keeps both.
+/// A precondition for a write, evaluated against this node's replica only.
+///
+/// Another node can accept a conflicting write concurrently. A register then keeps the later write, and a
+/// multi-value register keeps both.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Condition {
-    /// On nothing.
+    /// No precondition.
     #[default]
     Always,
-    /// Nothing can be read under the key.
+    /// The key has no value.
     Absent,
-    /// Something can be read under the key.
+    /// The key has a value.
     Present,
-    /// What can be read under the key has one of these versions ([`EntryView::version`]).
+    /// The key's value has one of these versions ([`EntryView::version`]).
     OneOf(Vec<String>),
-    /// Nothing can be read under the key, or something of another version than these.
+    /// The key has no value, or its value has none of these versions.
     NoneOf(Vec<String>),
 }
 
-/// What a change came to.
+/// The result of a successful write.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Written {
-    /// Was there anything to change? Not for an element that was in the set
-    /// already or was not there to remove, nor for a delete of nothing.
+    /// `false` if the operation added an element that was present, removed one that was absent, or deleted a
+    /// key without a value.
     pub changed: bool,
-    /// The entry as it reads now; none after a delete, and for a set, whose
-    /// elements may be many.
+    /// The entry after the write. `None` after a delete, and for a set, which can be large.
     pub entry: Option<EntryView>,
 }
 
-/// Why a change was refused. Nothing changed.
+/// The reason that a write was rejected. The store is unchanged.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ChangeError {
-    /// The key is no key.
+    /// The key is invalid.
     #[error(transparent)]
     Key(#[from] InvalidKey),
-    /// The key is the nodes' own.
+    /// The key starts with [`OWN_PREFIX`].
     #[error("keys that begin with '{OWN_PREFIX}' are the nodes' own; choose another one")]
     Own,
-    /// The value is too large or too deep.
+    /// The value is too large or too deeply nested.
     #[error(transparent)]
     Value(#[from] InvalidValue),
-    /// The time to live is too short or too long.
+    /// The TTL is outside the range from [`TTL_MIN`] to [`TTL_MAX`].
     #[error("a time to live may be {} ms to {} days", TTL_MIN.as_millis(), TTL_MAX.as_secs() / 86_400)]
     Ttl,
-    /// The key holds another kind, or a limit would be passed.
+    /// The key holds another kind of value, the counter would overflow, or the set is full.
     #[error(transparent)]
     Write(#[from] WriteError),
-    /// What the change depends on is not so.
+    /// The [`Condition`] is not met.
     #[error("{}", unmet(.key, .current.as_deref()))]
     PreconditionFailed {
-        /// The key.
+        /// The key that was written.
         key: Key,
-        /// What can be read there.
+        /// The key's current entry, if it has one.
         current: Option<Box<EntryView>>,
     },
-    /// The node holds as much as it may.
+    /// The write would grow a store that has reached `store_bytes_max`.
     #[error(
         "the node holds {bytes} bytes of keys and values, and its setting `store_bytes_max` allows no more: delete keys, give \
          them times to live, or raise it on all nodes"
     )]
     Full {
-        /// What it holds.
+        /// The total size of the stored keys and values, in bytes.
         bytes: usize,
     },
     /// The write would grow a store whose estimated memory use has reached `store_memory_max`.
@@ -123,7 +122,7 @@ pub enum ChangeError {
         /// The limit, in bytes.
         limit: u64,
     },
-    /// The node leaves its cluster, or has left it; a write would reach nobody.
+    /// The node is leaving or has left its cluster, so the write might not be replicated.
     #[error("the node leaves the cluster, so a write might reach nobody; ask another one")]
     Left,
     /// The node has stopped.
@@ -154,11 +153,12 @@ fn unmet(key: &Key, current: Option<&EntryView>) -> String {
 }
 
 impl NodeHandle {
-    /// Sets a register, here at once and elsewhere as it spreads. Returns the
-    /// entry as it reads now.
+    /// Sets a register and returns the new entry. The write is visible on this node immediately and is
+    /// replicated in the background.
     ///
     /// # Errors
-    /// When key or value are not allowed, the key holds another kind, or the node has left or stopped.
+    /// Fails if the key or value is invalid, the key holds another kind of value, the store is full, or the
+    /// node has left or stopped.
     pub async fn set(
         &self,
         key: &str,
@@ -167,7 +167,7 @@ impl NodeHandle {
         self.set_if(key, value, Condition::Always).await
     }
 
-    /// Sets a register if the key reads as the condition says.
+    /// Sets a register if `condition` is met on this node.
     ///
     /// ```
     /// # use rumormill_node::{ChangeError, Condition, Node};
@@ -183,7 +183,8 @@ impl NodeHandle {
     /// ```
     ///
     /// # Errors
-    /// As [`NodeHandle::set`], and [`ChangeError::PreconditionFailed`] when it reads otherwise.
+    /// Fails like [`NodeHandle::set`], or with [`ChangeError::PreconditionFailed`] if the condition is not
+    /// met.
     pub async fn set_if(
         &self,
         key: &str,
@@ -194,11 +195,10 @@ impl NodeHandle {
         Ok(self.change(key, change, condition).await?.entry.expect("what was just set is there"))
     }
 
-    /// Sets a register that reads as nothing after `ttl`, by each node's own
-    /// clock, unless it is set again.
+    /// Sets a register that expires after `ttl` on each node's own clock, unless it is set again.
     ///
     /// # Errors
-    /// As [`NodeHandle::set`], and when the time is shorter than [`TTL_MIN`] or longer than [`TTL_MAX`].
+    /// Fails like [`NodeHandle::set`], or if `ttl` is shorter than [`TTL_MIN`] or longer than [`TTL_MAX`].
     pub async fn set_for(
         &self,
         key: &str,
@@ -210,12 +210,13 @@ impl NodeHandle {
         Ok(written.entry.expect("what was just set is there"))
     }
 
-    /// Writes to a multi-value register, in place of all values that this node
-    /// has seen there. Values written elsewhere at the same time stay beside
-    /// it, for somebody to resolve: the entry's value is the list of them.
+    /// Writes to a multi-value register, superseding all values that this node has seen.
+    ///
+    /// Values written concurrently on other nodes are kept for the application to resolve. The entry's value
+    /// is the list of all of them.
     ///
     /// # Errors
-    /// As [`NodeHandle::set`].
+    /// Fails like [`NodeHandle::set`].
     pub async fn put(
         &self,
         key: &str,
@@ -225,20 +226,18 @@ impl NodeHandle {
         Ok(written.entry.expect("what was just put is there"))
     }
 
-    /// Adds to a counter; a negative number subtracts. Returns the sum, as
-    /// this node sees it.
+    /// Adds `by`, which may be negative, to a counter. Returns the new sum on this node.
     ///
     /// # Errors
-    /// When the key is not allowed or holds another kind, the sum would leave 64 bits, or the node has left
-    /// or stopped.
+    /// Fails like [`NodeHandle::set`], or if the sum would overflow 64 bits.
     pub async fn increment(&self, key: &str, by: i64) -> Result<i64, ChangeError> {
         Ok(self.change(key, Change::Increment(by), Condition::Always).await?.sum())
     }
 
-    /// Adds an element to a set. False if it was there.
+    /// Adds an element to a set. Returns `false` if it was already present.
     ///
     /// # Errors
-    /// As [`NodeHandle::set`], and when the set is full.
+    /// Fails like [`NodeHandle::set`], or if the set has the maximum number of elements.
     pub async fn set_add(
         &self,
         key: &str,
@@ -247,11 +246,12 @@ impl NodeHandle {
         Ok(self.change(key, Change::Add(element.into()), Condition::Always).await?.changed)
     }
 
-    /// Removes an element from a set, as far as this node has seen it added:
-    /// an add elsewhere at the same time wins. False if it was not there.
+    /// Removes an element from a set. Returns `false` if it was absent. A concurrent add on another node
+    /// wins.
     ///
     /// # Errors
-    /// As [`NodeHandle::set`].
+    /// Fails if the key or element is invalid, the key holds another kind of value, or the node has left or
+    /// stopped.
     pub async fn set_remove(
         &self,
         key: &str,
@@ -260,19 +260,18 @@ impl NodeHandle {
         Ok(self.change(key, Change::Remove(element.into()), Condition::Always).await?.changed)
     }
 
-    /// Deletes whatever can be read under a key, as far as this node has seen
-    /// it. False if nothing can.
+    /// Deletes all values that this node has seen under a key. Returns `false` if there were none.
     ///
     /// # Errors
-    /// When the key is not allowed, or the node has left or stopped.
+    /// Fails if the key is invalid, or the node has left or stopped.
     pub async fn delete(&self, key: &str) -> Result<bool, ChangeError> {
         Ok(self.change(key, Change::Delete, Condition::Always).await?.changed)
     }
 
-    /// Any change to a key, if the condition holds.
+    /// Applies any [`Change`] to a key if `condition` is met on this node.
     ///
     /// # Errors
-    /// As [`ChangeError`] says.
+    /// See [`ChangeError`].
     pub async fn change(
         &self,
         key: &str,
@@ -283,7 +282,7 @@ impl NodeHandle {
         Ok(Written { changed, entry: entry.map(plain) })
     }
 
-    /// The same, as it comes and is told over HTTP.
+    /// Like [`NodeHandle::change`], but takes and returns values as exact JSON text, as the HTTP API does.
     pub(crate) async fn change_checked(
         &self,
         key: &str,
@@ -296,7 +295,7 @@ impl NodeHandle {
         self.change_any(key, change, condition).await
     }
 
-    /// A change to any key, the nodes' own too.
+    /// Applies a change to any key, including reserved ones.
     pub(crate) async fn change_any(
         &self,
         key: &str,
@@ -339,9 +338,9 @@ impl NodeHandle {
 }
 
 impl Written {
-    /// What a counter reads now.
+    /// Returns the counter's value after the write.
     pub(crate) fn sum(&self) -> i64 {
-        // One that was deleted, and then had nothing added, reads as nothing.
+        // A counter that was deleted and then incremented by zero can have no entry.
         self.entry.as_ref().and_then(|entry| entry.value.as_i64()).unwrap_or(0)
     }
 }
@@ -358,7 +357,7 @@ impl Condition {
     }
 }
 
-/// A change whose values are within their limits.
+/// A change whose values and TTL have been validated.
 pub(crate) enum Checked {
     Set(Value, Option<rumormill_core::Duration>),
     Put(Value),
@@ -413,7 +412,7 @@ impl Checked {
         if fits { Growth::None } else { Growth::Data }
     }
 
-    /// Which of a key's entries its writer wants to read afterwards.
+    /// Returns the kind of entry to return to the caller after the write, if any.
     fn kind(&self) -> Option<Kind> {
         match self {
             Self::Set(..) => Some(Kind::Register),

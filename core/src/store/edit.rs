@@ -1,6 +1,8 @@
-//! Local writes. Each is a write of this writer, takes the place of all that
-//! stands there, and is refused, with the store as it was, where the key holds
-//! another kind or a limit would be passed.
+//! Local writes.
+//!
+//! A local write gets the next sequence number of the local writer and supersedes the live writes of its
+//! entry. It is rejected, leaving the store unchanged, if the key holds another kind of value or a limit
+//! would be exceeded.
 
 use super::delta::Rumor;
 use super::place::Place;
@@ -16,7 +18,7 @@ use crate::time::{Duration, Instant};
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-/// Why a local write was refused. The store is as it was.
+/// The reason that a local write was rejected. The store is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
     /// The key holds a value of another kind.
@@ -24,23 +26,24 @@ pub enum WriteError {
         "'{key}' is a {existing}, so this operation does not apply to it: use another key, or delete it first"
     )]
     WrongKind {
-        /// The key.
+        /// The key that was written.
         key: Key,
-        /// What it holds.
+        /// The kind of value that the key holds.
         existing: Kind,
     },
-    /// Adding this would leave the counter's range of 64 bits.
+    /// The increment would overflow the counter's signed 64-bit range.
     #[error("the counter '{0}' cannot be changed by that much")]
     CounterOverflow(Key),
-    /// The set is full.
+    /// The set has the maximum number of elements, which is the second field.
     #[error("the set '{0}' has as many elements as a set may have ({1})")]
     SetFull(Key, u32),
 }
 
-/// By how much the number of a new writer is greater than the last one, at most. A guess: a million choices.
+/// Maximum step from a node's latest generation to that of its next writer. The range makes collisions
+/// unlikely.
 const LEAP: u64 = 1 << 20;
 
-/// Local writes that are one operation.
+/// The local writes that make up one operation.
 #[derive(Default)]
 struct Edit {
     rumors: Vec<Rumor>,
@@ -48,8 +51,8 @@ struct Edit {
 }
 
 impl Store {
-    /// Sets a register. With a time to live it reads as nothing after that, by
-    /// each node's own clock, unless it is set again.
+    /// Sets a register. With a `ttl`, the value expires after that time on each node's own clock, unless it
+    /// is set again.
     pub fn set(
         &mut self,
         key: &Key,
@@ -60,8 +63,8 @@ impl Store {
         self.replace(key, Kind::Register, value, ttl, now)
     }
 
-    /// Writes to a multi-value register, in place of all that this node has
-    /// seen there. Each of several concurrent values has its own time to live.
+    /// Writes to a multi-value register, superseding all values that this node has seen. Each concurrent
+    /// value has its own TTL.
     pub fn put(
         &mut self,
         key: &Key,
@@ -72,9 +75,8 @@ impl Store {
         self.replace(key, Kind::MultiValue, value, ttl, now)
     }
 
-    /// Writes several values to a multi-value register, in place of all that this
-    /// node has seen there, as if several nodes had written them at once. So a
-    /// conflict can be restored.
+    /// Writes several values to a multi-value register as if they were concurrent, superseding all values
+    /// that this node has seen. This allows a conflict to be restored from a backup.
     pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<Merged, WriteError> {
         self.check_kind(key, Kind::MultiValue)?;
         let place = Place::new(key, Kind::MultiValue, "");
@@ -86,8 +88,8 @@ impl Store {
         Ok(self.finish(edit))
     }
 
-    /// Adds a value to a set, for as long as its time to live if it has one.
-    /// False if it was there.
+    /// Adds an element to a set, optionally with a TTL. The returned flag is `false` if the element was
+    /// already present.
     pub fn add(
         &mut self,
         key: &Key,
@@ -102,15 +104,16 @@ impl Store {
         if size >= self.limits.elements && !was_in {
             return Err(WriteError::SetFull(key.clone(), self.limits.elements));
         }
-        // Adding what is there is a write as well: it must survive a concurrent remove.
+        // Adding an existing element is still a write, because it must win against a concurrent remove.
         let mut edit = self.begin(now);
         let replaced = self.dots(&place);
         self.write(&mut edit, &place, Content::Element, self.ends(ttl), replaced);
         Ok((!was_in, self.finish(edit)))
     }
 
-    /// Removes a value from a set, as far as this node has seen it added.
-    /// False, and no write, if it was not there.
+    /// Removes an element from a set. Only the adds that this node has seen are removed.
+    ///
+    /// If the element is absent, nothing is written and the returned flag is `false`.
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
         let place = Place::of_element(key, element);
@@ -122,9 +125,10 @@ impl Store {
         Ok((was_in, self.finish(edit)))
     }
 
-    /// Adds to a counter (a negative number subtracts) and returns its new sum,
-    /// as this node sees it. A time to live counts from when this node began to
-    /// count, as a window for a limit on a rate does.
+    /// Adds `by`, which may be negative, to a counter and returns the new sum on this node.
+    ///
+    /// A TTL starts at this node's first increment and is not extended by later ones, like a fixed
+    /// rate-limiting window.
     pub fn increment(
         &mut self,
         key: &Key,
@@ -156,8 +160,9 @@ impl Store {
         Ok((sum, self.finish(edit)))
     }
 
-    /// Deletes whatever can be read under a key, as far as this node has seen
-    /// it. False, and no write, if nothing can.
+    /// Deletes all values under a key. Only the writes that this node has seen are deleted.
+    ///
+    /// If the key has no value, nothing is written and the returned flag is `false`.
     pub fn delete(&mut self, key: &Key, now: Instant) -> (bool, Merged) {
         let mut edit = self.begin(now);
         for place in self.visible_places(key) {
@@ -177,7 +182,8 @@ impl Store {
         let place = Place::new(key, kind, "");
         let standing = self.entry(&place);
         let replaced: Vec<Dot> = standing.iter().map(|write| write.dot).collect();
-        // In a large store each lookup takes most of a microsecond: one is enough where a value stands.
+        // A lookup takes almost a microsecond in a large store, so skip the second one when overwriting a
+        // value.
         if !standing.iter().any(|write| matches!(write.content, Content::Value(_))) {
             self.check_kind(key, kind)?;
         }
@@ -186,10 +192,10 @@ impl Store {
         Ok(self.finish(edit))
     }
 
-    /// Writes a value once more that a peer has lost without a reason.
+    /// Writes a value again, under a new dot, after a peer has lost it without a delete.
     pub(super) fn write_again(&mut self, place: &Place, lost: Dot) -> Option<Rumor> {
         let write = self.entry(place).iter().find(|write| write.dot == lost)?.clone();
-        // What ends by itself may have ended there already.
+        // A value with a TTL may simply have expired on the peer.
         if write.content.is_delete() || write.ends != NEVER {
             return None;
         }
@@ -213,8 +219,8 @@ impl Store {
         ttl.map_or(NEVER, |ttl| self.now + ttl)
     }
 
-    /// Clears a place: a write of nothing. Of its own share of a counter a writer
-    /// knows every increment, so nothing can still arrive that need be noted.
+    /// Writes a tombstone. A writer has seen every increment of its own counter share, so it does not need to
+    /// record the removed amount for that share.
     fn clear(&mut self, edit: &mut Edit, place: &Place) {
         let content = match place.kind() {
             Kind::Counter if place.part() != self.writer().to_string() => {
@@ -226,8 +232,8 @@ impl Store {
         self.write(edit, place, content, ends, self.dots(place));
     }
 
-    /// Confirms that others have deleted shares of counters that are this
-    /// writer's: what they noted of it is needed no more.
+    /// Confirms deletes of this writer's counter shares by peers. The confirmation replaces their counter
+    /// tombstones with ordinary ones.
     pub(super) fn confirm(&mut self, merged: &mut Merged) -> Vec<Rumor> {
         let mut edit = Edit::default();
         for place in core::mem::take(&mut self.unconfirmed) {
@@ -241,12 +247,12 @@ impl Store {
         edit.rumors
     }
 
-    /// The writes that stand at a place.
+    /// Returns the dots of an entry's live writes.
     fn dots(&self, place: &Place) -> Vec<Dot> {
         self.entry(place).iter().map(|write| write.dot).collect()
     }
 
-    /// Writes in place of the given writes.
+    /// Makes a local write that supersedes `replaced`.
     fn write(&mut self, edit: &mut Edit, place: &Place, content: Content, ends: Instant, replaced: Vec<Dot>) {
         self.begin_anew_if_worn();
         self.sequence += 1;
@@ -264,15 +270,15 @@ impl Store {
         edit.rumors.push(rumor);
     }
 
-    /// A writer that has used up its numbers goes on as another; so does one in
-    /// whose name someone else has written.
+    /// Switches to a new writer if the sequence numbers are exhausted, or if another process has written
+    /// under this writer's identity.
     pub(super) fn begin_anew_if_worn(&mut self) {
         if self.sequence >= SEQUENCE_MAX || self.context.get(self.own).seen.last() > self.sequence {
             self.begin_anew();
         }
     }
 
-    /// Goes on as a new writer.
+    /// Switches to a new writer.
     pub(super) fn begin_anew(&mut self) {
         let writer = self.next_writer(&self.writer().clone());
         (self.own, self.sequence) = (self.context.id(&writer), 0);
@@ -281,14 +287,14 @@ impl Store {
         }
     }
 
-    /// A writer that comes after all that are known of its node. Two copies of a machine, which know the same, would
-    /// hardly choose the same.
+    /// Returns a writer whose generation is later than all known generations of its node. The step depends on
+    /// the time, so two clones of a machine are unlikely to choose the same writer.
     pub(super) fn next_writer(&self, writer: &Writer) -> Writer {
         let now = self.unix(self.now).as_micros();
         let mixed = chain(chain(now, writer.generation.0), self.context.hash());
         let mut generation = self.context.last_life(&writer.node).unwrap_or_default();
         loop {
-            // Only where somebody has claimed the greatest number do they begin from the first again.
+            // The generation wraps around only if a peer has claimed one near the maximum.
             generation = Generation(generation.0.wrapping_add(1 + mixed % LEAP));
             let next = Writer { node: writer.node.clone(), generation };
             if self.context.find(&next).is_none() {

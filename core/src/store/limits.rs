@@ -1,61 +1,58 @@
-//! Every limit of the store as a value, so that a test or a simulation can draw
-//! small ones and meet them often. Each says where its default comes from.
+//! The store's limits. They are values rather than constants, so that tests and simulations can choose small
+//! ones and reach them often.
 
 use crate::time::Duration;
 use serde::{Deserialize, Serialize};
 
-/// How much a store does at once, and how long it remembers.
+/// Batch sizes, cache sizes and retention periods of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Size of a page of a repair, in bytes. Default 64 KiB: a guess; at 10
-    /// Mbit/s a page takes 50 ms, so other messages never wait long behind one.
+    /// Target size of a repair batch, in bytes. The default of 64 KiB takes 50 ms at 10 Mbit/s, so a batch
+    /// does not delay other messages for long.
     pub page_bytes: u32,
-    /// Largest entry that goes into a page at all. Default 8 MiB: a guess, a
-    /// hundred concurrent writes of the largest value.
+    /// Maximum size of an entry in a repair batch, in bytes. The default of 8 MiB allows about a hundred
+    /// concurrent values of the maximum size.
     pub entry_bytes: u32,
-    /// Most entries looked at for one page. Default 20,000: a guess, some
+    /// Maximum number of entries scanned for one repair batch. The default of 20,000 takes a few
     /// milliseconds.
     pub looked_at: u32,
-    /// Most rumors of the last seconds that are remembered. Default 16,384: a
-    /// guess, more than a thousand a second.
+    /// Maximum number of recent rumors that are remembered. The default of 16,384 covers more than a thousand
+    /// per second.
     pub heard: u32,
-    /// Most earlier writes that a rumor tells of besides its own. Default 3: a
-    /// guess; where one rumor in a thousand is lost, hardly any waits then.
+    /// Maximum number of preceding writes that a rumor names in addition to its own. With the default of 3
+    /// and a loss rate of 0.1%, a rumor almost never has to wait for a lost predecessor.
     pub told_again: u32,
-    /// Most rumors that wait for what they replace. Default 1,024: a guess.
+    /// Maximum number of rumors that wait for the writes that they supersede. The default is 1,024.
     pub waiting: u32,
-    /// Most questions that may be answered at one time. Default 32: a guess,
-    /// several seconds on slow links.
+    /// Maximum number of outstanding sync requests. The default of 32 covers several seconds on a slow link.
     pub questions: u32,
-    /// Most writers that these questions name in all, but for the last four.
-    /// Default 262,144: a guess, 20 MB.
+    /// Maximum total number of writers in the outstanding sync requests, excluding the last four requests.
+    /// The default of 262,144 takes about 20 MB.
     pub asked_of: u32,
-    /// Most past lives of nodes that every question names. Default 100: a guess;
-    /// beyond it their hashes take less.
+    /// Maximum number of past generations that every sync request lists individually. Above the default of
+    /// 100, group hashes are smaller than the list.
     pub named: u32,
-    /// In how many groups the others are, of which questions tell a hash.
-    /// Default 256: a guess; with 40,000 lives a group has 150, so that naming
-    /// one costs as much as all hashes.
+    /// Number of hash groups for the writers that a sync request does not list. With the default of 256 and
+    /// 40,000 generations, a group has about 150, so listing one group costs as much as sending all hashes.
     pub groups: u32,
-    /// Most deletes that are remembered beyond one for each write that stands.
-    /// They only make repairs cheaper, and where there are more of them it is
-    /// cheaper to list what stands. Default 256: a guess, some kilobytes.
+    /// Maximum number of tombstones in excess of one per live value. Tombstones only make repair cheaper, and
+    /// above this number it is cheaper to list the live values. The default is 256.
     pub deletes: u32,
-    /// How long a delete is remembered, in microseconds. Who was away for less
-    /// is repaired faster. Default 24 h: a guess.
+    /// How long a tombstone is kept, in microseconds. A node that was away for less time is repaired faster.
+    /// The default is 24 hours.
     pub deletes_us: Duration,
-    /// How long it is remembered what was taken away of a counter, in
-    /// microseconds, if the writer whose share it was never confirms it. It must
-    /// be longer than any partition: of an increment that arrives later, more
-    /// may count than should, and not everywhere the same. Default 30 days: a
-    /// guess.
+    /// How long a counter tombstone is kept if the share's writer never confirms it, in microseconds. The
+    /// default is 30 days.
+    ///
+    /// This must exceed the longest partition. An increment that arrives later can count too much, and by
+    /// different amounts on different nodes.
     pub counters_us: Duration,
-    /// Most values that end, or deletes that are forgotten, in one go. Default
-    /// 250: a guess, a millisecond or two.
+    /// Maximum number of values expired or tombstones collected in one step. The default of 250 takes one or
+    /// two milliseconds.
     pub ended_at_once: u32,
-    /// Most elements of a set. Default 10,000: a guess; beyond it, one key per
-    /// element serves better.
+    /// Maximum number of elements in a set. The default is 10,000. For larger collections, use one key per
+    /// element.
     pub elements: u32,
 }
 

@@ -1,26 +1,25 @@
-//! The replicated store: a map that every node writes and that merges to the
-//! same everywhere. It stands on one idea: **a key holds the writes that nothing
-//! has replaced.** A register reads the latest of them, a multi-value register
-//! all, a set asks whether one stands for the element, and a counter adds them
-//! up. A delete is a write of nothing.
+//! The replicated store: a map of CRDTs that every node can write and whose replicas converge.
 //!
-//! This file holds the map itself and the one way in which it changes. Reading
-//! order: `runs` and `context` (what was seen), `place` and `write` (what stands
-//! where), `delta` (what travels), `rumors` (one write told at once), `repair`
-//! with `question` (all that was missed, in pages), `edit` (local writes), `counter`, `ending`
-//! (what ends by itself, and when deletes are forgotten), `doubt` (what others may know
-//! better), `read` and `save`.
+//! All kinds of value share one rule: **a key holds the writes that no other write has superseded**, called
+//! its live writes. A register returns the latest of them, and a multi-value register returns all. A set
+//! contains an element if an add of it is live, and a counter is the sum of its live shares. A delete writes
+//! a tombstone.
 //!
-//! What always holds, and what the tests check after each step:
+//! This file defines the map and `Store::change`, through which every modification goes. Read the other
+//! modules in this order: `runs` and `context` (the causal context), `place` and `write` (entry keys and
+//! their writes), `delta` (the transfer format), `rumors` (broadcast of single writes), `repair` and
+//! `question` (anti-entropy in batches), `edit` (local writes), `counter`, `ending` (expiry and tombstone
+//! collection), `memory` (the memory estimate), `doubt` (unconfirmed writes), `read` and `save`.
 //!
-//! 1. A write stands at one place, and there once.
-//! 2. `standing` has the writes that stand, each with its place, and no others.
-//! 3. `mortal` has the values that end, `deletes` the deletes and `taken` what was
-//!    taken of counters, each with its moment, and nothing else.
-//! 4. What stands was seen, or is in doubt.
-//! 5. `groups`, `len`, `bytes` and `contents` follow from the entries, none of
-//!    which is empty.
-//! 6. So do the hash and the count of the context from what was seen of each writer.
+//! The tests check these invariants after every step:
+//!
+//! 1. A write is stored under exactly one entry key, once.
+//! 2. `standing` maps exactly the live writes to their entry keys.
+//! 3. `mortal` contains exactly the values with a TTL, `deletes` the tombstones, and `taken` the counter
+//!    tombstones, each with its expiry time.
+//! 4. Every live write is in the causal context or is unconfirmed.
+//! 5. `groups`, `len`, `bytes` and `contents` match the entries, and no entry is empty.
+//! 6. The hash and the count of the context match the writes seen from each writer.
 
 mod runs;
 mod context;
@@ -75,46 +74,49 @@ use rumors::Rumors;
 use save::Unsaved;
 use write::{Dot, NEVER, Siblings, Write};
 
-/// By how much the machine's clock must have been set for the ends of values to be saved anew. A guess: nobody minds less.
+/// Smallest step of the system clock after which expiry times are saved again.
 const CLOCK_STEP_MIN: Duration = Duration::from_secs(1);
 
-/// What a write or a merge did to a store.
+/// The effect of a write or a merge on a store.
 pub type Merged = state::Merged<Delta>;
 
-/// The replicated map of one node. Copies share what grows until one of them
-/// changes it, which lets a simulator keep a thousand of them as they were.
+/// One node's replica of the map.
+///
+/// Clones share their collections until one of them is modified, so the simulator can keep thousands of
+/// snapshots.
 #[derive(Debug, Clone)]
 pub struct Store {
     limits: Limits,
-    /// As whom this store writes.
+    /// Index of the local writer in `context`.
     own: u32,
-    /// The number of its last write.
+    /// Sequence number of the last local write.
     sequence: u32,
     clock: Hlc,
-    /// The latest instant that the node has told.
+    /// The latest monotonic time that the caller has passed in.
     now: Instant,
-    /// How far the machine's clock is ahead of that, in microseconds: it may be set while the node runs.
+    /// Offset of the system clock from `now`, in microseconds. It changes when the system clock is stepped.
     unix_ahead: i64,
     context: Shared<Context>,
     entries: Shared<BTreeMap<Place, Siblings>>,
-    /// Where each write stands: finds what a peer lacks without a walk.
+    /// The entry key of each live write. Repair uses it to find the writes that a peer is missing without a
+    /// scan.
     standing: Shared<BTreeMap<Dot, Place>>,
-    /// The values that end by themselves, soonest first.
+    /// Values with a TTL, ordered by expiry time.
     mortal: Shared<BTreeSet<(Instant, Dot)>>,
-    /// The deletes that are remembered, by when they may be forgotten.
+    /// Tombstones, ordered by the time at which they may be collected.
     deletes: Shared<BTreeSet<(Instant, Dot)>>,
-    /// The same for what was taken away of counters. None of it may be forgotten early.
+    /// Counter tombstones, in the same order. These must not be collected early.
     taken: Shared<BTreeSet<(Instant, Dot)>>,
-    /// Own shares of counters that others have deleted since the last message.
+    /// Local counter shares that peers have deleted since the last message.
     unconfirmed: Vec<Place>,
-    /// Values that are made of parts.
+    /// Totals of each set and counter.
     groups: Shared<BTreeMap<Arc<str>, Group>>,
-    /// How many values can be read.
+    /// Number of readable values.
     len: usize,
-    /// The size of all places and values.
+    /// Total size of the entry keys and values, in bytes.
     bytes: usize,
     memory: Memory,
-    /// A hash of all values but those that end by themselves.
+    /// Hash of all values without a TTL.
     contents: StateHash,
     rumors: Rumors,
     questions: Questions,
@@ -124,34 +126,35 @@ pub struct Store {
     doubt: Doubt,
 }
 
-/// A counter or a set as a whole.
+/// The totals of a counter or set, whose shares or elements are separate entries.
 #[derive(Debug, Clone, Default)]
 struct Group {
-    /// How many of its parts can be read.
+    /// Number of readable shares or elements.
     parts: u32,
-    /// What a counter reads.
+    /// The value of a counter.
     sum: i128,
 }
 
-/// What one place contributes to what is read. Two that are equal read alike.
+/// The contribution of one entry to a read. Equal contributions give equal reads.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct VisibleValue {
     is_visible: bool,
-    /// Of a counter's share.
+    /// The amount of a counter share.
     sum: i64,
-    /// Of the writes that are read.
+    /// Hash of the writes that a read returns.
     hash: u64,
 }
 
 impl Store {
-    /// An empty store at a node that begins to write as this `generation`. That must
-    /// be one in which it has never written: every start is a new writer, so no
-    /// number is used twice and no copy of a disk is too old.
+    /// Creates an empty store whose local writer is `node` in `generation`.
+    ///
+    /// The node must never have written in this generation. Because every start uses a new writer, no
+    /// sequence number is reused, even if the node starts from an old copy of its disk.
     pub fn new(node: NodeId, generation: Generation) -> Self {
         Self::with_limits(Writer { node, generation }, Limits::default())
     }
 
-    /// An empty store with limits of its own; see [`Store::new`].
+    /// Creates an empty store with custom limits. See [`Store::new`].
     pub fn with_limits(writer: Writer, limits: Limits) -> Self {
         let mut context = Context::default();
         let own = context.id(&writer);
@@ -185,53 +188,55 @@ impl Store {
         }
     }
 
-    /// As whom this store writes.
+    /// Returns the identity under which this store writes.
     pub fn writer(&self) -> &Writer {
         &self.context.get(self.own).writer
     }
 
-    /// The size of all keys and values, in bytes; what a key was given several times counts as often, deletes do not. The
-    /// memory that they take is a few times as much for small ones.
+    /// Returns the total size of all keys and values, in bytes.
+    ///
+    /// A key counts once for each of its concurrent values, set elements or counter shares. Tombstones do not
+    /// count. Small values take many times this much memory; see [`Store::memory`].
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// How many deletes are still remembered.
+    /// Returns the number of tombstones.
     pub fn deletes(&self) -> usize {
         self.deletes.len() + self.taken.len()
     }
 
-    /// An instant of the node's, which only ever grows, as the machine's clock has it now.
+    /// Converts a monotonic instant to Unix time, using the current offset of the system clock.
     pub fn unix(&self, at: Instant) -> Instant {
         Instant::from_micros(at.as_micros().saturating_add_signed(self.unix_ahead))
     }
 
-    /// The machine's clock says this now. Stamps follow it, and values of which nothing else says when they end; all
-    /// else that takes time does not.
+    /// Records the current system time. It determines write timestamps, and the expiry of values that were
+    /// loaded from disk and not yet confirmed by a peer. All other timing uses the monotonic clock.
     pub(crate) fn set_unix(&mut self, unix: Instant, now: Instant) {
         self.tell_time(now);
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
         let by = core::mem::replace(&mut self.unix_ahead, ahead).abs_diff(ahead);
         self.follow_clock();
         if by >= CLOCK_STEP_MIN.as_micros() {
-            // On a disk ends stand by the machine's clock.
+            // Expiry times are stored on disk as system time.
             let ends = self.mortal.iter().filter_map(|(_, dot)| self.standing.get(dot));
             ends.for_each(|place| self.unsaved.note_place(place));
         }
     }
 
-    /// Time has passed, unless it ran backwards.
+    /// Advances the monotonic time. An earlier time is ignored.
     fn tell_time(&mut self, now: Instant) {
         self.now = self.now.max(now);
     }
 
-    /// What stands at a place.
+    /// Returns the live writes of an entry.
     fn entry(&self, place: &Place) -> &[Write] {
         self.entries.get(place).map_or(&[], |entry| entry)
     }
 
-    /// Removes the writes with these dots from a place, and adds others, which
-    /// must not be among them. Every change of what stands comes through here.
+    /// Removes the writes with the dots in `gone` from an entry and adds `more`, which must not contain those
+    /// dots. Every addition or removal of a live write goes through this function.
     fn change(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
         self.unsaved.note_place(place);
         more.iter().for_each(|write| self.note_write(place, write));
@@ -252,8 +257,10 @@ impl Store {
         (before != after).then(|| Change { key: Key::stored(place.key()), kind: place.kind() })
     }
 
-    /// Leaves of the writes that came for a place those that may stand there. A number stands at one place only: where it
-    /// came for two, the lesser keeps it, so that all stores choose alike. Nobody honest uses one twice.
+    /// Retains those of the received writes that may be stored at `place`.
+    ///
+    /// A dot can belong to only one entry. If a faulty peer sends it for two, the smaller entry key keeps it,
+    /// so that all replicas make the same choice.
     fn claim<W>(&mut self, place: &Place, came: &mut Vec<W>, dot: fn(&W) -> Dot, changes: &mut Vec<Change>) {
         let (are_several, mut met) = (came.len() > 1, BTreeSet::new());
         came.retain(|write| {
@@ -263,7 +270,7 @@ impl Store {
                 Some(other) => {
                     let is_lesser = *place < other;
                     if other != *place {
-                        // A disk that has both is to forget the one that goes.
+                        // If the disk has both entries, it must drop the one that loses.
                         self.unsaved.note_always(if is_lesser { &other } else { place });
                     }
                     if is_lesser {
@@ -310,7 +317,7 @@ impl Store {
         self.toggle_contents(place, write);
     }
 
-    /// Keeps the number of values, and what is known of those made of parts.
+    /// Updates the number of values and the totals of sets and counters.
     fn count(&mut self, place: &Place, before: VisibleValue, after: VisibleValue) {
         if matches!(place.kind(), Kind::Register | Kind::MultiValue) {
             self.len = self.len + usize::from(after.is_visible) - usize::from(before.is_visible);

@@ -1,6 +1,7 @@
-//! What stands at a place: the writes that nothing has replaced. Almost always
-//! that is one; more were written concurrently. A delete is a write of nothing.
-//! What a kind reads in them is in `read`.
+//! The live writes of an entry: those that no other write has superseded.
+//!
+//! An entry usually has one write, and has several only after concurrent writes. A delete is a write whose
+//! content is a tombstone. The `read` module defines how each kind of value interprets the writes.
 
 use super::place::Place;
 use super::value::Value;
@@ -14,18 +15,16 @@ use core::mem;
 use core::ops::Deref;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The identity of a write: who wrote, and which of the writer's writes it is.
-/// The writer is a number that means something in one replica, or in one
-/// message, only.
+/// The identity of a write: its writer and its sequence number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Dot {
-    /// Who.
+    /// Index of the writer. It is valid only within one replica or one message.
     pub(super) writer: u32,
-    /// The writer's first write is 1.
+    /// Sequence number, starting at 1 for each writer.
     pub(super) sequence: u32,
 }
 
-/// These dots in order, each once.
+/// Sorts the dots and removes duplicates.
 #[inline(never)]
 pub(super) fn sorted(mut dots: Vec<Dot>) -> Vec<Dot> {
     sort(&mut dots);
@@ -33,58 +32,57 @@ pub(super) fn sorted(mut dots: Vec<Dot>) -> Vec<Dot> {
     dots
 }
 
-/// A moment that never comes.
+/// The expiry time of a value without a TTL.
 pub(super) const NEVER: Instant = Instant::from_micros(u64::MAX);
 
-/// A write that stands.
+/// A live write.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Write {
-    /// Which.
     pub(super) dot: Dot,
-    /// When it was written, by the hybrid clock. Only registers ask.
+    /// Hybrid logical clock timestamp. Only registers use it.
     pub(super) stamp: Hlc,
-    /// When a value ends and is a delete, by this node's clock; for a delete,
-    /// when it may be forgotten.
+    /// When a value expires and becomes a tombstone, or when a tombstone may be collected, by this node's
+    /// monotonic clock.
     pub(super) ends: Instant,
-    /// What was written.
     pub(super) content: Content,
 }
 
-/// What a write left at its place.
+/// The content of a write.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Content {
-    /// Nothing: the place was cleared.
+    /// A tombstone.
     Deleted,
-    /// A register's value.
+    /// The value of a register or multi-value register.
     Value(Value),
-    /// The element that the place is named for is in its set.
+    /// An add of the set element that the entry key names.
     Element,
-    /// All that the place's writer has added to the counter since `start`, the
-    /// first write of this run.
+    /// A counter share: the sum of one run of increments by the writer that the entry key names.
     Total {
-        /// A sequence number.
+        /// Sequence number of the first increment of the run.
         start: u32,
-        /// The sum.
+        /// Sum of the run's increments.
         total: i64,
     },
-    /// The counter was deleted, with these runs.
+    /// A counter tombstone, with the amounts that the delete removed.
     Taken(#[serde(deserialize_with = "read_taken")] Arc<[Taken]>),
 }
 
-/// What a delete took away of a counter's run. An increment that it had not
-/// seen may still arrive, and with it the total of the whole run.
+/// The amount that a delete removed from one run of increments.
+///
+/// An increment that was concurrent with the delete can arrive later, and carries the total of the whole run.
+/// The removed amount is subtracted from that total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taken {
-    /// The first write of the run.
+    /// Sequence number of the first increment of the run.
     pub start: u32,
-    /// The last one that the delete had seen.
+    /// Sequence number of the last increment that the delete observed.
     pub last: u32,
-    /// The total then.
+    /// The run's total at that increment.
     pub total: i64,
 }
 
-/// Most runs that one delete takes away. A guess, far above what honest nodes meet: only those are noted of which
-/// something may still arrive.
+/// Maximum number of runs in one counter tombstone. Correct nodes stay far below it, because they record only
+/// runs whose increments may still arrive.
 pub(super) const TAKEN_MAX: usize = 1 << 18;
 
 fn read_taken<'de, D: Deserializer<'de>>(d: D) -> Result<Arc<[Taken]>, D::Error> {
@@ -92,46 +90,45 @@ fn read_taken<'de, D: Deserializer<'de>>(d: D) -> Result<Arc<[Taken]>, D::Error>
 }
 
 impl Content {
-    /// Is it a write of nothing?
+    /// Returns `true` if this is a tombstone.
     pub fn is_delete(&self) -> bool {
         matches!(self, Self::Deleted | Self::Taken(_))
     }
 
-    /// The size of its value in bytes.
+    /// Returns the size of the value in bytes, or 0 for other content.
     pub(super) fn len(&self) -> usize {
         if let Self::Value(value) = self { value.len() } else { 0 }
     }
 }
 
-/// A write as it travels. What is left of a time to live is told as a span, so
-/// no clock matters but each node's own: a value lasts longer than said only by
-/// the time that it spent on the way.
+/// A write as it is sent to a peer.
+///
+/// The remaining TTL is sent as a duration, so expiry does not depend on synchronised clocks. A value
+/// outlives its TTL only by the time that it spent in transit.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Sent {
-    /// Which.
     pub(super) dot: Dot,
     /// See [`Write::stamp`].
     pub(super) stamp: Hlc,
-    /// What was written.
     pub(super) content: Content,
-    /// How much is left of its time to live, if it has one.
+    /// The remaining TTL, if the value has one.
     pub(super) left: Option<Duration>,
 }
 
 impl Write {
-    /// As it travels at this moment.
+    /// Converts the write for sending at `now`.
     pub(super) fn sent(&self, now: Instant) -> Sent {
         let mortal = self.ends != NEVER && !self.content.is_delete();
         let left = mortal.then(|| self.ends.since(now));
         Sent { dot: self.dot, stamp: self.stamp, content: self.content.clone(), left }
     }
 
-    /// How many bytes of key and value it holds; none if it is a delete.
+    /// Returns the size of the entry key and the value in bytes, or 0 for a tombstone.
     pub(super) fn size_at(&self, place: &Place) -> usize {
         if self.content.is_delete() { 0 } else { place.as_str().len() + self.content.len() }
     }
 
-    /// About how many bytes it takes in a message.
+    /// Returns the approximate encoded size in bytes.
     pub(super) fn size(&self) -> usize {
         24 + match &self.content {
             Content::Value(value) => value.len(),
@@ -141,12 +138,12 @@ impl Write {
     }
 }
 
-/// All writes that stand at one place.
+/// The live writes of one entry.
 #[derive(Debug, Clone)]
 pub(super) enum Siblings {
-    /// The usual case, without an allocation.
+    /// The common case, which needs no allocation.
     One(Write),
-    /// None, or several.
+    /// No writes, or several.
     Many(Vec<Write>),
 }
 
@@ -168,7 +165,6 @@ impl Deref for Siblings {
 }
 
 impl Siblings {
-    /// The write with this dot.
     pub(super) fn find_mut(&mut self, dot: Dot) -> Option<&mut Write> {
         match self {
             Self::One(write) => Some(write).filter(|write| write.dot == dot),
@@ -176,7 +172,7 @@ impl Siblings {
         }
     }
 
-    /// Removes the writes with these dots and adds others. Returns those removed.
+    /// Removes the writes with the dots in `gone` and adds `more`. Returns the removed writes.
     pub(super) fn replace(&mut self, gone: &[Dot], mut more: Vec<Write>) -> Vec<Write> {
         if let (Self::One(write), 1) = (&mut *self, more.len())
             && gone.contains(&write.dot)

@@ -1,6 +1,5 @@
-//! `GET /metrics`: the node's counts in Prometheus' text format. Every figure
-//! is read from the engine and what `events` keeps when it is asked for; nothing is counted
-//! here.
+//! `GET /metrics`: the node's metrics in the Prometheus text format. The values are read from the driver on
+//! each request; this module counts nothing itself.
 
 use super::problem::{Failure, problem};
 use super::requests::Requests;
@@ -123,7 +122,7 @@ fn render(
     TextEncoder::new().encode_to_string(&page.0.gather())
 }
 
-/// One answer in the making.
+/// The registry for one response.
 struct Page(Registry);
 
 impl Page {
@@ -181,7 +180,7 @@ impl Page {
         self.0.register(Box::new(histogram.clone()))
     }
 
-    /// Processor time, memory and open files under the names that all programs use for them.
+    /// Adds the standard `process_*` metrics for CPU time, memory and open files.
     fn process(&self) -> prometheus::Result<()> {
         #[cfg(target_os = "linux")]
         self.0.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))?;

@@ -1,5 +1,5 @@
-//! Errors of the API as `application/problem+json` (RFC 9457), and request
-//! parts that are refused in that form. What is an error is decided elsewhere.
+//! Maps errors to `application/problem+json` responses (RFC 9457), and provides extractors that reject
+//! invalid requests in that format.
 
 use crate::disk::FlushError;
 use crate::handle::{ForgetNodeError, JoinError, LogError, Stopped, TuneError};
@@ -20,21 +20,21 @@ use serde::{Deserialize, Deserializer};
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Largest body of a request: the largest value, with room for its JSON escapes.
+/// Maximum size of a request body: the largest value, with room for JSON escapes.
 pub(super) const BODY_BYTES_MAX: usize = 8 * rumormill_core::store::VALUE_BYTES_MAX;
 
-/// An error answer.
+/// An error response.
 #[derive(Debug)]
 pub(crate) struct Failure(Problem, ProblemExtension);
 
 impl Failure {
-    /// What went wrong, in words.
+    /// Returns the human-readable description.
     pub(crate) fn detail(self) -> String {
         self.0.detail
     }
 }
 
-/// An error answer; `kind` is one word in kebab case that a program can tell it by.
+/// Creates an error response. `kind` is the stable kebab-case identifier that clients match on.
 pub(crate) fn problem(
     status: StatusCode,
     kind: &'static str,
@@ -60,7 +60,7 @@ pub(super) fn not_ready(detail: String, sync: Box<SyncView>) -> Failure {
     failure
 }
 
-/// There is no room; the connection ends, so that it takes none.
+/// Returns the response for a node at its connection limit. It closes the connection to free the slot.
 pub(super) fn full() -> Response {
     let detail = "as many connections are open already as this node has room for; close one and try again";
     let mut response = problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "No room", detail).into_response();
@@ -85,7 +85,8 @@ impl IntoResponse for Failure {
         let kind = HeaderValue::from_static("application/problem+json");
         response.headers_mut().insert(header::CONTENT_TYPE, kind);
         if status == StatusCode::SERVICE_UNAVAILABLE {
-            // Another node may answer at once; those who balance load ask it only if they read this.
+            // Another node may be able to respond immediately, but some load balancers retry only if this
+            // header is set.
             response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
         response
@@ -232,7 +233,7 @@ impl From<TuneError> for Failure {
     }
 }
 
-/// A JSON body.
+/// Extracts a JSON body.
 #[derive(Debug)]
 pub(crate) struct Body<T>(pub(crate) T);
 
@@ -260,7 +261,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     }
 }
 
-/// A JSON object. By itself serde would read a structure from an array too, field by field.
+/// Accepts only a JSON object. By default, serde would also deserialise a struct from an array.
 struct Object<T>(T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
@@ -283,7 +284,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
     }
 }
 
-/// What was wrong, without the words by which the framework begins, and where to read what is right.
+/// Removes axum's prefix from a rejection message and adds a reference to the OpenAPI document.
 fn plainly(text: &str) -> String {
     const BEGINNINGS: [&str; 3] = [
         "Failed to deserialize the JSON body into the target type: ",
@@ -294,7 +295,7 @@ fn plainly(text: &str) -> String {
     format!("{why}; what is expected here stands in /api/v1/openapi.json")
 }
 
-/// The query string.
+/// Extracts the query string.
 #[derive(Debug)]
 pub(crate) struct Asked<T>(pub(crate) T);
 
@@ -309,7 +310,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Asked<T> {
     }
 }
 
-/// The variable part of the path.
+/// Extracts the path parameter.
 #[derive(Debug)]
 pub(crate) struct Named(pub(crate) String);
 
