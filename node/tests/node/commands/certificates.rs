@@ -1,4 +1,4 @@
-//! A node's own certificate, through the program: how it is told of one, and what it says of it.
+//! Tests for operator-supplied TLS certificates: the command-line options and the reported status.
 
 use super::{Process, fails, succeeds, until};
 use crate::trust::certificates::{Authority, in_days};

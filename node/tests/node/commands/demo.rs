@@ -15,7 +15,7 @@ fn start_demo(arguments: &[&str]) -> (Running, BufReader<ChildStdout>, Vec<Strin
     (demo, out, lines)
 }
 
-/// The rows of the demo's table as (node, URL, process).
+/// Parses the demo's table into `(node, URL, process ID)` rows.
 fn rows(lines: &[String]) -> Vec<(String, String, u32)> {
     let cells = |line: &String| -> Vec<String> { line.split_whitespace().map(str::to_owned).collect() };
     let rows = lines.iter().skip(1).take_while(|line| !line.is_empty()).map(cells);
@@ -26,7 +26,7 @@ fn alive(url: &str) -> u64 {
     value(&["status", "--json", "--url", url])["members"]["alive"].as_u64().unwrap_or_default()
 }
 
-/// Reads a demo's output up to the line that begins with this, and returns it.
+/// Returns the demo's output up to and including the first line that starts with `start`.
 fn read_to(out: &mut BufReader<ChildStdout>, start: &str) -> String {
     let mut text = String::new();
     loop {
@@ -126,7 +126,7 @@ fn the_simplest_form_is_driven_by_lines() {
     let mut command = rumormill(&["demo", "--nodes", "3", "--manual", "--listen", &free_ports(3)]);
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = child.expect("the program runs");
-    // The first node sets and sends; then each in turn, until everyone must have met everyone's news.
+    // The first node sets a value. The nodes then take enough turns for the value to reach all of them.
     let script = format!("hello\n{}q\n", "\n".repeat(60));
     child.stdin.take().expect("piped").write_all(script.as_bytes()).expect("the program reads");
     let Output { status, stdout, stderr } = child.wait_with_output().expect("the program ends");

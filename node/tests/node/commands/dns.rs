@@ -13,7 +13,7 @@ fn query(name: &str, kind: RecordType) -> Vec<u8> {
         .expect("it encodes")
 }
 
-/// Each answer after its time to live.
+/// Returns the answer records of a response, each formatted as `TTL DATA`.
 fn answers(response: &[u8]) -> Vec<String> {
     let response = Message::from_vec(response).expect("it decodes");
     response.answers.iter().map(|record| format!("{} {}", record.ttl, record.data)).collect()

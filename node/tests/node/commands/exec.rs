@@ -2,7 +2,8 @@ use super::scene::Scene;
 use super::until;
 use serde_json::{Value, json};
 
-/// Prints what it runs for, waits while the file `hold` is there, and fails for the value `bad`.
+/// A script that prints its key and value, blocks while the file `hold` exists, and fails for the value
+/// `bad`.
 const ACT: &str = r#"echo "$RUMORMILL_KEY=${RUMORMILL_VALUE-$RUMORMILL_EVENT}"
 while [ -e hold ]; do sleep 0.02; done
 [ "$RUMORMILL_VALUE" != bad ]"#;

@@ -46,7 +46,8 @@ fn spreading_is_simulated() {
     assert!(table.contains("all nodes had the change in 4 of 4 runs"), "{table}");
 }
 
-/// It fails by design: the delete of a counter is forgotten before the node that has not heard of it comes back.
+/// A scenario that fails by design: a counter's tombstone is garbage-collected before the partitioned node
+/// receives it.
 const FAILS: &str = "
 seed: 7
 nodes: 2
@@ -62,7 +63,7 @@ acts:
 #[test]
 fn what_a_simulation_finds_is_told_where_no_file_can_be_written() {
     let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join("full-of-folders");
-    // Permissions keep nobody out who is root, but where a folder is no file can be.
+    // Block the output path with a directory, because file permissions do not apply to root.
     std::fs::create_dir_all(place.join("rumormill-seed-7.json")).expect("a place for it");
     std::fs::write(place.join("fails.yaml"), FAILS).expect("a place for it");
     let mut command = rumormill(&["sim", "run", "fails.yaml", "--json"]);

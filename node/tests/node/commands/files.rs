@@ -1,4 +1,5 @@
-//! Files as people save them: every command that reads one reads it in every coding, or says what to do.
+//! Tests for user input. Every command that reads a file accepts the common encodings, or explains how to
+//! convert the file.
 
 use super::{Process, fails, free_ports, output, rumormill, succeeds, text};
 use serde_json::json;
@@ -6,7 +7,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
-/// A text as editors, spreadsheets and shells save it.
+/// Returns `text` in the encodings and line ending styles that editors, spreadsheets and shells produce.
 fn variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
     let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
     [
@@ -53,7 +54,7 @@ fn a_file_reads_the_same_however_it_was_saved() {
                 assert!(printed.contains("fanout: 3 "), "{what}, {variant}: {printed}");
             }
         }
-        // Names say nothing where tools give files names of their own.
+        // The format must be detected without a known extension, because tools generate their own file names.
         let path = save(&format!("{file}20261222-k3x"), sample.as_bytes()).display().to_string();
         succeeds(&[command, &[&path]].concat());
         let latin = [sample.as_bytes(), b"# gr\xFCn\n"].concat();
@@ -63,7 +64,7 @@ fn a_file_reads_the_same_however_it_was_saved() {
     assert_eq!(node.ask(&["get", "grün"])["value"], "日本");
 }
 
-/// Runs a command that reads this from stdin.
+/// Runs a command with `bytes` on its stdin.
 fn piped(arguments: &[&str], bytes: &[u8]) -> Output {
     let mut command = rumormill(arguments);
     let mut child =
@@ -72,7 +73,7 @@ fn piped(arguments: &[&str], bytes: &[u8]) -> Output {
     child.wait_with_output().expect("it ends")
 }
 
-/// nats-io/natscli PR 1026, hashicorp/vault #583.
+/// See nats-io/natscli PR 1026 and hashicorp/vault #583.
 #[test]
 fn a_dash_stands_for_stdin() {
     let node = Process::start("piped", "127.0.0.1:0", &[]);
@@ -88,7 +89,8 @@ fn a_dash_stands_for_stdin() {
     assert!(text(&listed.stdout).contains("fanout: 4 "), "{listed:?}");
 }
 
-/// rust-cli/config-rs #579, and a second folder beside the one that was named.
+/// See rust-cli/config-rs #579. A lossy conversion of the path would also create a second, differently named
+/// directory.
 #[test]
 #[cfg(target_os = "linux")]
 fn names_that_are_no_text_are_files_all_the_same() {
@@ -108,7 +110,7 @@ fn names_that_are_no_text_are_files_all_the_same() {
     );
 }
 
-/// cockroachdb/cockroach #14435: a shell fills in `~` only where it sees it.
+/// See cockroachdb/cockroach #14435. A shell does not expand `~` in `--flag=~/path`.
 #[test]
 fn a_home_folder_is_found_behind_an_equals_sign() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("at-home");
@@ -118,7 +120,7 @@ fn a_home_folder_is_found_behind_an_equals_sign() {
     fails(&["keygen", "--key-file", "$HOME/key"], 2, &["write '$HOME/key' out"]);
 }
 
-/// kurrent-io/KurrentDB #2548, and what Docker makes of quotes in `--env-file`.
+/// See kurrent-io/KurrentDB #2548. Docker also keeps the quotes around values in an `--env-file`.
 #[test]
 fn words_in_variables_are_understood() {
     for (name, value, expected) in [
@@ -143,7 +145,7 @@ fn words_in_variables_are_understood() {
     assert!(text(&refused.stderr).contains("'inof' is no log filter"), "{refused:?}");
 }
 
-/// Identifiers of twenty digits are numbers, too.
+/// Large numeric identifiers must not lose precision.
 #[test]
 fn numbers_keep_every_digit() {
     let (digits, node) = ("12345678901234567890123", Process::start("counts", "127.0.0.1:0", &[]));

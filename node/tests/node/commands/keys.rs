@@ -3,10 +3,10 @@ use rumormill_node::trust::{Keys, file};
 use std::fs;
 use std::path::PathBuf;
 
-/// An empty folder for one test.
+/// Returns a path for a test's directory, removing any previous contents.
 fn folder(name: &str) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("keys-{name}"));
-    // It may be left of the last run.
+    // The directory exists only if an earlier run left it behind.
     let _ = fs::remove_dir_all(&folder);
     folder
 }
@@ -45,7 +45,7 @@ fn a_key_file_is_read_again_when_it_changes() {
     until("a word about the mistake", || node.logged("going on with the keys as before"));
     fs::remove_file(&path).expect("the file is ours");
     succeeds(&[&["keygen"], &named[..]].concat());
-    // No signal this time.
+    // Send no signal this time, so that only polling can detect the change.
     until("the new key to be in force", || output(&ask).status.success().then_some(()));
 }
 
@@ -91,7 +91,7 @@ fn however_many_watch_others_with_tokens_are_answered() {
     let path = folder("watched").join("key");
     let named = ["--key-file", path.to_str().expect("text")];
     succeeds(&[&["keygen"], &named[..]].concat());
-    // It has room for 64 connections then, 48 of them for tokens.
+    // With this limit the node accepts 64 connections, 48 of them from clients with tokens.
     let node = Process::start_by(with_files(256), "watched", "127.0.0.1:0", &named);
     let token = succeeds(&[&["token", "--role", "read"], &named[..]].concat());
     let ask = |path: &str| {

@@ -1,5 +1,7 @@
-//! What users of other systems ran into on an ordinary day: a log that nobody reads, an address that nobody answers at, a
-//! balancer that still sends work to a node that stops. Each test names the report that it comes from.
+//! Regression tests for operational problems, such as a blocked log pipe, an unreachable seed, or a load
+//! balancer that still routes to a stopping node.
+//!
+//! Most of them were reported against other systems. Those tests cite the original report.
 
 use super::disk::client;
 use super::{
@@ -22,7 +24,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// One request by hand: the status and the whole answer.
+/// Sends a raw HTTP request and returns the status code and the complete response.
 fn http(node: &str, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
     let mut stream = TcpStream::connect(node.trim_start_matches("http://")).ok()?;
     stream.set_read_timeout(Some(Duration::from_secs(5))).expect("not zero");
@@ -37,12 +39,12 @@ fn http(node: &str, method: &str, path: &str, body: &str) -> Option<(u16, String
     Some((status, answer))
 }
 
-/// The status of the answer to one request, if there is any.
+/// Sends a raw HTTP request and returns the status code, or `None` if there is no response.
 pub(super) fn code(node: &str, method: &str, path: &str, body: &str) -> Option<u16> {
     http(node, method, path, body).map(|(code, _)| code)
 }
 
-/// A request by hand that opens a socket.
+/// Builds a raw WebSocket upgrade request.
 fn opening(path: &str, protocol: &str) -> String {
     format!(
         "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
@@ -51,7 +53,7 @@ fn opening(path: &str, protocol: &str) -> String {
     )
 }
 
-/// moby/moby #31540, containerd/containerd #12462.
+/// See moby/moby #31540 and containerd/containerd #12462.
 #[test]
 fn a_log_that_nobody_reads_holds_nobody_up() {
     let mut command = rumormill(&["run", "--insecure", "--name", "unread", "--listen", "127.0.0.1:0"]);
@@ -64,7 +66,7 @@ fn a_log_that_nobody_reads_holds_nobody_up() {
     }
     let url =
         line.split("url=\"").nth(1).and_then(|rest| rest.split('"').next()).expect("its URL").to_owned();
-    // A pipe holds 64 KiB, each of these is a line of a hundred bytes and more, and 2,048 lines wait for the pipe.
+    // Overflow both the pipe (64 KiB) and the log buffer (2,048 lines). Each change logs at least 100 bytes.
     for turn in 0..3_200 {
         let health = if turn % 2 == 0 { "up" } else { "degraded" };
         let body = json!({ "name": "web", "health": health }).to_string();
@@ -84,7 +86,7 @@ fn a_log_that_nobody_reads_holds_nobody_up() {
 fn a_log_on_a_full_disk_holds_nobody_up_and_goes_on_when_there_is_room() {
     let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join("full.log");
     let _ = std::fs::remove_file(&log);
-    // A file that may not grow is refused what a full disk refuses, and that holds for root, too.
+    // A file size limit makes writes fail like a full disk does, and it also applies to root.
     let mut command = Command::new("sh");
     command.args(["-c", "trap '' XFSZ; ulimit -f 16; log=$1; shift; exec \"$@\" 2>>\"$log\"", "sh"]);
     command.arg(&log).arg(env!("CARGO_BIN_EXE_rumormill"));
@@ -109,7 +111,7 @@ fn a_log_on_a_full_disk_holds_nobody_up_and_goes_on_when_there_is_room() {
     drop(running);
 }
 
-/// hashicorp/serf #131, hashicorp/consul #4237.
+/// See hashicorp/serf #131 and hashicorp/consul #4237.
 #[test]
 fn a_join_that_meets_nobody_is_no_success() {
     let node = Process::start("joiner", "127.0.0.1:0", &[]);
@@ -123,20 +125,20 @@ fn a_join_that_meets_nobody_is_no_success() {
     assert_eq!(node.ask(&["join", &other.url])["found"], "other");
 }
 
-/// SUSE/rmt PR 220, prometheus/alertmanager #2775.
+/// See SUSE/rmt PR 220 and prometheus/alertmanager #2775.
 #[test]
 fn an_address_that_nobody_answers_at_is_told_of_once() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let dead = "http://127.0.0.1:9";
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url, "--join", dead]);
     first.holds("second", "alive");
-    // It is tried again after 0.2, 0.4, 0.8 ... s, and worth a warning after 10 s.
+    // The node retries after 0.2, 0.4, 0.8, ... s and logs a warning after 10 s.
     until("a warning", || second.logged("nobody to join there"));
     thread::sleep(Duration::from_secs(15));
     assert_eq!(second.times_logged("nobody to join there"), 1);
 }
 
-/// fabric8io/elasticsearch-cloud-kubernetes #90.
+/// See fabric8io/elasticsearch-cloud-kubernetes #90.
 #[test]
 fn a_node_whose_others_never_come_is_ready_in_the_end() {
     let node = Process::start("first", "127.0.0.1:0", &["--insecure", "--join", "http://127.0.0.1:9"]);
@@ -145,7 +147,7 @@ fn a_node_whose_others_never_come_is_ready_in_the_end() {
     until("it to be ready", || (code(&node.url, "GET", "/readyz", "") == Some(200)).then_some(()));
 }
 
-/// data-fair/data-fair PR 473, hashicorp/nomad #2441.
+/// See data-fair/data-fair PR 473 and hashicorp/nomad #2441.
 #[test]
 fn a_node_that_stops_says_so_before_it_refuses_work() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
@@ -172,7 +174,7 @@ fn a_node_that_stops_says_so_before_it_refuses_work() {
     assert!(refusals > 0, "while it said goodbye");
 }
 
-/// PurpleI2P/i2pd #1822.
+/// See PurpleI2P/i2pd #1822.
 #[test]
 fn who_watches_leaves_files_for_others() {
     let node = Process::start_by(with_files(64), "short", "127.0.0.1:0", &["--insecure"]);
@@ -204,13 +206,13 @@ fn who_watches_leaves_files_for_others() {
     drop(watchers);
 }
 
-/// Whoever begins to gossip and says nothing holds a file, until that has taken too long.
+/// An idle gossip connection occupies a file descriptor until its handshake times out.
 #[test]
 fn a_node_without_files_left_says_so_once_and_answers_soon() {
     let node = Process::start("none", "127.0.0.1:0", &["--insecure", "--log", "debug"]);
     let pid = node.running.0.id();
     let open = std::fs::read_dir(format!("/proc/{pid}/fd")).expect("it runs").count() as u64;
-    // It learns of this limit only by its effect: it keeps less than it is allowed for itself.
+    // Lower the limit after startup. Otherwise the node would size its connection limits to stay below it.
     let limit = Rlimit { current: Some(open + 10), maximum: Some(open + 10) };
     prlimit(Pid::from_raw(pid.cast_signed()), Resource::Nofile, limit).expect("it is this test's own");
     let silent: Vec<TcpStream> = (0..40)
@@ -227,7 +229,7 @@ fn a_node_without_files_left_says_so_once_and_answers_soon() {
     drop(silent);
 }
 
-/// hashicorp/serf PR 574, prometheus/alertmanager #1820.
+/// See hashicorp/serf PR 574 and prometheus/alertmanager #1820.
 #[test]
 fn a_machine_that_is_gone_for_good_can_be_forgotten() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
@@ -242,7 +244,7 @@ fn a_machine_that_is_gone_for_good_can_be_forgotten() {
     second.holds("gone", "left");
 }
 
-/// hashicorp/consul-template #103.
+/// See hashicorp/consul-template #103.
 #[test]
 fn a_watch_goes_on_when_its_node_comes_back() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
@@ -253,7 +255,7 @@ fn a_watch_goes_on_when_its_node_comes_back() {
         let line = lines.next().expect("a change").expect("text");
         serde_json::from_str(&line).expect("JSON lines")
     };
-    // The watch begins somewhere between these writes; the last one is surely seen.
+    // The watch starts at an unknown time, so keep writing until the node stops.
     let written = thread::spawn({
         let url = node.url.clone();
         move || {
@@ -271,12 +273,13 @@ fn a_watch_goes_on_when_its_node_comes_back() {
     while next()["entry"]["value"] != "after" {}
 }
 
-/// silas/node-consul #51, decred/dcrd #146. It takes as long as silence is waited for, so both ends fall silent at one time.
+/// See silas/node-consul #51 and decred/dcrd #146. The server and client timeouts are tested together, so
+/// that the test waits for the keep-alive timeout only once.
 #[test]
 fn whoever_shows_no_sign_of_life_is_given_up() {
     let node = Process::start("awake", "127.0.0.1:0", &["--insecure"]);
     let observe = || begun(&node, &opening("/observe", "rumormill.observe.v1"));
-    // Nobody answers their pings.
+    // These observers never respond to pings.
     let asleep: Vec<_> = (0..OBSERVERS_MAX).map(|_| observe()).collect();
     let let_in = asleep.iter().filter(|(status, _)| status.ends_with("101")).count();
     assert_eq!(let_in, OBSERVERS_MAX, "{}", asleep[0].0);
@@ -288,7 +291,7 @@ fn whoever_shows_no_sign_of_life_is_given_up() {
     let mut watching = Running(command.spawn().expect("the program runs"));
     let mut changes = BufReader::new(watching.0.stdout.take().expect("piped")).lines();
     let mut complaints = BufReader::new(watching.0.stderr.take().expect("piped")).lines();
-    // The watch begins somewhere between these writes.
+    // The watch starts at an unknown time, so keep writing until it reports a change.
     let is_seen = AtomicBool::new(false);
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -309,7 +312,7 @@ fn whoever_shows_no_sign_of_life_is_given_up() {
     until("room for another observer", || observe().0.ends_with("101").then_some(()));
 }
 
-/// etcd-io/etcd #2020 and #4740, hashicorp/consul PR 2476.
+/// See etcd-io/etcd #2020 and #4740, and hashicorp/consul PR 2476.
 #[test]
 fn scripts_can_store_what_they_have_and_tell_what_went_wrong() {
     let node = Process::start("scripted", "127.0.0.1:0", &[]);
@@ -325,7 +328,7 @@ fn scripts_can_store_what_they_have_and_tell_what_went_wrong() {
     }
 }
 
-/// cloudfoundry/multiapps-cli-plugin PR 111, kurrent-io/KurrentDB #5353.
+/// See cloudfoundry/multiapps-cli-plugin PR 111 and kurrent-io/KurrentDB #5353.
 #[test]
 fn variables_that_say_nothing_change_nothing() {
     let node = Process::start("asked", "127.0.0.1:0", &[]);
@@ -357,7 +360,8 @@ fn variables_that_say_nothing_change_nothing() {
     }
 }
 
-/// hazelcast/hazelcast #2859: the sockets' buffers hold what came while a process was stopped.
+/// See hazelcast/hazelcast #2859. Messages that arrive while a process is suspended wait in its socket
+/// buffers.
 #[test]
 fn a_lock_that_is_over_is_over_at_a_node_that_slept() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
@@ -374,7 +378,7 @@ fn a_lock_that_is_over_is_over_at_a_node_that_slept() {
     }
 }
 
-/// A node by its URL, asked in plain HTTP.
+/// The client fetches all result pages of a listing, here over plain HTTP.
 #[tokio::test]
 async fn a_list_of_any_length_is_one_list() {
     let node = crate::support::node("long").start().await.expect("it starts");
@@ -396,7 +400,7 @@ async fn a_list_of_any_length_is_one_list() {
     }
 }
 
-/// Whoever asks others for help sends one file.
+/// The report is meant to be attached to a support request, so it must not contain secrets.
 #[test]
 fn one_command_tells_what_all_nodes_say_and_no_secrets() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
@@ -413,7 +417,7 @@ fn one_command_tells_what_all_nodes_say_and_no_secrets() {
     }
 }
 
-/// What systemd waits for with `Type=notify`.
+/// systemd waits for these notifications in a unit with `Type=notify`.
 #[test]
 fn a_service_says_when_it_is_ready_and_when_it_stops() {
     let path = std::env::temp_dir().join(format!("rumormill-notify-{}", std::process::id()));
@@ -433,7 +437,7 @@ fn a_service_says_when_it_is_ready_and_when_it_stops() {
     std::fs::remove_file(path).expect("it is there");
 }
 
-/// lukaszlach/docker-tc PR 4: a script waits for the first change with `| head -1`.
+/// See lukaszlach/docker-tc PR 4. A script waits for the first change with `| head -1`.
 #[test]
 fn who_stops_reading_ends_a_watch_at_once() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
@@ -442,7 +446,7 @@ fn who_stops_reading_ends_a_watch_at_once() {
     let mut changes = BufReader::new(watch.0.stdout.take().expect("piped"));
     let (tell, told) = mpsc::channel();
     thread::spawn(move || tell.send(changes.read_line(&mut String::new()).is_ok()));
-    // Nobody knows when the watch has begun, so there are changes until it tells of one.
+    // The watch starts at an unknown time, so keep writing until it reports a change.
     let has_read = until("the watch to see a change", || {
         succeeds(&["incr", "k", "1", "--url", &node.url]);
         told.try_recv().ok()
@@ -452,7 +456,8 @@ fn who_stops_reading_ends_a_watch_at_once() {
     assert!(ended.success());
 }
 
-/// brndnmtthws/conky #436: closing a terminal sends what also means "read the configuration again".
+/// See brndnmtthws/conky #436. Closing a terminal sends SIGHUP, which is also the signal for a configuration
+/// reload.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_node_ends_with_the_terminal_that_it_was_started_in() {
@@ -468,7 +473,7 @@ fn a_node_ends_with_the_terminal_that_it_was_started_in() {
     until("nobody to be left", || code(&listen, "GET", "/healthz", "").is_none().then_some(()));
 }
 
-/// A key that was made after a node was started must not lock its commands out of it.
+/// Generating a cluster key must not lock the CLI out of a node that was started without one.
 #[test]
 fn commands_reach_a_node_that_was_started_before_there_was_a_key() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("keyless");
@@ -486,7 +491,7 @@ fn commands_reach_a_node_that_was_started_before_there_was_a_key() {
     said(at_home(&["keygen"]));
     assert_eq!(said(at_home(&["set", "color", "blue", "--url", &old.url])), "color = blue\n");
     assert_eq!(code(&old.url, "GET", "/api/v1/keys/color", ""), Some(200), "as before");
-    // The other tests' key is another one.
+    // `output` uses the key shared by the other tests, which is a different key.
     let refused = output(&["get", "color", "--url", &old.url]);
     assert!(text(&refused.stderr).contains("--insecure"), "{refused:?}");
     let new = Process::start_by(at_home(&[]), "new", "127.0.0.1:0", &["--join", &old.url]);
@@ -494,7 +499,8 @@ fn commands_reach_a_node_that_was_started_before_there_was_a_key() {
     assert_eq!(code(&old.url, "GET", "/api/v1/members/new", "").filter(|code| *code == 200), None);
 }
 
-/// Backblaze/B2_Command_Line_Tool #1071: `| head` has enough before the command does.
+/// See Backblaze/B2_Command_Line_Tool #1071. `| head` closes the pipe before the command has finished
+/// writing.
 #[test]
 fn no_command_fails_for_a_reader_that_has_enough() {
     let node = Process::start("headed", "127.0.0.1:0", &[]);
@@ -508,7 +514,7 @@ fn no_command_fails_for_a_reader_that_has_enough() {
     }
 }
 
-/// redis/redis #3928: what a node held once it went on holding, for the system as for its users.
+/// See redis/redis #3928. Memory freed by deleting keys must be returned to the operating system.
 #[tokio::test]
 async fn memory_of_what_is_deleted_is_given_back() {
     let node = Process::start("forgetful", "127.0.0.1:0", &[]);
@@ -534,7 +540,8 @@ async fn memory_of_what_is_deleted_is_given_back() {
     assert!(full > 32_000 && empty < full / 2, "{full} kB, then {empty} kB");
 }
 
-/// Whoever listens at `localhost` is found there by those who say 127.0.0.1, also where the name stands for `::1` first.
+/// A node that listens on `localhost` must be reachable at 127.0.0.1, even if the name resolves to `::1`
+/// first.
 #[test]
 fn localhost_is_the_address_that_everybody_tries() {
     let node = Process::start("local", "localhost:0", &[]);

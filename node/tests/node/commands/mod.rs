@@ -1,41 +1,41 @@
-//! The command line, through the real program. This file holds what its tests
-//! share: running a command to its end, running a node as a process, signals.
+//! Tests that run the `rumormill` binary. This file contains the shared helpers for running commands,
+//! starting node processes and sending signals.
 
-/// Demos: what they print, and how they end.
+/// Output and shutdown of `rumormill demo`.
 mod demo;
-/// Making the key that keeps strangers out.
+/// Cluster key generation and rotation.
 mod keys;
-/// Nodes with certificates of their own.
+/// Operator-supplied TLS certificates.
 mod certificates;
-/// Configuration: its layers, and reading it again.
+/// Configuration precedence and reloading.
 mod configuration;
-/// What `deploy/` starts.
+/// The deployment files in `deploy/`.
 mod deploy;
-/// Nodes that keep their data on disk, and are killed all at once.
+/// Persistence, including recovery after all nodes are killed.
 mod disk;
-/// Nodes that find each other by names.
+/// Joining by host name.
 mod names;
-/// Nodes that are run, asked, killed and started again.
+/// Starting, querying, killing and restarting nodes.
 mod nodes;
-/// Files and words as people write them.
+/// File encodings, paths and environment variable formats.
 mod files;
-/// What users of other systems ran into.
+/// Operational problems reported against other systems.
 mod mishaps;
-/// Measuring and simulating.
+/// The `bench` and `sim` commands.
 mod figures;
-/// What is wrong on a command line, and what is said of it.
+/// Usage errors, help and exit codes.
 mod usage;
-/// A command that runs when a key changes.
+/// Running commands with `watch --exec`.
 mod exec;
-/// Files from templates.
+/// Rendering templates.
 mod render;
-/// Services, with checks and without.
+/// Services and health checks.
 mod services;
-/// The name server, over its sockets.
+/// The DNS server, over UDP and TCP.
 mod dns;
-/// The blocks of `docs/recipes.md`.
+/// The code blocks in `docs/recipes.md`.
 mod recipes;
-/// A node in a folder, and scripts that run there.
+/// A fixture that runs a node and shell scripts in a test directory.
 mod scene;
 
 use crate::support::LIMIT;
@@ -57,7 +57,8 @@ pub(super) fn rumormill(arguments: &[&str]) -> Command {
     command
 }
 
-/// Where the program finds a key, as after `rumormill keygen`: so most tests here are of nodes that have one.
+/// Returns a configuration directory that contains a cluster key, as after `rumormill keygen`. Most tests
+/// therefore run nodes with authentication enabled.
 fn home() -> &'static Path {
     static HOME: LazyLock<PathBuf> = LazyLock::new(|| {
         let home = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("home");
@@ -67,7 +68,7 @@ fn home() -> &'static Path {
     &HOME
 }
 
-/// The program, where it may open so many files.
+/// Returns a command that runs the binary with a limit of `most` open files.
 pub(super) fn with_files(most: u32) -> Command {
     let mut command = Command::new("sh");
     let limited = format!("ulimit -n {most} && exec \"$@\"");
@@ -75,7 +76,8 @@ pub(super) fn with_files(most: u32) -> Command {
     command
 }
 
-/// The status line's beginning of the answer to a request by hand, and the connection.
+/// Sends a raw HTTP request. Returns the start of the status line, such as `HTTP/1.1 200`, and the open
+/// connection.
 pub(super) fn begun(node: &Process, request: &str) -> (String, TcpStream) {
     let mut stream = TcpStream::connect(node.listen()).expect("it listens");
     stream.write_all(request.as_bytes()).expect("it reads");
@@ -84,7 +86,7 @@ pub(super) fn begun(node: &Process, request: &str) -> (String, TcpStream) {
     (text(&status), stream)
 }
 
-/// Runs a command to its end.
+/// Runs the binary to completion.
 pub(super) fn output(arguments: &[&str]) -> Output {
     rumormill(arguments).output().expect("the program runs")
 }
@@ -93,7 +95,7 @@ pub(super) fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).expect("UTF-8")
 }
 
-/// What a command prints that succeeds.
+/// Asserts that the command succeeds and returns its stdout.
 #[track_caller]
 pub(super) fn succeeds(arguments: &[&str]) -> String {
     let Output { status, stdout, stderr } = output(arguments);
@@ -101,7 +103,7 @@ pub(super) fn succeeds(arguments: &[&str]) -> String {
     text(&stdout)
 }
 
-/// One JSON value, and nothing else on stdout.
+/// Asserts that the command succeeds and prints exactly one line of JSON, and returns the parsed value.
 #[track_caller]
 pub(super) fn value(arguments: &[&str]) -> Value {
     let printed = succeeds(arguments);
@@ -109,7 +111,7 @@ pub(super) fn value(arguments: &[&str]) -> Value {
     serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{error}: {printed}"))
 }
 
-/// A command that fails with this exit code, says this on stderr, and nothing on stdout.
+/// Asserts that the command exits with `code`, prints all of `parts` to stderr and prints nothing to stdout.
 #[track_caller]
 pub(super) fn fails(arguments: &[&str], code: i32, parts: &[&str]) {
     let Output { status, stdout, stderr } = output(arguments);
@@ -133,11 +135,11 @@ pub(super) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> 
     }
 }
 
-/// A running program that is killed with its guard.
+/// A child process that is killed when dropped.
 pub(super) struct Running(pub(super) Child);
 
 impl Running {
-    /// Kills the program, but not what it has started, and waits until it has ended.
+    /// Kills the process, but not its children, and waits for it to exit.
     fn kill(&mut self) {
         self.0.kill().expect("it ran");
         self.0.wait().expect("it ends");
@@ -146,13 +148,13 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// `rumormill run` as a process of its own.
+/// A `rumormill run` child process.
 pub(super) struct Process {
     pub(super) running: Running,
     pub(super) url: String,
@@ -164,7 +166,7 @@ impl Process {
         Self::start_by(rumormill(&[]), name, listen, further)
     }
 
-    /// Starts it by a command that takes the program's arguments.
+    /// Starts a node with `command`, which must accept the binary's arguments.
     pub(super) fn start_by(mut command: Command, name: &str, listen: &str, further: &[&str]) -> Self {
         let mut arguments = vec!["run", "--name", name, "--listen", listen, "--log-format", "json"];
         arguments.extend(["--interval-ms", "100", "--probe-ms", "300"]);
@@ -176,7 +178,7 @@ impl Process {
             let line: Value = serde_json::from_str(&line.expect("the log is text")).expect("the log is JSON");
             (line["message"] == "started").then(|| line["url"].as_str().map(str::to_owned)).flatten()
         });
-        // Somebody must read on, or the node would wait for it.
+        // Keep draining stderr so that the pipe does not fill up.
         let kept = Arc::new(Mutex::new(String::new()));
         let rest = kept.clone();
         thread::spawn(move || {
@@ -187,12 +189,12 @@ impl Process {
         Self { running: Running(child), url: started.expect("the node starts"), log: kept }
     }
 
-    /// Has it logged this since its start?
+    /// Returns `Some` if the node has logged `part` since startup.
     pub(super) fn logged(&self, part: &str) -> Option<()> {
         (self.times_logged(part) > 0).then_some(())
     }
 
-    /// How often it has logged this since its start.
+    /// Returns the number of times that the node has logged `part` since startup.
     pub(super) fn times_logged(&self, part: &str) -> usize {
         self.log.lock().expect("no writer panics").matches(part).count()
     }
@@ -218,13 +220,15 @@ impl Process {
     }
 }
 
-/// The first of as many free ports in a row. They lie below those from which systems take ports for connections that go
-/// out (Linux from 32768, others from 49152): one of those may be in use the moment after.
+/// Finds `count` consecutive free ports and returns the address of the first.
+///
+/// The ports are below the ephemeral range (from 32768 on Linux and 49152 elsewhere), where an outgoing
+/// connection could take one at any time.
 pub(super) fn free_ports(count: u16) -> String {
     const LEAST: u32 = 20_000;
     const MOST: u32 = 32_000;
     let bind = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-    // Tests that run at once begin at different places, be it in one program or in several.
+    // Give concurrent tests different starting points, both within a process and across processes.
     static TAKEN: AtomicU32 = AtomicU32::new(0);
     let start = std::process::id().wrapping_mul(97) % (MOST - LEAST) + TAKEN.fetch_add(32, Ordering::Relaxed);
     let mut firsts = (0..MOST - LEAST).step_by(count.into()).map(|at| LEAST + (start + at) % (MOST - LEAST));
@@ -243,7 +247,8 @@ pub(super) fn kill(process: u32) {
     signal("-KILL", process);
 }
 
-/// The standard library only knows how to kill one's own children.
+/// Sends a signal with `kill`, because the standard library can only send SIGKILL, and only to child
+/// processes.
 pub(super) fn signal(signal: &str, process: u32) {
     let sent = Command::new("kill").args([signal, &process.to_string()]).status().expect("`kill` is there");
     assert!(sent.success(), "kill {signal} {process}");

@@ -1,14 +1,14 @@
-//! Names of hosts, on a machine whose first name server is dead.
+//! Host name resolution on a machine whose first name server is unresponsive.
 
 use super::{Process, home};
 use std::net::UdpSocket;
 use std::process::Command;
 use std::thread;
 
-/// Set in the network of its own in which the test runs once more.
+/// Environment variable that is set when the test re-executes itself in a private network namespace.
 const INSIDE: &str = "INSIDE_A_NETWORK_OF_ITS_OWN";
 
-/// The C library asks the dead server first each time, and waits for five seconds.
+/// The C library queries the unresponsive server first on every lookup and waits five seconds for it.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_node_joins_by_name_where_the_first_name_server_is_dead() {
@@ -43,7 +43,8 @@ fn inside() {
     thread::spawn(move || {
         let mut question = [0; 512];
         while let Ok((length, asker)) = server.recv_from(&mut question) {
-            // The header (RFC 1035, section 4.1.1) and the question; after it, for IPv4, one answer.
+            // Echo the header (RFC 1035, section 4.1.1) and the question, and append one answer for an A
+            // query.
             let end = 12 + question[12..].iter().position(|byte| *byte == 0).expect("a name ends") + 5;
             let is_a = question[end - 3] == 1;
             let mut answer = question[..end.min(length)].to_vec();

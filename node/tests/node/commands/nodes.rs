@@ -30,7 +30,7 @@ fn nodes_are_run_asked_killed_and_started_again() {
     let status = second.ask(&["status"]);
     assert_eq!((&status["node"], &status["members"]["alive"]), (&json!("second"), &json!(2)));
 
-    // The same for people.
+    // Repeat the commands with human-readable output.
     let url = ["--url", second.url.as_str()];
     assert_eq!(succeeds(&[&["get", "colour"][..], &url].concat()), "blue\n");
     assert_eq!(succeeds(&[&["set", "colour", "red"][..], &url].concat()), "colour = red\n");
@@ -79,7 +79,7 @@ fn a_node_that_is_told_to_stop_says_goodbye() {
 #[test]
 fn of_two_nodes_with_one_name_the_later_ends_with_1() {
     let first = Process::start("twin", "127.0.0.1:0", &[]);
-    // It reads the wall clock at its start, and that moves on.
+    // A node's generation is its wall-clock start time, so this node is the newer one.
     let second = rumormill(&["run", "--name", "twin", "--listen", "127.0.0.1:0", "--join", &first.url])
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
@@ -93,7 +93,7 @@ fn of_two_nodes_with_one_name_the_later_ends_with_1() {
     assert_eq!(first.ask(&["status"])["status"], "alive", "the earlier one goes on");
 }
 
-/// hashicorp/consul #4879.
+/// See hashicorp/consul #4879.
 #[test]
 fn a_node_that_hung_and_was_replaced_gives_way_when_it_wakes_up() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
@@ -121,13 +121,13 @@ fn what_is_deleted_is_gone() {
     fails(&["get", "a key", "--url", &node.url], 3, &["a key"]);
 }
 
-/// Comes back when a node says that it is ready.
+/// Waits until `/readyz` returns 200.
 fn is_ready(node: &Process) {
     let answers = || begun(node, "GET /readyz HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n").0.ends_with("200");
     until("the node to be ready", || answers().then_some(()));
 }
 
-/// Nobody has a disk, and the first node has nobody to join: it comes back knowing nobody.
+/// No node has a data directory, and the first node has no seeds, so it restarts without any known peers.
 #[test]
 fn nodes_that_are_restarted_one_after_the_other_lose_nothing() {
     let first: SocketAddr = free_ports(3).parse().expect("an address");
@@ -151,7 +151,7 @@ fn nodes_that_are_restarted_one_after_the_other_lose_nothing() {
     for node in &nodes {
         until("all keys", || (node.ask(&["keys"])["keys"].as_array()?.len() == 3).then_some(()));
     }
-    // Who stops last has nobody to hand over to, and says how much that is.
+    // The last node to stop has no handoff target and logs the number of unreplicated keys.
     for node in &mut nodes {
         terminate(&node.running.0);
         until("the node to end", || node.running.0.try_wait().expect("waitable"));

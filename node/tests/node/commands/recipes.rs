@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 const PAGE: &str = include_str!("../../../../docs/recipes.md");
 
-/// The two blocks of code under a heading.
+/// Returns the two code blocks in the section whose title starts with `heading`.
 fn recipe(heading: &str) -> [&'static str; 2] {
     assert_eq!(PAGE.matches("\n## ").count(), 5, "each recipe needs a test here");
     let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).expect("that heading");
@@ -39,7 +39,7 @@ fn an_nginx_upstream_list() {
         });
     };
     answers("502");
-    // Any web server can be an instance, and a node is one.
+    // Use nodes as the backend instances, since any HTTP server will do.
     let [(shop, _beside), (_other, other_node)] = [1, 2].map(|at| {
         let shop = Scene::new(&format!("shop-{at}"), "");
         let port = shop.node.url.rsplit(':').next().expect("a port");
@@ -72,7 +72,7 @@ fn a_certificate_on_all_machines() {
     there.run("rumormill set certs/shop nonsense");
     here.says("log", "the check did not pass");
     there.run("openssl genpkey -algorithm ed25519 -out other.pem");
-    // Each try has a folder and a log of its own, so that no earlier refusal counts.
+    // Give each attempt its own directory and log, so that an earlier rejection cannot satisfy the assertion.
     for (folder, files) in [("no-key", "fullchain.pem"), ("wrong-key", "fullchain.pem other.pem")] {
         there.run(&format!("mkdir {folder}; cat {files} | rumormill set certs/shop -"));
         let _render = there.spawn(&format!("cd {folder}; exec 2>log\n{everywhere}"));

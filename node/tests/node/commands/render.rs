@@ -34,7 +34,7 @@ fn only_a_new_text_that_passes_the_check_replaces_the_file() {
     scene.write("t", "{{ key('a') | lower }}\n");
     scene.run("echo old >real; chmod 640 real; ln -s real file; rumormill set a one");
     let real = scene.folder.join("real");
-    // Only root can give a file away. For others, the owner to keep is their own.
+    // Only root can change a file's owner. For other users, the test checks that their own ownership is kept.
     chown(&real, rustix::process::geteuid().is_root().then_some(4_321), None).expect("allowed");
     let access = || fs::metadata(&real).map(|it| (it.uid(), it.gid(), it.mode())).expect("there");
     let (before, reader) = (access(), fs::File::open(&real).expect("there"));

@@ -1,4 +1,5 @@
-//! What the tests of `--exec`, templates, checks and recipes share: a folder, a node, and programs that run there.
+//! A fixture for the `--exec`, template, health check and recipe tests: a directory with a node, in which
+//! shell scripts can run.
 
 use super::{Process, Running, free_ports, home, rumormill, terminate, text, until};
 use std::fs::{self, File};
@@ -12,11 +13,11 @@ pub(super) struct Scene {
     name: String,
 }
 
-/// A program in a process group of its own, which ends with this guard.
+/// A child process in its own process group. The whole group is killed on drop.
 pub(super) struct Group(pub(super) Running);
 
 impl Scene {
-    /// A node of this name, with this text as its `node.yaml`.
+    /// Starts a node called `name`, with `configuration` as its `node.yaml`.
     pub(super) fn new(name: &str, configuration: &str) -> Self {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("scenes").join(name);
         let _ = fs::remove_dir_all(&folder);
@@ -25,7 +26,7 @@ impl Scene {
         Self { node: start(name, &free_ports(1), &folder), folder, name: name.to_owned() }
     }
 
-    /// Another node of the same cluster.
+    /// Starts another node and waits until it has joined this node's cluster.
     pub(super) fn peer(&self, name: &str, configuration: &str) -> Self {
         let peer = Self::new(name, &format!("join: [\"{}\"]\n{configuration}", self.node.url));
         self.node.holds(name, "alive");
@@ -46,7 +47,7 @@ impl Scene {
         command
     }
 
-    /// Runs a script that succeeds, and returns what it prints.
+    /// Runs a script, asserts that it succeeds and returns its stdout.
     #[track_caller]
     pub(super) fn run(&self, script: &str) -> String {
         let output = self.shell(script).output().expect("a shell");
@@ -65,7 +66,8 @@ impl Scene {
         );
     }
 
-    /// Starts a script. What it prints is added to the file `out`, and its log replaces the file `log`.
+    /// Starts a script in the background. Its stdout is appended to the file `out`, and its stderr replaces
+    /// the file `log`.
     pub(super) fn spawn(&self, script: &str) -> Group {
         let out = File::options().append(true).create(true).open(self.folder.join("out")).expect("a file");
         let log = File::create(self.folder.join("log")).expect("a file");
@@ -80,13 +82,13 @@ impl Scene {
         fs::read_to_string(self.folder.join(file)).unwrap_or_default()
     }
 
-    /// Waits until a file holds exactly this.
+    /// Waits until the content of `file` equals `text`.
     #[track_caller]
     pub(super) fn holds(&self, file: &str, text: &str) {
         until(&format!("{}/{file} to be {text:?}", self.name), || (self.read(file) == text).then_some(()));
     }
 
-    /// Waits until a file holds this among other things.
+    /// Waits until `file` contains `part`.
     #[track_caller]
     pub(super) fn says(&self, file: &str, part: &str) {
         until(&format!("{part:?} in {}/{file}", self.name), || self.read(file).contains(part).then_some(()));
@@ -100,13 +102,13 @@ fn start(name: &str, listen: &str, folder: &Path) -> Process {
 }
 
 impl Group {
-    /// Asks the program to stop, and waits until it has.
+    /// Sends SIGTERM and waits for a successful exit.
     pub(super) fn stop(mut self) {
         terminate(&self.0.0);
         assert!(until("its end", || self.0.0.try_wait().expect("a child")).success());
     }
 
-    /// Kills the program, but not what it has started.
+    /// Kills the process, but not its children.
     pub(super) fn kill(&mut self) {
         self.0.kill();
     }
@@ -115,7 +117,7 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         use rustix::process::{Pid, Signal, kill_process_group};
-        // All may have ended already.
+        // All processes in the group may have exited already.
         let _ = kill_process_group(Pid::from_child(&self.0.0), Signal::KILL);
     }
 }

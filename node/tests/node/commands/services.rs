@@ -4,7 +4,8 @@ use crate::support::{ask, node};
 use rumormill_node::cluster::instances;
 use serde_json::{Value, json};
 
-/// Waits until the only instance of a service does so, and returns its record.
+/// Waits until the service's only instance has the given health and its reason contains `reason`. Returns its
+/// record.
 fn becomes(scene: &Scene, name: &str, health: &str, reason: &str) -> Value {
     until(&format!("{name} to be {health}: {reason}"), || {
         let record = scene.node.ask(&["service", "list", name])["services"][0].take();
