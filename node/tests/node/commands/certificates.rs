@@ -10,7 +10,7 @@ fn text(path: &std::path::Path) -> &str {
 }
 
 #[test]
-fn commands_need_no_certificate_and_show_when_a_nodes_ends() {
+fn cli_needs_no_client_certificate_and_reports_expiry() {
     let CertificateFiles { cert, key, ca, .. } = Authority::new("commands").sign("node", in_days(10));
     let ca = ca.expect("it has one");
     let flags = ["--tls-cert", text(&cert), "--tls-key", text(&key), "--tls-ca", text(&ca)];
@@ -23,7 +23,7 @@ fn commands_need_no_certificate_and_show_when_a_nodes_ends() {
 }
 
 #[test]
-fn what_a_certificate_lacks_is_said_at_the_start() {
+fn invalid_tls_options_are_rejected_at_startup() {
     let (ca, run) = (Authority::new("lacking"), ["run", "--listen", "127.0.0.1:0"]);
     let (one, other) = (ca.sign("one", in_days(90)), ca.sign("other", in_days(90)));
     let (cert, key, authority) =

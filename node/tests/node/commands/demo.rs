@@ -40,7 +40,7 @@ fn read_to(out: &mut BufReader<ChildStdout>, start: &str) -> String {
 }
 
 #[test]
-fn a_demo_counts_exactly() {
+fn counter_scenario_converges_to_exact_sum() {
     for processes in [&[][..], &["--processes"]] {
         let listen = free_ports(3);
         let arguments = [&["--nodes", "3", "--listen", &listen, "--scenario", "counter"], processes].concat();
@@ -53,7 +53,7 @@ fn a_demo_counts_exactly() {
 }
 
 #[test]
-fn a_demo_spreads_its_configuration_to_watchers() {
+fn config_scenario_notifies_all_watchers() {
     let listen = free_ports(3);
     let (_demo, mut out, _) = start_demo(&["--nodes", "3", "--listen", &listen, "--scenario", "config"]);
     let text = read_to(&mut out, "Go on yourself");
@@ -65,7 +65,7 @@ fn a_demo_spreads_its_configuration_to_watchers() {
 }
 
 #[test]
-fn a_demo_shows_health_through_failure_and_return() {
+fn health_scenario_shows_failure_and_recovery() {
     let listen = free_ports(3);
     let quick = ["--interval-ms", "100", "--probe-ms", "100"];
     let arguments = [&["--nodes", "3", "--listen", &listen, "--scenario", "health"][..], &quick].concat();
@@ -77,7 +77,7 @@ fn a_demo_shows_health_through_failure_and_return() {
 }
 
 #[test]
-fn a_demo_is_a_cluster() {
+fn demo_forms_cluster_and_stops_on_sigterm() {
     let listen = free_ports(5);
     let (mut demo, mut out, lines) = start_demo(&["--listen", &listen]);
     let rows = rows(&lines);
@@ -96,7 +96,7 @@ fn a_demo_is_a_cluster() {
 }
 
 #[test]
-fn a_demo_of_processes_survives_one_and_takes_all_with_it() {
+fn process_demo_survives_node_crash_and_children_exit_with_it() {
     let (mut demo, mut out, lines) =
         start_demo(&["--nodes", "3", "--processes", "--interval-ms", "100", "--listen", &free_ports(3)]);
     let rows = rows(&lines);
@@ -122,7 +122,7 @@ fn a_demo_of_processes_survives_one_and_takes_all_with_it() {
 }
 
 #[test]
-fn the_simplest_form_is_driven_by_lines() {
+fn manual_demo_is_driven_by_stdin() {
     let mut command = rumormill(&["demo", "--nodes", "3", "--manual", "--listen", &free_ports(3)]);
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = child.expect("the program runs");

@@ -20,7 +20,7 @@ fn answers(response: &[u8]) -> Vec<String> {
 }
 
 #[test]
-fn a_killed_node_is_out_of_the_first_answer_after_it_is_down() {
+fn down_node_is_immediately_excluded_from_answers() {
     let dns = free_ports(1);
     let scene =
         Scene::new("dns-1", &format!("dns: {dns}\nservices: [{{name: shop, port: 81}}, {{name: a/b}}]"));
@@ -43,7 +43,7 @@ fn a_killed_node_is_out_of_the_first_answer_after_it_is_down() {
 }
 
 #[test]
-fn queries_in_a_row_are_answered_over_tcp_beside_idle_connections() {
+fn pipelined_tcp_queries_are_answered_despite_idle_connections() {
     let dns = free_ports(1);
     let _scene = Scene::new("dns-tcp", &format!("dns: {dns}\ndns_ttl_s: 5"));
     let mut streams: Vec<_> = (0..130).map(|_| TcpStream::connect(&dns).expect("it listens")).collect();

@@ -15,7 +15,7 @@ fn scene(name: &str) -> Scene {
 }
 
 #[test]
-fn the_command_gets_its_words_the_variables_and_the_entry() {
+fn command_receives_arguments_environment_and_entry() {
     let scene = Scene::new("exec-input", "");
     scene.write("act", r#"rumormill run --print-config >/dev/null && cat >entry && echo "$* $RUMORMILL_EVENT $RUMORMILL_KIND ${RUMORMILL_VALUE-unset}""#);
     let entry = || serde_json::from_str::<Value>(&scene.read("entry")).expect("JSON");
@@ -32,7 +32,7 @@ fn the_command_gets_its_words_the_variables_and_the_entry() {
 }
 
 #[test]
-fn a_failure_is_tried_again_until_a_newer_value_replaces_it() {
+fn failed_command_is_retried_until_value_changes() {
     let scene = scene("exec-retry");
     let _watcher = scene.spawn("rumormill set a good >/dev/null; rumormill watch --exec sh act");
     scene.holds("out", "a=good\n");
@@ -45,7 +45,7 @@ fn a_failure_is_tried_again_until_a_newer_value_replaces_it() {
 }
 
 #[test]
-fn a_signal_lets_the_command_finish() {
+fn sigterm_lets_running_command_finish() {
     let scene = scene("exec-signal");
     let watch = "exec rumormill watch --state state --exec sh act";
     scene.run("touch hold; rumormill set a 1; rumormill set b 1");
@@ -60,7 +60,7 @@ fn a_signal_lets_the_command_finish() {
 }
 
 #[test]
-fn a_restart_goes_on_where_it_stopped() {
+fn watcher_resumes_from_state_file() {
     let scene = scene("exec-state");
     let watch = "exec rumormill watch --only-new --state state --exec sh act";
     scene.run("for key in a b c; do rumormill set $key 1; done");
@@ -78,7 +78,7 @@ fn a_restart_goes_on_where_it_stopped() {
 }
 
 #[test]
-fn the_command_of_a_killed_watcher_is_waited_for_and_does_not_count() {
+fn orphaned_command_is_awaited_and_not_recorded_as_done() {
     let scene = scene("exec-kill");
     let watch = "exec rumormill watch --state state --exec sh act";
     scene.run("touch hold; rumormill set a 1");
@@ -94,7 +94,7 @@ fn the_command_of_a_killed_watcher_is_waited_for_and_does_not_count() {
 }
 
 #[test]
-fn a_node_that_comes_back_empty_is_no_deletion() {
+fn restart_with_empty_store_is_not_reported_as_deletion() {
     let other = Scene::new("exec-other", "");
     let mut scene = other.peer("exec-empty", "");
     scene.write("act", ACT);

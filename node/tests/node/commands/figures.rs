@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 #[test]
-fn spreading_is_measured() {
+fn bench_spread_reports_latency_and_cost() {
     let listen = free_ports(3);
     for processes in [&[][..], &["--processes", "--listen", &listen]] {
         let arguments = ["bench", "spread", "--nodes", "3", "--updates", "4", "--idle-s", "1", "--json"];
@@ -26,7 +26,7 @@ fn spreading_is_measured() {
 }
 
 #[test]
-fn spreading_is_simulated() {
+fn sim_spread_reports_reproducible_runs() {
     let arguments =
         ["sim", "spread", "--nodes", "30", "--strategy", "tree", "--seed", "5", "--runs", "4", "--json"];
     let printed = succeeds(&arguments);
@@ -61,7 +61,7 @@ acts:
 ";
 
 #[test]
-fn what_a_simulation_finds_is_told_where_no_file_can_be_written() {
+fn failing_scenario_is_printed_if_it_cannot_be_saved() {
     let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join("full-of-folders");
     // Block the output path with a directory, because file permissions do not apply to root.
     std::fs::create_dir_all(place.join("rumormill-seed-7.json")).expect("a place for it");

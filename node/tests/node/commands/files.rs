@@ -30,7 +30,7 @@ fn save(name: &str, bytes: &[u8]) -> PathBuf {
 }
 
 #[test]
-fn a_file_reads_the_same_however_it_was_saved() {
+fn files_are_read_in_all_supported_encodings() {
     let node = Process::start("reads", "127.0.0.1:0", &[]);
     let backup = r#"{"key":"grün","kind":"register","value":"日本"}"#.to_owned() + "\n";
     let scenario = "name: grün\nnodes: 3\nuntil_us: 1000000\n";
@@ -75,7 +75,7 @@ fn piped(arguments: &[&str], bytes: &[u8]) -> Output {
 
 /// See nats-io/natscli PR 1026 and hashicorp/vault #583.
 #[test]
-fn a_dash_stands_for_stdin() {
+fn dash_reads_from_stdin() {
     let node = Process::start("piped", "127.0.0.1:0", &[]);
     let url = ["--url", &node.url];
     for (bytes, expected) in [(&b"blue\n"[..], "blue"), (b"two\r\nlines\r\n", "two\r\nlines"), (b"", "")] {
@@ -93,7 +93,7 @@ fn a_dash_stands_for_stdin() {
 /// directory.
 #[test]
 #[cfg(target_os = "linux")]
-fn names_that_are_no_text_are_files_all_the_same() {
+fn non_utf8_paths_are_preserved() {
     use std::os::unix::ffi::OsStrExt;
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("odd");
     let _ = std::fs::remove_dir_all(&folder);
@@ -112,7 +112,7 @@ fn names_that_are_no_text_are_files_all_the_same() {
 
 /// See cockroachdb/cockroach #14435. A shell does not expand `~` in `--flag=~/path`.
 #[test]
-fn a_home_folder_is_found_behind_an_equals_sign() {
+fn tilde_is_expanded_after_equals_sign() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("at-home");
     let _ = std::fs::remove_dir_all(&home);
     let made = rumormill(&["keygen", "--key-file=~/none/key"]).env("HOME", &home).output().expect("it runs");
@@ -122,7 +122,7 @@ fn a_home_folder_is_found_behind_an_equals_sign() {
 
 /// See kurrent-io/KurrentDB #2548. Docker also keeps the quotes around values in an `--env-file`.
 #[test]
-fn words_in_variables_are_understood() {
+fn environment_values_are_parsed_leniently() {
     for (name, value, expected) in [
         ("INSECURE", "1", "insecure: true "),
         ("INSECURE", "\"yes\"", "insecure: true "),

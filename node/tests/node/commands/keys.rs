@@ -12,7 +12,7 @@ fn folder(name: &str) -> PathBuf {
 }
 
 #[test]
-fn a_key_is_made_where_it_is_looked_for_and_never_overwritten() {
+fn keygen_writes_default_path_and_never_overwrites() {
     let home = folder("made");
     let keygen = |arguments: &[&str]| {
         let arguments = [&["keygen"], arguments].concat();
@@ -32,7 +32,7 @@ fn a_key_is_made_where_it_is_looked_for_and_never_overwritten() {
 }
 
 #[test]
-fn a_key_file_is_read_again_when_it_changes() {
+fn key_file_is_reloaded_on_change() {
     let path = folder("changed").join("key");
     let named = ["--key-file", path.to_str().expect("text")];
     succeeds(&[&["keygen"], &named[..]].concat());
@@ -50,14 +50,14 @@ fn a_key_file_is_read_again_when_it_changes() {
 }
 
 #[test]
-fn a_printed_key_is_one_line() {
+fn keygen_print_outputs_one_line() {
     let printed = succeeds(&["keygen", "--print"]);
     assert_eq!(printed.lines().count(), 1);
     printed.parse::<Keys>().expect("a key");
 }
 
 #[test]
-fn a_key_goes_where_it_is_told() {
+fn keygen_honours_key_file_option() {
     let path = folder("told").join("key");
     let path = path.to_str().expect("text");
     succeeds(&["keygen", "--key-file", path]);
@@ -66,7 +66,7 @@ fn a_key_goes_where_it_is_told() {
 }
 
 #[test]
-fn the_keyring_says_who_still_needs_the_old_key() {
+fn keyring_lists_nodes_that_depend_on_old_key() {
     let folder = folder("ring");
     let [old, both] = ["old", "both"].map(|name| folder.join(name).to_str().expect("text").to_owned());
     succeeds(&["keygen", "--key-file", &old]);
@@ -87,7 +87,7 @@ fn the_keyring_says_who_still_needs_the_old_key() {
 }
 
 #[test]
-fn however_many_watch_others_with_tokens_are_answered() {
+fn watchers_do_not_starve_other_token_clients() {
     let path = folder("watched").join("key");
     let named = ["--key-file", path.to_str().expect("text")];
     succeeds(&[&["keygen"], &named[..]].concat());

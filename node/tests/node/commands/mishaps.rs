@@ -45,7 +45,7 @@ pub(super) fn code(node: &str, method: &str, path: &str, body: &str) -> Option<u
 }
 
 /// Builds a raw WebSocket upgrade request.
-fn opening(path: &str, protocol: &str) -> String {
+fn upgrade_request(path: &str, protocol: &str) -> String {
     format!(
         "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
          sec-websocket-version: 13\r\nsec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
@@ -55,7 +55,7 @@ fn opening(path: &str, protocol: &str) -> String {
 
 /// See moby/moby #31540 and containerd/containerd #12462.
 #[test]
-fn a_log_that_nobody_reads_holds_nobody_up() {
+fn blocked_log_pipe_does_not_block_node() {
     let mut command = rumormill(&["run", "--insecure", "--name", "unread", "--listen", "127.0.0.1:0"]);
     let mut running = Running(command.stderr(Stdio::piped()).spawn().expect("the program runs"));
     let mut log = BufReader::new(running.0.stderr.take().expect("piped"));
@@ -83,7 +83,7 @@ fn a_log_that_nobody_reads_holds_nobody_up() {
 }
 
 #[test]
-fn a_log_on_a_full_disk_holds_nobody_up_and_goes_on_when_there_is_room() {
+fn log_on_full_disk_does_not_block_node_and_resumes() {
     let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join("full.log");
     let _ = std::fs::remove_file(&log);
     // A file size limit makes writes fail like a full disk does, and it also applies to root.
@@ -113,7 +113,7 @@ fn a_log_on_a_full_disk_holds_nobody_up_and_goes_on_when_there_is_room() {
 
 /// See hashicorp/serf #131 and hashicorp/consul #4237.
 #[test]
-fn a_join_that_meets_nobody_is_no_success() {
+fn join_fails_if_peer_is_unreachable() {
     let node = Process::start("joiner", "127.0.0.1:0", &[]);
     fails(&["join", "http://no-such-host.invalid:7700", "--url", &node.url], 1, &["'no-such-host.invalid'"]);
     fails(
@@ -127,7 +127,7 @@ fn a_join_that_meets_nobody_is_no_success() {
 
 /// See SUSE/rmt PR 220 and prometheus/alertmanager #2775.
 #[test]
-fn an_address_that_nobody_answers_at_is_told_of_once() {
+fn unreachable_seed_is_logged_once() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let dead = "http://127.0.0.1:9";
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url, "--join", dead]);
@@ -140,7 +140,7 @@ fn an_address_that_nobody_answers_at_is_told_of_once() {
 
 /// See fabric8io/elasticsearch-cloud-kubernetes #90.
 #[test]
-fn a_node_whose_others_never_come_is_ready_in_the_end() {
+fn node_with_unreachable_seeds_eventually_becomes_ready() {
     let node = Process::start("first", "127.0.0.1:0", &["--insecure", "--join", "http://127.0.0.1:9"]);
     let (status, answer) = http(&node.url, "GET", "/readyz", "").expect("an answer");
     assert!(status == 503 && answer.contains("has met nobody yet"), "{answer}");
@@ -149,7 +149,7 @@ fn a_node_whose_others_never_come_is_ready_in_the_end() {
 
 /// See data-fair/data-fair PR 473 and hashicorp/nomad #2441.
 #[test]
-fn a_node_that_stops_says_so_before_it_refuses_work() {
+fn stopping_node_fails_readiness_before_rejecting_requests() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
     let mut second = Process::start("second", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
     until("it to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(200)).then_some(()));
@@ -176,7 +176,7 @@ fn a_node_that_stops_says_so_before_it_refuses_work() {
 
 /// See PurpleI2P/i2pd #1822.
 #[test]
-fn who_watches_leaves_files_for_others() {
+fn watchers_cannot_exhaust_file_descriptors() {
     let node = Process::start_by(with_files(64), "short", "127.0.0.1:0", &["--insecure"]);
     let watch = "GET /api/v1/watch HTTP/1.1\r\nhost: localhost\r\n\r\n";
     let mut watchers = Vec::new();
@@ -208,7 +208,7 @@ fn who_watches_leaves_files_for_others() {
 
 /// An idle gossip connection occupies a file descriptor until its handshake times out.
 #[test]
-fn a_node_without_files_left_says_so_once_and_answers_soon() {
+fn descriptor_exhaustion_limits_warnings_and_recovers() {
     let node = Process::start("none", "127.0.0.1:0", &["--insecure", "--log", "debug"]);
     let pid = node.running.0.id();
     let open = std::fs::read_dir(format!("/proc/{pid}/fd")).expect("it runs").count() as u64;
@@ -218,7 +218,9 @@ fn a_node_without_files_left_says_so_once_and_answers_soon() {
     let silent: Vec<TcpStream> = (0..40)
         .map(|_| {
             let mut stream = TcpStream::connect(node.listen()).expect("it listens");
-            stream.write_all(opening("/gossip", "rumormill.v1").as_bytes()).expect("room in a socket");
+            stream
+                .write_all(upgrade_request("/gossip", "rumormill.v1").as_bytes())
+                .expect("room in a socket");
             stream
         })
         .collect();
@@ -231,7 +233,7 @@ fn a_node_without_files_left_says_so_once_and_answers_soon() {
 
 /// See hashicorp/serf PR 574 and prometheus/alertmanager #1820.
 #[test]
-fn a_machine_that_is_gone_for_good_can_be_forgotten() {
+fn forget_removes_only_down_members() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url]);
     let gone = Process::start("gone", "127.0.0.1:0", &["--join", &first.url]);
@@ -246,7 +248,7 @@ fn a_machine_that_is_gone_for_good_can_be_forgotten() {
 
 /// See hashicorp/consul-template #103.
 #[test]
-fn a_watch_goes_on_when_its_node_comes_back() {
+fn watch_resumes_after_node_restart() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
     let mut command = rumormill(&["watch", "app/", "--json", "--url", &node.url]);
     let mut watching = Running(command.stdout(Stdio::piped()).spawn().expect("the program runs"));
@@ -276,13 +278,13 @@ fn a_watch_goes_on_when_its_node_comes_back() {
 /// See silas/node-consul #51 and decred/dcrd #146. The server and client timeouts are tested together, so
 /// that the test waits for the keep-alive timeout only once.
 #[test]
-fn whoever_shows_no_sign_of_life_is_given_up() {
+fn unresponsive_observers_and_watched_nodes_time_out() {
     let node = Process::start("awake", "127.0.0.1:0", &["--insecure"]);
-    let observe = || begun(&node, &opening("/observe", "rumormill.observe.v1"));
+    let observe = || begun(&node, &upgrade_request("/observe", "rumormill.observe.v1"));
     // These observers never respond to pings.
     let asleep: Vec<_> = (0..OBSERVERS_MAX).map(|_| observe()).collect();
-    let let_in = asleep.iter().filter(|(status, _)| status.ends_with("101")).count();
-    assert_eq!(let_in, OBSERVERS_MAX, "{}", asleep[0].0);
+    let accepted = asleep.iter().filter(|(status, _)| status.ends_with("101")).count();
+    assert_eq!(accepted, OBSERVERS_MAX, "{}", asleep[0].0);
     assert!(observe().0.ends_with("503"), "there is no room");
 
     let silent = Process::start("silent", "127.0.0.1:0", &[]);
@@ -314,7 +316,7 @@ fn whoever_shows_no_sign_of_life_is_given_up() {
 
 /// See etcd-io/etcd #2020 and #4740, and hashicorp/consul PR 2476.
 #[test]
-fn scripts_can_store_what_they_have_and_tell_what_went_wrong() {
+fn values_may_start_with_hyphen_and_exit_codes_identify_errors() {
     let node = Process::start("scripted", "127.0.0.1:0", &[]);
     let url = ["--url", node.url.as_str()];
     for value in ["-5", "-x y", "--dark"] {
@@ -330,7 +332,7 @@ fn scripts_can_store_what_they_have_and_tell_what_went_wrong() {
 
 /// See cloudfoundry/multiapps-cli-plugin PR 111 and kurrent-io/KurrentDB #5353.
 #[test]
-fn variables_that_say_nothing_change_nothing() {
+fn empty_and_unrelated_environment_variables_are_ignored() {
     let node = Process::start("asked", "127.0.0.1:0", &[]);
     for name in ["TOKEN", "URL", "CONFIG", "KEY_FILE", "INSECURE", "CLUSTER"] {
         let mut command = rumormill(&["status", "--json"]);
@@ -363,7 +365,7 @@ fn variables_that_say_nothing_change_nothing() {
 /// See hazelcast/hazelcast #2859. Messages that arrive while a process is suspended wait in its socket
 /// buffers.
 #[test]
-fn a_lock_that_is_over_is_over_at_a_node_that_slept() {
+fn key_that_expired_during_suspension_is_not_served() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
     let second = Process::start("second", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
     until("it to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(200)).then_some(()));
@@ -380,7 +382,7 @@ fn a_lock_that_is_over_is_over_at_a_node_that_slept() {
 
 /// The client fetches all result pages of a listing, here over plain HTTP.
 #[tokio::test]
-async fn a_list_of_any_length_is_one_list() {
+async fn client_joins_paginated_key_listing() {
     let node = crate::support::node("long").start().await.expect("it starts");
     for count in 0..777 {
         node.set(&format!("k/{count:04}"), count).await.expect("set");
@@ -402,7 +404,7 @@ async fn a_list_of_any_length_is_one_list() {
 
 /// The report is meant to be attached to a support request, so it must not contain secrets.
 #[test]
-fn one_command_tells_what_all_nodes_say_and_no_secrets() {
+fn report_covers_all_nodes_and_omits_secrets() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url]);
     first.holds("second", "alive");
@@ -419,7 +421,7 @@ fn one_command_tells_what_all_nodes_say_and_no_secrets() {
 
 /// systemd waits for these notifications in a unit with `Type=notify`.
 #[test]
-fn a_service_says_when_it_is_ready_and_when_it_stops() {
+fn node_notifies_systemd_of_readiness_and_shutdown() {
     let path = std::env::temp_dir().join(format!("rumormill-notify-{}", std::process::id()));
     let socket = std::os::unix::net::UnixDatagram::bind(&path).expect("a place for it");
     socket.set_read_timeout(Some(Duration::from_secs(30))).expect("not zero");
@@ -439,7 +441,7 @@ fn a_service_says_when_it_is_ready_and_when_it_stops() {
 
 /// See lukaszlach/docker-tc PR 4. A script waits for the first change with `| head -1`.
 #[test]
-fn who_stops_reading_ends_a_watch_at_once() {
+fn watch_exits_when_stdout_is_closed() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
     let watch = rumormill(&["watch", "--url", &node.url]).stdout(Stdio::piped()).spawn();
     let mut watch = Running(watch.expect("it runs"));
@@ -460,7 +462,7 @@ fn who_stops_reading_ends_a_watch_at_once() {
 /// reload.
 #[test]
 #[cfg(target_os = "linux")]
-fn a_node_ends_with_the_terminal_that_it_was_started_in() {
+fn node_exits_when_its_terminal_closes() {
     let listen = free_ports(1);
     let run =
         format!("exec '{}' run --insecure --name seen --listen {listen}", env!("CARGO_BIN_EXE_rumormill"));
@@ -475,7 +477,7 @@ fn a_node_ends_with_the_terminal_that_it_was_started_in() {
 
 /// Generating a cluster key must not lock the CLI out of a node that was started without one.
 #[test]
-fn commands_reach_a_node_that_was_started_before_there_was_a_key() {
+fn cli_reaches_node_started_before_keygen() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("keyless");
     let _ = std::fs::remove_dir_all(&home);
     let at_home = |arguments: &[&str]| {
@@ -502,7 +504,7 @@ fn commands_reach_a_node_that_was_started_before_there_was_a_key() {
 /// See Backblaze/B2_Command_Line_Tool #1071. `| head` closes the pipe before the command has finished
 /// writing.
 #[test]
-fn no_command_fails_for_a_reader_that_has_enough() {
+fn commands_succeed_on_broken_pipe() {
     let node = Process::start("headed", "127.0.0.1:0", &[]);
     succeeds(&["set", "color", "blue", "--url", &node.url]);
     for asked in ["status", "members", "keys", "backup", "report"] {
@@ -516,7 +518,7 @@ fn no_command_fails_for_a_reader_that_has_enough() {
 
 /// See redis/redis #3928. Memory freed by deleting keys must be returned to the operating system.
 #[tokio::test]
-async fn memory_of_what_is_deleted_is_given_back() {
+async fn deleting_keys_releases_memory() {
     let node = Process::start("forgetful", "127.0.0.1:0", &[]);
     let client = &client(&node.url);
     let held = || {
@@ -543,7 +545,7 @@ async fn memory_of_what_is_deleted_is_given_back() {
 /// A node that listens on `localhost` must be reachable at 127.0.0.1, even if the name resolves to `::1`
 /// first.
 #[test]
-fn localhost_is_the_address_that_everybody_tries() {
+fn listening_on_localhost_binds_ipv4_loopback() {
     let node = Process::start("local", "localhost:0", &[]);
     assert!(
         node.url.starts_with("http://127.0.0.1:") || node.url.starts_with("http://localhost:"),

@@ -11,7 +11,7 @@ const INSIDE: &str = "INSIDE_A_NETWORK_OF_ITS_OWN";
 /// The C library queries the unresponsive server first on every lookup and waits five seconds for it.
 #[test]
 #[cfg(target_os = "linux")]
-fn a_node_joins_by_name_where_the_first_name_server_is_dead() {
+fn node_joins_by_name_despite_unresponsive_name_server() {
     if std::env::var_os(INSIDE).is_some() {
         return inside();
     }
@@ -27,7 +27,7 @@ fn a_node_joins_by_name_where_the_first_name_server_is_dead() {
     if !alone("true").status().is_ok_and(|status| status.success()) {
         return eprintln!("left out: this system gives no program a network of its own");
     }
-    let test = "commands::names::a_node_joins_by_name_where_the_first_name_server_is_dead";
+    let test = "commands::names::node_joins_by_name_despite_unresponsive_name_server";
     let mut again = alone("exec \"$@\"");
     again
         .arg(std::env::current_exe().expect("it runs"))

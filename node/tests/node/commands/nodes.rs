@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 #[test]
-fn nodes_are_run_asked_killed_and_started_again() {
+fn cli_drives_nodes_through_crash_restart_and_leave() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url]);
     first.holds("second", "alive");
@@ -64,7 +64,7 @@ fn nodes_are_run_asked_killed_and_started_again() {
 }
 
 #[test]
-fn a_node_that_is_told_to_stop_says_goodbye() {
+fn sigterm_triggers_graceful_leave() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let mut second = Process::start("second", "127.0.0.1:0", &[]);
     let joining = second.ask(&["join", &first.url]);
@@ -77,7 +77,7 @@ fn a_node_that_is_told_to_stop_says_goodbye() {
 }
 
 #[test]
-fn of_two_nodes_with_one_name_the_later_ends_with_1() {
+fn newer_node_exits_with_1_on_name_conflict() {
     let first = Process::start("twin", "127.0.0.1:0", &[]);
     // A node's generation is its wall-clock start time, so this node is the newer one.
     let second = rumormill(&["run", "--name", "twin", "--listen", "127.0.0.1:0", "--join", &first.url])
@@ -95,7 +95,7 @@ fn of_two_nodes_with_one_name_the_later_ends_with_1() {
 
 /// See hashicorp/consul #4879.
 #[test]
-fn a_node_that_hung_and_was_replaced_gives_way_when_it_wakes_up() {
+fn replaced_node_exits_when_it_resumes() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let join = ["--join", &first.url];
     let mut old = Process::start("twin", "127.0.0.1:0", &join);
@@ -113,7 +113,7 @@ fn a_node_that_hung_and_was_replaced_gives_way_when_it_wakes_up() {
 }
 
 #[test]
-fn what_is_deleted_is_gone() {
+fn del_removes_key_and_is_idempotent() {
     let node = Process::start("deleting", "127.0.0.1:0", &[]);
     node.ask(&["set", "a key", "1"]);
     assert_eq!(node.ask(&["del", "a key"]), json!({ "key": "a key", "deleted": true }));
@@ -122,21 +122,21 @@ fn what_is_deleted_is_gone() {
 }
 
 /// Waits until `/readyz` returns 200.
-fn is_ready(node: &Process) {
+fn wait_until_ready(node: &Process) {
     let answers = || begun(node, "GET /readyz HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n").0.ends_with("200");
     until("the node to be ready", || answers().then_some(()));
 }
 
 /// No node has a data directory, and the first node has no seeds, so it restarts without any known peers.
 #[test]
-fn nodes_that_are_restarted_one_after_the_other_lose_nothing() {
+fn rolling_restart_loses_no_data() {
     let first: SocketAddr = free_ports(3).parse().expect("an address");
     let listen = |at: u16| SocketAddr::new(first.ip(), first.port() + at).to_string();
     let url = format!("http://{first}");
     let start = |at: u16| {
         let further = if at == 0 { vec!["--drain-ms", "0"] } else { vec!["--join", &url, "--drain-ms", "0"] };
         let node = Process::start(&format!("n{at}"), &listen(at), &further);
-        is_ready(&node);
+        wait_until_ready(&node);
         node
     };
     let mut nodes: Vec<Process> = (0..3).map(start).collect();

@@ -14,7 +14,7 @@ fn recipe(heading: &str) -> [&'static str; 2] {
 }
 
 #[test]
-fn feature_flags() {
+fn feature_flags_recipe_renders_changes() {
     let [everywhere, anywhere] = recipe("Feature flags");
     let here = Scene::new("flags-1", "");
     let there = here.peer("flags-2", "");
@@ -25,7 +25,7 @@ fn feature_flags() {
 }
 
 #[test]
-fn an_nginx_upstream_list() {
+fn nginx_recipe_tracks_healthy_instances() {
     let [service, script] = recipe("An nginx");
     let (proxy, front) = (Scene::new("proxy", ""), free_ports(1));
     proxy.run("nginx -v # `cargo xtask setup` installs it");
@@ -59,7 +59,7 @@ fn an_nginx_upstream_list() {
 }
 
 #[test]
-fn a_certificate_on_all_machines() {
+fn certificate_recipe_installs_only_valid_pairs() {
     let [everywhere, renewal] = recipe("A certificate");
     let here = Scene::new("certificate-1", "");
     let there = here.peer("certificate-2", "");
@@ -83,7 +83,7 @@ fn a_certificate_on_all_machines() {
 }
 
 #[test]
-fn a_leader() {
+fn leader_recipe_fails_over() {
     let [job, watch] = recipe("A leader");
     let first = Scene::new("leader-1", "");
     let mut nodes = [(first.peer("leader-2", ""), "leader-2\n"), (first, "leader-1\n")];
@@ -100,10 +100,10 @@ fn a_leader() {
 }
 
 #[test]
-fn presence() {
+fn presence_recipe_reports_arrival_and_departure() {
     let [client, watch] = recipe("Presence");
-    let here = Scene::new("presence-1", "");
-    let there = here.peer("presence-2", "");
+    let here = Scene::new("presence_recipe_reports_arrival_and_departure-1", "");
+    let there = here.peer("presence_recipe_reports_arrival_and_departure-2", "");
     let _both = (here.spawn(watch), there.spawn(client));
     here.says("out", "online/ann is here\n");
     drop(there);

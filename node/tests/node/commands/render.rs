@@ -4,7 +4,7 @@ use std::io::read_to_string;
 use std::os::unix::fs::{MetadataExt, chown};
 
 #[test]
-fn a_template_reads_keys_and_members_and_a_mistake_names_its_line() {
+fn template_reads_cluster_state_and_errors_quote_the_line() {
     let scene = Scene::new("render-once", "tags: [rack=7]");
     scene.run(
         r#"rumormill set at a/x; rumormill set a/x '<b>'; rumormill set a/y '[true,null]' --value-json"#,
@@ -29,7 +29,7 @@ fn a_template_reads_keys_and_members_and_a_mistake_names_its_line() {
 }
 
 #[test]
-fn only_a_new_text_that_passes_the_check_replaces_the_file() {
+fn file_is_replaced_only_by_changed_and_valid_output() {
     let scene = Scene::new("render-check", "");
     scene.write("t", "{{ key('a') | lower }}\n");
     scene.run("echo old >real; chmod 640 real; ln -s real file; rumormill set a one");
@@ -52,7 +52,7 @@ fn only_a_new_text_that_passes_the_check_replaces_the_file() {
 }
 
 #[test]
-fn a_command_that_has_not_succeeded_runs_after_a_restart() {
+fn pending_command_runs_after_restart() {
     let scene = Scene::new("render-pending", "");
     scene.write("t", "text");
     let mut render = scene.spawn("exec rumormill render t file --exec false");
@@ -66,7 +66,7 @@ fn a_command_that_has_not_succeeded_runs_after_a_restart() {
 }
 
 #[test]
-fn the_file_that_is_checked_has_the_extension_of_the_output() {
+fn checked_file_has_extension_of_output() {
     let scene = Scene::new("render-extension", "");
     for (out, tried) in [("app.js", ".app.js.new.js\n"), ("app", ".app.new\n")] {
         assert_eq!(scene.run(&format!("echo 1 | rumormill render - {out} --once --check basename")), tried);
@@ -97,14 +97,14 @@ fn missing_values_and_functions_are_not_printed() {
 }
 
 #[test]
-fn line_ends_are_kept() {
+fn line_endings_are_preserved() {
     let scene = Scene::new("render-crlf", "");
     scene.write("t", "a\r\n{{ 1 }}\nb\r\n");
     assert_eq!(scene.run("rumormill render t -"), "a\r\n1\nb\r\n");
 }
 
 #[test]
-fn a_tilde_in_a_check_is_the_home_folder() {
+fn tilde_is_expanded_in_check_commands() {
     let scene = Scene::new("check-home", "");
     let said = scene.run("echo 1 | HOME=/h rumormill render - file --once --check 'echo ~/a/ ~b a~/'");
     assert!(said.starts_with("/h/a/ ~b a~/ "), "{said}");
@@ -117,7 +117,7 @@ fn a_tilde_in_a_check_is_the_home_folder() {
 }
 
 #[test]
-fn an_outage_is_told_once_and_so_is_its_end() {
+fn outage_is_logged_once_and_recovery_is_logged() {
     let mut scene = Scene::new("render-outage", "");
     let _watch = scene.spawn("unset RUST_LOG; exec rumormill watch 2>watch-log");
     super::until("the watch to begin", || {

@@ -14,7 +14,7 @@ fn becomes(scene: &Scene, name: &str, health: &str, reason: &str) -> Value {
 }
 
 #[test]
-fn http_and_tcp_checks_follow_a_server() {
+fn http_and_tcp_checks_track_server_health() {
     let server = Scene::new("checked", "");
     let (url, address) = (&server.node.url, server.node.listen());
     let services = json!({ "services": [
@@ -33,7 +33,7 @@ fn http_and_tcp_checks_follow_a_server() {
 }
 
 #[test]
-fn a_command_is_down_after_its_failures_and_is_killed_at_its_limit() {
+fn command_check_honours_failure_threshold_and_timeout() {
     let scene = Scene::new(
         "check-command",
         r#"services:
@@ -55,7 +55,7 @@ fn a_command_is_down_after_its_failures_and_is_killed_at_its_limit() {
 }
 
 #[test]
-fn declared_services_change_with_the_configuration_and_others_by_command() {
+fn declared_services_change_only_through_configuration() {
     let scene = Scene::new("declared", "services: [{name: old}]");
     becomes(&scene, "old", "up", "");
     scene.fails("rumormill service add old --port 1", 1, "configuration");
@@ -70,7 +70,7 @@ fn declared_services_change_with_the_configuration_and_others_by_command() {
 }
 
 #[tokio::test]
-async fn no_request_can_declare_a_check() {
+async fn api_rejects_health_check_definitions() {
     let node = node("unchecked").start().await.expect("start");
     let service = json!({ "name": "a", "check": { "command": "true" } });
     for (method, path, body) in
@@ -82,7 +82,7 @@ async fn no_request_can_declare_a_check() {
 }
 
 #[tokio::test]
-async fn the_route_takes_any_address_but_only_hosts_are_used() {
+async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
     let node = node("any-address").start().await.expect("start");
     for (name, address, port, health) in
         [("shop", "127.0.0.1:1; server 127.0.0.1", 80, "up"), ("Shop", "[::1]", 0, "degraded")]
@@ -96,7 +96,7 @@ async fn the_route_takes_any_address_but_only_hosts_are_used() {
 }
 
 #[test]
-fn what_is_no_host_port_or_name_is_refused() {
+fn invalid_host_port_or_name_is_rejected() {
     let scene = Scene::new("no-host", "");
     let refused = |arguments: &str, service: Value, part: &str| {
         scene.fails(&format!("rumormill service add {arguments}"), 2, part);
@@ -115,7 +115,7 @@ fn what_is_no_host_port_or_name_is_refused() {
 }
 
 #[test]
-fn a_node_that_is_still_joining_names_no_owner() {
+fn owners_fails_while_node_is_joining() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let scene = Scene::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
     scene.fails("rumormill owners x", 1, "still joining");

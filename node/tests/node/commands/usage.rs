@@ -2,7 +2,7 @@ use super::{fails, rumormill, succeeds, text};
 use std::net::{Ipv4Addr, TcpListener};
 
 #[test]
-fn shells_and_manuals_are_served() {
+fn completions_and_man_pages_are_generated() {
     for (shell, part) in
         [("bash", "complete -F"), ("zsh", "#compdef rumormill"), ("fish", "complete -c rumormill")]
     {
@@ -17,7 +17,7 @@ fn shells_and_manuals_are_served() {
 }
 
 #[test]
-fn bad_usage_is_2_and_says_what_is_allowed() {
+fn usage_errors_exit_with_2_and_list_valid_input() {
     fails(&["dmeo"], 2, &["dmeo", "demo"]);
     fails(&["demo", "--nodes", "0"], 2, &["--nodes", "1..=1000"]);
     fails(&["demo", "--strategy", "plum"], 2, &["--strategy", "random, tree, hybrid, plumtree"]);
@@ -61,7 +61,7 @@ fn bad_usage_is_2_and_says_what_is_allowed() {
 }
 
 #[test]
-fn failures_are_1_and_say_what_to_do() {
+fn runtime_errors_exit_with_1_and_suggest_a_fix() {
     let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     let address = taken.local_addr().expect("bound").to_string();
     fails(&["run", "--listen", &address], 1, &[&address, "in use", "--listen"]);
@@ -80,7 +80,7 @@ fn failures_are_1_and_say_what_to_do() {
 }
 
 #[test]
-fn help_and_version_are_there() {
+fn help_and_version_are_printed() {
     for arguments in [&["--help"][..], &["demo", "--help"], &["run", "--help"], &["sim", "spread", "--help"]]
     {
         assert!(succeeds(arguments).contains("Usage: rumormill"), "{arguments:?}");
