@@ -1,6 +1,9 @@
-//! Measures how long a node that holds much keeps those waiting who ask whether it lives: beside ten open dashboards and one
-//! listing of all keys after the other. Run it with `cargo run --release -p rumormill-node --example busy_node [KEYS]`. Each of
-//! the two nodes has one thread, as `rumormill run` has. The times are this machine's.
+//! Measures the `/healthz` latency of a node with a large store, while ten dashboards are open and a client
+//! lists all keys in a loop.
+//!
+//! Each of the two nodes runs on a single thread, as in `rumormill run`. The results depend on the machine.
+//!
+//! `cargo run --release -p rumormill-node --example busy_node [KEYS]`
 
 use futures_util::StreamExt;
 use rumormill_api::OBSERVE_SUBPROTOCOL;
@@ -20,10 +23,10 @@ type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
 const DASHBOARDS: usize = 10;
 
-/// How long it is asked.
+/// Duration of the measurement.
 const SPAN: Duration = Duration::from_secs(30);
 
-/// A node on a thread of its own.
+/// Starts a node on a dedicated thread.
 fn start(name: &'static str, join: Option<String>) -> NodeHandle {
     let (sender, started) = std::sync::mpsc::channel();
     thread::spawn(move || {
@@ -41,7 +44,7 @@ fn start(name: &'static str, join: Option<String>) -> NodeHandle {
     started.recv().expect("the node starts")
 }
 
-/// A dashboard that reads all that it is told.
+/// Connects like a dashboard and reads all messages.
 async fn observe(node: NodeHandle) -> Result<()> {
     let mut request = format!("ws://{}/observe", node.local_addr()).into_client_request()?;
     request.headers_mut().insert("sec-websocket-protocol", OBSERVE_SUBPROTOCOL.parse()?);
@@ -54,7 +57,7 @@ async fn observe(node: NodeHandle) -> Result<()> {
     Ok(())
 }
 
-/// Reads an answer, and returns how many bytes it has.
+/// Sends a GET request and returns the size of the response in bytes.
 async fn read(node: &NodeHandle, path: &str) -> Result<u64> {
     let mut stream = TcpStream::connect(node.local_addr()).await?;
     let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");

@@ -1,7 +1,9 @@
-//! Measures how long a node takes to join a cluster that holds much: two nodes are filled, one half of the values by
-//! each, and a third one joins while the first goes on writing. Run it with
-//! `cargo run --release -p rumormill-node --example full_join [KEYS] [WRITES_PER_SECOND]`. Whatever the members suspect
-//! meanwhile is printed too. The times are this machine's.
+//! Measures how long a node takes to join a cluster with a large store.
+//!
+//! Two nodes each write half of the values. A third node then joins while the first keeps writing. Membership
+//! changes during the join, including suspicions, are also printed. The results depend on the machine.
+//!
+//! `cargo run --release -p rumormill-node --example full_join [KEYS] [WRITES_PER_SECOND]`
 
 use rumormill_node::{Node, NodeHandle};
 use std::error::Error;
@@ -9,10 +11,10 @@ use std::time::{Duration, Instant};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// After this long something is wrong.
+/// Timeout for each phase.
 const LONGEST: Duration = Duration::from_secs(300);
 
-/// Names as long as a container platform gives them.
+/// Returns a builder for a node whose name is as long as is typical on a container platform.
 fn builder(name: &str) -> rumormill_node::NodeBuilder {
     Node::builder().name(format!("{name}.service.namespace.example")).listen("127.0.0.1:0")
 }
@@ -21,7 +23,7 @@ fn key(n: u32) -> String {
     format!("service/{n:012}")
 }
 
-/// Waits until a node has so many keys, and says how far it is.
+/// Waits until `node` has `keys` keys, printing progress. Returns the elapsed time.
 async fn wait_for(node: &NodeHandle, keys: u32) -> Result<Duration> {
     let started = Instant::now();
     let mut told = started;

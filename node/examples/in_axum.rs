@@ -1,6 +1,7 @@
-//! A node inside a service that has an axum server already: the service on its
-//! own port, the node on another, one process. Handlers read and write the
-//! shared state through the handle, which is cheap to clone.
+//! Embeds a node in a service that already has an axum server.
+//!
+//! The service and the node run in one process and listen on separate ports. Request handlers read and write
+//! replicated state through a `NodeHandle`, which is cheap to clone.
 //!
 //! `cargo run -p rumormill-node --example in_axum`
 
@@ -14,7 +15,7 @@ use std::error::Error;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-/// The service: it greets, and all instances together count how often.
+/// Builds the service's routes. Greetings are counted in a counter that all instances share.
 fn service(node: NodeHandle) -> Router {
     Router::new().route("/greet/{name}", get(greet)).route("/flags", get(flags)).with_state(node)
 }
@@ -53,7 +54,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
 
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let serving = axum::serve(listener, service(node.clone())).with_graceful_shutdown(async {
-        // A sender that is gone is a reason to stop as well.
+        // Also shut down if the sender is dropped.
         let _ = stopped.await;
     });
     let serving = tokio::spawn(serving.into_future());
@@ -71,7 +72,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
         }
     }
 
-    // First the service, which needs the node; then the node says goodbye.
+    // Stop the service first, because it depends on the node. Then leave the cluster gracefully.
     drop(stop);
     serving.await??;
     node.leave().await?;

@@ -1,6 +1,7 @@
-//! A rate that all instances of a service share: each counts what it serves in
-//! a counter named after the minute, and every instance reads the sum of all.
-//! Increments made at the same time on different nodes all count.
+//! A rate limit shared by all instances of a service.
+//!
+//! Each instance counts its requests in a replicated counter for the current minute and reads the
+//! cluster-wide sum. The counter is a CRDT, so concurrent increments on different nodes are never lost.
 //!
 //! `cargo run -p rumormill-node --example rate_counter`
 
@@ -9,19 +10,20 @@ use std::error::Error;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// What all instances together may serve in a minute.
+/// Maximum number of requests per minute across all instances.
 const LIMIT_PER_MINUTE: i64 = 50;
 
-/// One instance's share of a rate limit.
+/// One instance's handle to the shared rate limit.
 #[derive(Debug, Clone)]
 struct Limit {
     node: NodeHandle,
 }
 
 impl Limit {
-    /// Counts a request, unless all instances together have served enough, as
-    /// far as this one has seen: a burst on all of them at once may exceed the
-    /// limit by what is served within the milliseconds that news takes.
+    /// Counts a request and returns `true`, unless the limit has been reached.
+    ///
+    /// The check uses the local replica. A burst on several instances can therefore exceed the limit by the
+    /// requests served during the replication delay, typically milliseconds.
     async fn allow(&self, minute: u64) -> Result<bool, Box<dyn Error>> {
         let counter = format!("served/{minute}");
         let served = self.node.get(&counter).await?.and_then(|sum| sum.as_i64()).unwrap_or(0);
@@ -46,7 +48,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let minute = 28_000_000;
     let mut allowed = 0;
     for request in 0..2 * LIMIT_PER_MINUTE {
-        // The requests reach the instances in turn, and news has the time to spread that it has in life.
+        // Alternate between the instances and wait for replication, as if the requests were spread over time.
         let limit = &limits[usize::try_from(request)? % limits.len()];
         if limit.allow(minute).await? {
             allowed += 1;
@@ -58,7 +60,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
         return Err(format!("{LIMIT_PER_MINUTE} were allowed, {allowed} were served").into());
     }
 
-    // A minute that is over is deleted by whoever comes first; a late increment elsewhere survives.
+    // Any instance can delete the counter of a past minute. A concurrent increment on another node survives.
     first.delete(&format!("served/{minute}")).await?;
     for node in [second, first] {
         node.leave().await?;
@@ -67,7 +69,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Waits until both read the same sum.
+/// Waits until both nodes read the same value for `counter`.
 async fn same(first: &NodeHandle, second: &NodeHandle, counter: &str) -> Result<(), Box<dyn Error>> {
     let equal = async {
         while first.get(counter).await? != second.get(counter).await? {

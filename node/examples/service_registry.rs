@@ -1,7 +1,8 @@
-//! A service registry: every instance of a service says through its node where
-//! it is reached and how it does, and whoever needs the service picks among
-//! those that are up. An instance that dies takes its entry with it: nobody
-//! needs to expire it, because the cluster notices that its node is gone.
+//! Service discovery: each instance publishes its address and health through its node, and clients choose
+//! among the healthy instances.
+//!
+//! Entries need no TTL. If an instance dies, the cluster detects the failure of its node and reports its
+//! services as down.
 //!
 //! `cargo run -p rumormill-node --example service_registry`
 
@@ -9,20 +10,20 @@ use rumormill_node::{Duration, Health, Node, NodeBuilder, NodeHandle, Service, T
 use std::error::Error;
 use tokio::time::{sleep, timeout};
 
-/// The services of a cluster, as one node knows them.
+/// One node's view of the services in the cluster.
 #[derive(Debug, Clone)]
 struct Registry {
     node: NodeHandle,
 }
 
 impl Registry {
-    /// Says where this node's instance is reached and how it does; a degraded one is asked only if there is no other.
+    /// Publishes the address and health of this node's instance of the service `name`.
     async fn enter(&self, name: &str, address: &str, health: Health) -> Result<(), Box<dyn Error>> {
         let service = Service { address: Some(address.to_owned()), port: Some(8080), ..Service::new(name) };
         Ok(self.node.publish(service.with_health(health, "")).await?)
     }
 
-    /// Where the service is reached: the instances that are up, or if there are none, the degraded ones.
+    /// Returns the addresses of the instances that are up or, if there are none, of the degraded instances.
     async fn instances(&self, name: &str) -> Result<Vec<String>, Box<dyn Error>> {
         let found = self.node.services().await?;
         let of = |health: Health| -> Vec<String> {
@@ -33,7 +34,8 @@ impl Registry {
         Ok(if up.is_empty() { of(Health::Degraded) } else { up })
     }
 
-    /// Waits until the service is reached there and nowhere else; a real client would take what it finds.
+    /// Waits until the service resolves to exactly `expected`. A real client would use the current result
+    /// instead.
     async fn wait_for(&self, service: &str, expected: &[&str]) -> Result<(), Box<dyn Error>> {
         let same = async {
             while self.instances(service).await? != expected {
@@ -45,7 +47,7 @@ impl Registry {
     }
 }
 
-/// A node that notices within a few seconds that another is gone.
+/// Returns a builder for a node that detects failed peers within a few seconds.
 fn builder(name: &str) -> NodeBuilder {
     let tuning = Tuning { probe_us: Duration::from_millis(200), ..Tuning::default() };
     Node::builder().name(name).listen("127.0.0.1:0").tuning(tuning)
@@ -72,7 +74,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     registry_of_shop.wait_for("pay", &["10.0.0.2"]).await?;
     println!("the degraded one is left alone");
 
-    // It stops without a goodbye, as a process does that is killed.
+    // Stop without leaving the cluster, as if the process had been killed.
     second.shutdown().await;
     registry_of_shop.wait_for("pay", &["10.0.0.1"]).await?;
     println!("the other is gone, so the degraded one is better than none");

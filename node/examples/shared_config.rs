@@ -1,6 +1,7 @@
-//! Shared configuration: every instance of a service has a node, reads its
-//! settings from it, and follows their changes. Whoever changes one changes it
-//! for all, within milliseconds.
+//! Shared configuration: each instance of a service embeds a node, reads its settings from it and watches
+//! them for changes.
+//!
+//! A change on any node typically reaches all instances within milliseconds.
 //!
 //! `cargo run -p rumormill-node --example shared_config`
 
@@ -11,15 +12,15 @@ use std::error::Error;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Where the settings stand in the shared state.
+/// Key prefix of the settings.
 const PREFIX: &str = "settings/";
 
-/// The settings of one instance, always as its node has last seen them.
+/// An instance's local copy of the settings, kept up to date by a background task.
 #[derive(Debug, Clone)]
 struct Settings(watch::Receiver<Arc<BTreeMap<String, Value>>>);
 
 impl Settings {
-    /// Reads what is there and follows it until the node stops.
+    /// Loads the current settings and applies changes until the node stops.
     async fn follow(node: &NodeHandle) -> Result<Self, Box<dyn Error>> {
         let (sender, receiver) = watch::channel(Arc::<BTreeMap<String, Value>>::default());
         let mut changes = node.watch_all(PREFIX).await?;
@@ -37,7 +38,7 @@ impl Settings {
         Ok(Self(receiver))
     }
 
-    /// Waits until a setting reads as expected; a real service would act on each change.
+    /// Waits until a setting has the expected value. A real service would react to each change instead.
     async fn wait_for(&mut self, name: &str, expected: Option<&Value>) -> Result<(), Box<dyn Error>> {
         self.0.wait_for(|settings| settings.get(name) == expected).await?;
         Ok(())
@@ -60,7 +61,8 @@ async fn run() -> Result<(), Box<dyn Error>> {
     }
     println!("both instances read rate-limit = 100");
 
-    // Two operators edit at once: whoever has not read the latest is told so, with what stands there now.
+    // Two operators edit the same version. The second conditional write fails, and its error contains the
+    // current entry.
     let seen = Condition::OneOf(vec![limit.version]);
     first.set_if("settings/rate-limit", 200, seen.clone()).await?;
     match first.set_if("settings/rate-limit", 50, seen).await {

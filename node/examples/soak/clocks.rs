@@ -1,15 +1,15 @@
-//! The nodes' clocks, which can be wrong one by one. A small library in C tells each process what its machine's clock says; where
-//! there is no C compiler, all clocks stay right.
+//! Per-node clock skew, implemented by preloading a small C library that offsets `clock_gettime`. Without a C
+//! compiler, clocks cannot be skewed.
 
 use anyhow::{Context, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What the library is made of.
+/// Source code of the preloaded library.
 const SOURCE: &str = include_str!("clock.c");
 
-/// How the clocks of all nodes are set.
+/// Controls the clock offsets of all nodes.
 #[derive(Debug)]
 pub(crate) struct Clocks {
     folder: PathBuf,
@@ -17,7 +17,7 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Builds the library in a folder, where the clocks' files will lie as well.
+    /// Compiles the library in `folder`, which also stores the offset files.
     pub(crate) fn new(folder: &Path) -> anyhow::Result<Self> {
         let (source, library) = (folder.join("clock.c"), folder.join("clock.so"));
         fs::write(&source, SOURCE)?;
@@ -33,7 +33,7 @@ impl Clocks {
         Ok(Self { folder: folder.to_owned(), library })
     }
 
-    /// Can clocks be wrong?
+    /// Returns `true` if the library was built, so that clocks can be skewed.
     pub(crate) fn can_be_set(&self) -> bool {
         self.library.is_some()
     }
@@ -42,14 +42,14 @@ impl Clocks {
         self.folder.join(format!("clock-{node}"))
     }
 
-    /// Sets a node's clock by so many seconds ahead of the machine's.
+    /// Sets a node's clock to `ahead_s` seconds ahead of the system clock.
     pub(crate) fn set(&self, node: usize, ahead_s: i64) -> anyhow::Result<()> {
-        // The node looks at the file all the time, so it must not be made anew.
+        // The node has the file memory-mapped, so update it in place.
         let file = fs::OpenOptions::new().create(true).truncate(false).write(true).open(self.file(node))?;
         std::os::unix::fs::FileExt::write_all_at(&file, &ahead_s.to_ne_bytes(), 0).context("a clock's file")
     }
 
-    /// Lets a program that is to be started have the node's clock.
+    /// Configures `program` to use the clock of `node`.
     pub(crate) fn give(&self, node: usize, program: &mut Command) {
         if let Some(library) = &self.library {
             program.env("LD_PRELOAD", library).env("SOAK_CLOCK", self.file(node));

@@ -1,5 +1,5 @@
-//! What is told in the end: how soon nodes agreed after each kind of trouble, and for each node what it logged, and whether its
-//! memory grows.
+//! The final report: convergence times for each kind of fault, and log volume and memory growth for each
+//! node.
 
 use crate::Trouble;
 use crate::nodes::Nodes;
@@ -7,37 +7,38 @@ use anyhow::ensure;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// At which parts of the time memory is looked at.
+/// Fractions of the run at which memory use is sampled.
 const WEIGHED_AT: [f64; 4] = [0.0, 0.25, 0.5, 1.0];
 
-/// Most lines that a node may log in an hour, or in a shorter run, beside information. A guess: what somebody reads who looks for a cause.
+/// Limit on the non-INFO log lines of one node in a run of up to an hour. An operator should be able to read
+/// all of them when investigating a problem.
 const LINES_MAX: usize = 200;
 
-/// How many kinds of such lines are shown.
+/// Number of distinct log messages listed in the report.
 const KINDS_SHOWN: usize = 10;
 
-/// How long it took after a trouble.
+/// Convergence times after a fault.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Settled {
-    /// Until each node held all nodes to be alive.
+    /// Time until every node saw all nodes as alive.
     pub(crate) members: Duration,
-    /// Until all held the same values, from then on and without new writes.
+    /// Additional time until all stores were equal, with writes paused.
     pub(crate) values: Duration,
 }
 
-/// What was found so far.
+/// The measurements collected so far.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    /// How often each trouble came, and the longest times after it.
+    /// The number of occurrences and the longest convergence times for each kind of fault.
     troubles: BTreeMap<Trouble, (u64, Settled)>,
-    /// Each node's memory in KiB, at each of those times.
+    /// Memory use of each node in KiB, for each sample.
     memory: Vec<Vec<u64>>,
-    /// Writes a second before each trouble.
+    /// Writes per second before each fault.
     rates: Vec<f64>,
 }
 
 impl Findings {
-    /// How many troubles there were.
+    /// Returns the number of faults injected so far.
     pub(crate) fn troubles(&self) -> u64 {
         self.troubles.values().map(|(count, _)| count).sum()
     }
@@ -50,7 +51,7 @@ impl Findings {
         longest.values = longest.values.max(settled.values);
     }
 
-    /// Looks at the nodes' memory if it is time. So much of the whole time is over.
+    /// Samples the nodes' memory use if a sample is due. `done` is the completed fraction of the run.
     pub(crate) fn weigh(&mut self, done: f64, nodes: &Nodes) -> anyhow::Result<()> {
         while WEIGHED_AT.get(self.memory.len()).is_some_and(|at| done >= *at) {
             self.memory.push(nodes.memory()?);
@@ -58,7 +59,7 @@ impl Findings {
         Ok(())
     }
 
-    /// Prints it all. An error if a node logged too much.
+    /// Prints the report. Returns an error if a node logged too many lines.
     pub(crate) fn show(&self, nodes: &Nodes) -> anyhow::Result<()> {
         let (least, all) =
             (self.rates.iter().copied().fold(f64::MAX, f64::min), self.rates.iter().sum::<f64>());
@@ -102,7 +103,7 @@ impl Findings {
     }
 }
 
-/// A line without its time, and without what differs from line to line.
+/// Strips the timestamp and the fields from a log line, so that equal messages can be grouped.
 fn kind(line: &str) -> String {
     let words = line.split_whitespace().skip(1).filter(|word| !word.contains('='));
     words.collect::<Vec<_>>().join(" ")

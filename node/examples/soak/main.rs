@@ -1,10 +1,14 @@
-//! Real nodes for as long as you like, under writes and under everything that happens to machines: kills, stops, hangs, cut
-//! cables, networks in two halves, full disks, wrong clocks, updates to another version and back, power cuts of all at once.
-//! After each trouble all nodes must agree, and hold what their disks were said to have. `cargo xtask soak --minutes 60` builds
-//! and runs it; the seed decides what happens, and repeats it as far as real time allows.
+//! Soak test: runs real nodes under a write load while injecting faults.
 //!
-//! This file draws the troubles and judges. What a node is stands in `nodes`, their network in `network`, their clocks in
-//! `clocks`, who writes and what he was promised in `writers`, and what is told in the end in `findings`.
+//! The faults are kills, graceful stops, hangs, link failures, network partitions, full disks, clock skew,
+//! rolling upgrades and downgrades, and simultaneous crashes of all nodes. After each fault, all nodes must
+//! converge and contain every write that was acknowledged as durable.
+//!
+//! Run it with `cargo xtask soak --minutes 60`. The seed determines the sequence of faults, but timing varies
+//! between runs.
+//!
+//! This file chooses the faults and checks the results. `nodes`, `network` and `clocks` control the
+//! environment, `writers` generates and verifies the load, and `findings` prints the final report.
 
 mod clocks;
 mod findings;
@@ -24,32 +28,32 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use writers::Writers;
 
-/// How long nodes may take to agree once a trouble is over. A guess: members that are down are tried again within seconds, but
-/// thirty processes share this machine.
+/// Maximum time for the nodes to converge after a fault. Down members are redialled within seconds, but
+/// thirty processes share one machine.
 const AGREED_WITHIN: Duration = Duration::from_secs(120);
 
-/// What can happen.
+/// A fault to inject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Trouble {
-    /// One process is killed.
+    /// One node is killed with SIGKILL.
     Kill,
-    /// One is told to stop.
+    /// One node is stopped with SIGTERM.
     Stop,
-    /// One hangs.
+    /// One node is suspended with SIGSTOP.
     Hang,
-    /// All are killed at once.
+    /// All nodes are killed simultaneously.
     PowerCut,
-    /// Each is told to stop and is started again, one after the other; every second one in another version than before.
+    /// The nodes restart gracefully one at a time, and every second node switches to the other version.
     RollingRestart,
-    /// The same, but each finds its disk empty: the others must have everything.
+    /// The nodes restart one at a time with an empty disk, and must recover all data from their peers.
     EmptyRestart,
-    /// One disk is full.
+    /// One node's disk is full.
     FullDisk,
-    /// One cable is cut.
+    /// One node's network link is down.
     CutCable,
-    /// The network falls into two halves.
+    /// The network is partitioned into two halves.
     Halves,
-    /// One machine's clock jumps, and is set right later.
+    /// One node's clock jumps, and is corrected later.
     WrongClock,
 }
 
@@ -67,7 +71,7 @@ impl Trouble {
         Self::WrongClock,
     ];
 
-    /// Does this system let it happen?
+    /// Returns `true` if this fault can be injected on this system.
     fn is_possible(self, nodes: &Nodes) -> bool {
         match self {
             Self::FullDisk | Self::CutCable | Self::Halves => nodes.network().is_own(),
@@ -77,16 +81,16 @@ impl Trouble {
     }
 }
 
-/// What is asked for.
+/// The command-line options.
 #[derive(Debug, Clone)]
 struct Plan {
     programs: Programs,
     minutes: u64,
     nodes: u8,
     seed: u64,
-    /// Only power cuts, and so many.
+    /// If set, injects this many power cuts and no other faults.
     power_cuts: Option<u64>,
-    /// How many write and wait for a disk each time: each of them about nine times a second.
+    /// Number of writers that use durable writes. Each one writes about nine times per second.
     writers: usize,
 }
 
@@ -161,7 +165,7 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
         let (before, since) = (writers.answered(), Instant::now());
         sleep(Duration::from_millis(1_000 + rng.below(4_000))).await;
         let rate = (writers.answered() - before) as f64 / since.elapsed().as_secs_f64();
-        // Each kind comes once before any comes again, so that a short run meets all.
+        // Draw without replacement, so that a short run covers every kind of fault.
         if drawn.is_empty() {
             drawn.clone_from(&troubles);
         }
@@ -179,7 +183,8 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
         let settled =
             agree(node, &nodes, &writers).await.with_context(|| format!("after {trouble:?}, node {node}"))?;
         if trouble == Trouble::WrongClock {
-            // Others may have followed it so far, and their clocks go on from there until real time is as late.
+            // Other nodes' hybrid logical clocks may have advanced by up to `AHEAD_MAX`, and stay ahead until
+            // real time catches up.
             writers.pause().await.doubt(Duration::from_micros(AHEAD_MAX.as_micros()));
         }
         findings.note(trouble, settled, rate);
@@ -194,7 +199,7 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lets something happen, and ends it.
+/// Injects a fault and then recovers from it.
 async fn happen(
     trouble: Trouble,
     node: usize,
@@ -231,7 +236,8 @@ async fn happen(
             Ok(())
         }
         Trouble::RollingRestart => {
-            // The next such restart changes the other half, so meanwhile other troubles meet nodes of both versions.
+            // The next rolling restart switches the other half, so the faults in between hit a mixed-version
+            // cluster.
             let half = usize::from(nodes.is_half_updated());
             for node in 0..nodes.len() {
                 nodes.signal(node, "TERM")?;
@@ -270,7 +276,7 @@ async fn happen(
             (0..nodes.len() / 2).try_for_each(|node| nodes.network().mend(node))
         }
         Trouble::WrongClock => {
-            // From a second to half a day.
+            // The offset ranges from one second to about nine hours.
             let off_s = 1 << rng.below(16);
             let ahead_s = if rng.below(2) == 0 { off_s } else { -off_s };
             println!("        its clock is {ahead_s} s ahead");
@@ -289,8 +295,8 @@ async fn happen(
     }
 }
 
-/// Waits until all nodes know each other and hold the same, and looks whether that is what they must hold.
-/// One node is asked for all.
+/// Waits until membership and data have converged, then verifies the data on the node at index `node`. One
+/// node is enough because all stores are equal.
 async fn agree(node: usize, nodes: &Nodes, writers: &Writers) -> anyhow::Result<Settled> {
     let asked = &nodes.clients()[node];
     let members = until_none(nodes, nodes::wrong_list).await?;
@@ -305,7 +311,7 @@ async fn agree(node: usize, nodes: &Nodes, writers: &Writers) -> anyhow::Result<
     Ok(Settled { members, values })
 }
 
-/// Waits until nothing is wrong with what the nodes say, and tells how long that took.
+/// Polls the node statuses until `wrong` finds no problem, and returns the elapsed time.
 async fn until_none(
     nodes: &Nodes,
     wrong: impl Fn(&[StatusView]) -> Option<String>,

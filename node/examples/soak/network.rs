@@ -1,17 +1,20 @@
-//! The nodes' network: each has a namespace of its own, and a cable to a bridge that the writers sit at. It takes a system that
-//! lets programs have namespaces; elsewhere all nodes share the loopback, and cables cannot be cut.
+//! The test network. Each node has its own network namespace, connected by a veth pair to a bridge that the
+//! writers also use.
+//!
+//! This requires permission to create namespaces. Without it, all nodes share the loopback interface and
+//! network faults cannot be injected.
 
 use anyhow::{Context, ensure};
 use std::process::Command;
 
-/// Says that the program runs in namespaces of its own.
+/// Argument that marks the process as already running in its own namespaces.
 pub(crate) const INSIDE: &str = "--inside";
 
 const OWN: [&str; 7] =
     ["--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
-/// Runs this program again in namespaces of its own, which take all nodes with them when they end, and returns how it ended.
-/// None if it runs there already, or cannot.
+/// Re-executes this program in new namespaces and returns its exit code. All nodes are killed when it exits.
+/// Returns `None` if this process is already inside the namespaces or cannot create them.
 pub(crate) fn inside() -> anyhow::Result<Option<i32>> {
     let can =
         Command::new("unshare").args(OWN).args(["ip", "link", "add", "test", "type", "bridge"]).output();
@@ -25,7 +28,7 @@ pub(crate) fn inside() -> anyhow::Result<Option<i32>> {
     Ok(Some(status.code().unwrap_or(1)))
 }
 
-/// The cables.
+/// The network links of all nodes.
 #[derive(Debug)]
 pub(crate) struct Network {
     is_own: bool,
@@ -33,13 +36,13 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Lays the cables.
+    /// Creates the bridges, namespaces and links.
     pub(crate) fn new(nodes: u8) -> anyhow::Result<Self> {
         let network = Self { is_own: std::env::args().any(|argument| argument == INSIDE), nodes };
         if !network.is_own {
             return Ok(network);
         }
-        // Namespaces have names there.
+        // `ip netns` stores namespace names under `/run`.
         run("mount -t tmpfs none /run")?;
         run("ip link set lo up")?;
         for bridge in ["together", "apart"] {
@@ -58,7 +61,7 @@ impl Network {
         Ok(network)
     }
 
-    /// Can cables be cut?
+    /// Returns `true` if the nodes have their own namespaces, so that links can be cut.
     pub(crate) fn is_own(&self) -> bool {
         self.is_own
     }
@@ -71,13 +74,13 @@ impl Network {
         if self.is_own { format!("10.77.0.{}", node + 1) } else { "127.0.0.1".to_owned() }
     }
 
-    /// Where a node listens.
+    /// Returns the listen address of a node.
     pub(crate) fn address(&self, node: usize) -> String {
         let port = if self.is_own { 7_700 } else { 23_000 + node };
         format!("{}:{port}", self.host(node))
     }
 
-    /// A program that runs where the node is.
+    /// Returns a command that runs `program` in the node's namespace.
     pub(crate) fn at(&self, node: usize, program: &std::path::Path) -> Command {
         if !self.is_own {
             return Command::new(program);
@@ -91,19 +94,19 @@ impl Network {
         run(&format!("ip link set cable{node} down"))
     }
 
-    /// Connects it with those that were moved apart, too, and with nobody else.
+    /// Moves a node to the second bridge, where it can reach only the other moved nodes.
     pub(crate) fn move_apart(&self, node: usize) -> anyhow::Result<()> {
         run(&format!("ip link set cable{node} master apart"))
     }
 
-    /// Connects it with all others.
+    /// Reconnects a node to the main bridge.
     pub(crate) fn mend(&self, node: usize) -> anyhow::Result<()> {
         run(&format!("ip link set cable{node} master together"))?;
         run(&format!("ip link set cable{node} up"))
     }
 }
 
-/// Runs a command to its end.
+/// Runs a space-separated command to completion and fails unless it succeeds.
 pub(crate) fn run(command: &str) -> anyhow::Result<()> {
     let mut words = command.split(' ');
     let output =

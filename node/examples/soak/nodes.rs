@@ -1,4 +1,4 @@
-//! The nodes: one process each, with its data and its log in a folder. What happens to them is not decided here.
+//! Manages the node processes, their data directories and their log files.
 
 use crate::clocks::Clocks;
 use crate::network::{Network, run};
@@ -15,22 +15,22 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-/// How long a node may take to start, or to end.
+/// Maximum time for a node to start or exit.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Size of a node's disk. A guess: some times what the writers write.
+/// Size of a node's disk, several times the amount of data that the writers produce.
 const DISK: &str = "size=96m";
 
-/// What a node can run.
+/// The binaries that a node can run.
 #[derive(Debug, Clone)]
 pub(crate) struct Programs {
-    /// The program as it is.
+    /// The current version.
     pub(crate) current: PathBuf,
-    /// One that speaks as a later version might, if there is one.
+    /// An optional build that simulates a future protocol version.
     pub(crate) next: Option<PathBuf>,
 }
 
-/// All nodes.
+/// The node processes and their environment.
 #[derive(Debug)]
 pub(crate) struct Nodes {
     programs: Programs,
@@ -38,17 +38,17 @@ pub(crate) struct Nodes {
     network: Network,
     clocks: Clocks,
     running: Vec<Child>,
-    /// Which of them run the later version.
+    /// Whether each node runs the future version.
     updated: Vec<bool>,
-    /// How often each was started.
+    /// Number of times that each node has been started.
     starts: Vec<u32>,
 }
 
 impl Nodes {
-    /// Starts them all, and waits until each answers.
+    /// Starts all nodes and waits until each one responds.
     pub(crate) async fn start(programs: &Programs, network: Network) -> anyhow::Result<Self> {
         let folder = std::env::temp_dir().join(format!("rumormill-soak-{}", std::process::id()));
-        // Processes have small numbers in a namespace of their own.
+        // Process IDs repeat across PID namespaces, so an earlier run may have used the same directory.
         if folder.exists() {
             fs::remove_dir_all(&folder).context("what an earlier run has left")?;
         }
@@ -94,7 +94,7 @@ impl Nodes {
     }
 
     pub(crate) fn remove_folder(&self) {
-        // The disks are mounted there until this program ends; what can go goes.
+        // The data directories are mount points until this process exits, so remove only what can be removed.
         let _ = fs::remove_dir_all(&self.folder);
     }
 
@@ -127,24 +127,24 @@ impl Nodes {
         command.stdin(Stdio::null()).stderr(log).spawn().context("the program")
     }
 
-    /// Starts one again.
+    /// Restarts a node that has exited, and waits until it responds.
     pub(crate) async fn run(&mut self, node: usize) -> anyhow::Result<()> {
         self.running[node] = self.spawn(node)?;
         self.starts[node] += 1;
         self.answers(node).await
     }
 
-    /// From its next start on, a node runs the other of the two versions.
+    /// Switches a node to the other version from its next start.
     pub(crate) fn change_version(&mut self, node: usize) {
         self.updated[node] = !self.updated[node];
     }
 
-    /// Do some run the one and some the other?
+    /// Returns `true` if the cluster runs a mix of both versions.
     pub(crate) fn is_half_updated(&self) -> bool {
         self.updated[0] != self.updated[1]
     }
 
-    /// How many nodes run the later version.
+    /// Returns the number of nodes that run the future version.
     pub(crate) fn updated(&self) -> usize {
         self.updated.iter().filter(|updated| **updated && self.programs.next.is_some()).count()
     }
@@ -168,7 +168,7 @@ impl Nodes {
         run(&format!("kill -{signal} {}", self.running[node].id()))
     }
 
-    /// Comes back when a node has ended.
+    /// Waits until a node has exited.
     pub(crate) async fn ended(&mut self, node: usize) -> anyhow::Result<()> {
         let begun = Instant::now();
         while self.running[node].try_wait()?.is_none() {
@@ -178,7 +178,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Comes back when a node says that it is ready.
+    /// Waits until a node reports that it is ready.
     pub(crate) async fn ready(&self, node: usize) -> anyhow::Result<()> {
         let (address, begun) = (self.network.address(node), Instant::now());
         loop {
@@ -195,7 +195,7 @@ impl Nodes {
         }
     }
 
-    /// Takes away what a node that has ended had on its disk.
+    /// Deletes the data of a node that has exited.
     pub(crate) fn empty_disk(&self, node: usize) -> anyhow::Result<()> {
         for entry in fs::read_dir(self.data(node))? {
             fs::remove_file(entry?.path())?;
@@ -234,7 +234,7 @@ impl Nodes {
         Ok(statuses)
     }
 
-    /// What each of them has in memory, in KiB.
+    /// Returns the resident memory of each node in KiB.
     pub(crate) fn memory(&self) -> anyhow::Result<Vec<u64>> {
         let of = |child: &Child| -> anyhow::Result<u64> {
             let status = fs::read_to_string(format!("/proc/{}/status", child.id()))?;
@@ -248,7 +248,7 @@ impl Nodes {
         self.starts[node]
     }
 
-    /// What a node has logged that is no information: warnings, errors, and whatever else there is.
+    /// Returns a node's log lines other than INFO: warnings, errors and any unstructured output.
     pub(crate) fn warnings(&self, node: usize) -> anyhow::Result<Vec<String>> {
         let log = fs::read_to_string(self.log(node))?;
         let lines = log.lines().filter(|line| line.split_whitespace().nth(1) != Some("INFO"));
@@ -259,21 +259,21 @@ impl Nodes {
 impl Drop for Nodes {
     fn drop(&mut self) {
         for node in &mut self.running {
-            // One may have ended already.
+            // The node may have exited already.
             let _ = node.kill();
             let _ = node.wait();
         }
     }
 }
 
-/// Who does not hold all nodes to be alive, if anybody.
+/// Describes the first node that does not see all nodes as alive, if there is one.
 pub(crate) fn wrong_list(statuses: &[StatusView]) -> Option<String> {
     let alive = |status: &StatusView| status.members.get(&Status::Alive).copied().unwrap_or_default();
     let wrong = statuses.iter().find(|status| alive(status) as usize != statuses.len());
     wrong.map(|status| format!("{} holds {:?}", status.node, status.members))
 }
 
-/// Who holds something else than the others, if anybody.
+/// Describes the first node whose store hash differs from that of node 0, if there is one.
 pub(crate) fn difference(statuses: &[StatusView]) -> Option<String> {
     let other = statuses.iter().find(|status| status.store.hash != statuses[0].store.hash);
     other.map(|status| format!("{} and {} hold something else", statuses[0].node, status.node))

@@ -1,9 +1,12 @@
-//! Those who write, and what they were promised. Each has a key of its own, which counts up, and all add to one counter. What a
-//! node said to be on its disk must be there in the end; what nobody confirmed may be.
+//! Generates the write load and verifies that acknowledged writes survive.
 //!
-//! Of two writes that had not seen each other the one with the later stamp stands, and a wrong clock stamps wrongly. So while a
-//! clock is wrong, and for as long afterwards as others may have followed it, each of a writer's last values may be the one that
-//! stands. But all nodes must hold the same one, nothing else may be missing, and whoever writes after that has the last word.
+//! Each writer writes increasing values to its own key, and all writers increment one shared counter. A write
+//! that was acknowledged as durable must be present at the end. Any other write may or may not be present.
+//!
+//! Concurrent writes are resolved by timestamp, so a skewed clock can make an older write win. While a clock
+//! is skewed, and for as long as other nodes' clocks may be affected, any of a writer's recent values is
+//! accepted. All nodes must still agree on the value, no other data may be missing, and a subsequent write
+//! must supersede it.
 
 use anyhow::{Context, ensure};
 use futures_util::future::try_join_all;
@@ -17,48 +20,49 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::sleep;
 
-/// Writers that do not wait for a disk, which takes the others a tenth of a second each time.
+/// Number of writers that do not wait for durability. A durable write takes about 100 ms.
 const HASTY: usize = 8;
 
-/// How long a writer rests after a write that was answered.
+/// Delay after each acknowledged write.
 const REST: Duration = Duration::from_millis(5);
 
-/// How long the writes of all of them at once may take, in microseconds. A guess, far above what they take.
+/// Allowance for the duration of `rewrite_all`, in microseconds. It is far above the expected duration.
 const PATIENCE_US: u128 = 10_000_000;
 
-/// What the counter is called.
+/// Key of the shared counter.
 const COUNTER: &str = "soak-visits";
 
 #[derive(Debug, Default)]
 struct Writer {
-    /// Does it wait for a disk each time?
+    /// Whether this writer uses durable writes.
     is_patient: bool,
     attempted: u64,
-    /// The last that is on a disk for certain.
+    /// The last value that was acknowledged as durable.
     promised: u64,
-    /// Those that nobody answered: they may be done at any time, also after later ones.
+    /// Values that were not acknowledged as durable. They may take effect at any time, even after later
+    /// writes.
     open: Vec<u64>,
-    /// Those before it that a wrong clock may have put after it.
+    /// Earlier values that may win over `promised` because of clock skew.
     doubtful: Vec<u64>,
-    /// Until when stamps say little.
+    /// The time until which timestamps are unreliable.
     doubted_until: Option<Instant>,
-    /// How much of the counter is certain, and at most.
+    /// Lower and upper bounds on this writer's contribution to the counter.
     added: (i64, i64),
     done: u64,
 }
 
-/// All writers. They go on until the program ends.
+/// All writers. They run until the process exits.
 #[derive(Debug)]
 pub(crate) struct Writers {
     all: Vec<Arc<Mutex<Writer>>>,
     answered: Arc<AtomicU64>,
 }
 
-/// While this is there, nobody writes.
+/// A guard that pauses all writers until it is dropped.
 pub(crate) struct Paused<'a>(Vec<MutexGuard<'a, Writer>>);
 
 impl Writers {
-    /// Starts so many who wait for a disk each time, and a few who do not.
+    /// Starts `patient` writers that use durable writes, and `HASTY` writers that do not.
     pub(crate) fn start(nodes: Vec<Client>, patient: usize) -> Self {
         let (nodes, answered) = (Arc::new(nodes), Arc::new(AtomicU64::new(0)));
         let start = |number: usize| {
@@ -70,12 +74,12 @@ impl Writers {
         Self { all: (0..patient + HASTY).map(start).collect(), answered }
     }
 
-    /// How many writes were answered so far.
+    /// Returns the number of writes acknowledged so far.
     pub(crate) fn answered(&self) -> u64 {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Lets all finish what they have begun, and wait.
+    /// Waits for writes in progress to finish, then pauses all writers.
     pub(crate) async fn pause(&self) -> Paused<'_> {
         let mut writers = Vec::new();
         for writer in &self.all {
@@ -125,19 +129,20 @@ impl Writer {
 }
 
 impl Paused<'_> {
-    /// A clock is wrong, or may have been followed by others, for this long from now on.
+    /// Treats timestamps as unreliable for the next `span`.
     pub(crate) fn doubt(&mut self, span: Duration) {
         let until = Instant::now() + span;
         self.0.iter_mut().for_each(|writer| writer.doubted_until = Some(until));
     }
 
-    /// Does any value stand only because of a wrong clock?
+    /// Returns `true` if clock skew may have let an older value win.
     pub(crate) fn is_in_doubt(&self) -> bool {
         self.0.iter().any(|writer| !writer.doubtful.is_empty())
     }
 
-    /// Writes a new value for each patient writer at a node that holds all that was written: it must stand from now on, and no
-    /// stamp may be further ahead than clocks are believed.
+    /// Writes a new value for each durable writer through `node`, which must be fully synchronised so that
+    /// the new values supersede all earlier ones. Fails if a timestamp is further ahead than the maximum
+    /// accepted clock skew.
     pub(crate) async fn write_anew(&mut self, node: &Client) -> anyhow::Result<()> {
         let believed = SystemTime::now() + Duration::from_micros(AHEAD_MAX.as_micros());
         let believed_us = believed.duration_since(UNIX_EPOCH)?.as_micros();
@@ -161,12 +166,12 @@ impl Paused<'_> {
         Ok(())
     }
 
-    /// How many writes were tried, and how many promised to be on disk.
+    /// Returns the number of attempted writes and the number acknowledged as durable.
     pub(crate) fn count(&self) -> (u64, u64) {
         self.0.iter().fold((0, 0), |sum, writer| (sum.0 + writer.attempted, sum.1 + writer.done))
     }
 
-    /// Does a node hold what was promised?
+    /// Checks that the data on `node` is consistent with all acknowledged writes.
     pub(crate) async fn check(&self, node: &Client) -> anyhow::Result<()> {
         let list: KeyList = node.get("keys?prefix=soak").await?;
         let value = |key: &str| {
