@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Timeout for each phase.
-const LONGEST: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Returns a builder for a node whose name is as long as is typical on a container platform.
 fn builder(name: &str) -> rumormill_node::NodeBuilder {
@@ -26,17 +26,17 @@ fn key(n: u32) -> String {
 /// Waits until `node` has `keys` keys, printing progress. Returns the elapsed time.
 async fn wait_for(node: &NodeHandle, keys: u32) -> Result<Duration> {
     let started = Instant::now();
-    let mut told = started;
+    let mut reported = started;
     loop {
         let here = node.status().await?.store.keys;
         if here >= keys {
             return Ok(started.elapsed());
         }
-        if started.elapsed() > LONGEST {
+        if started.elapsed() > TIMEOUT {
             return Err(format!("{} has only {here} of {keys} keys", node.id()).into());
         }
-        if told.elapsed() > Duration::from_secs(5) {
-            told = Instant::now();
+        if reported.elapsed() > Duration::from_secs(5) {
+            reported = Instant::now();
             println!("  {here} of {keys} keys");
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -79,7 +79,7 @@ async fn main() -> Result<()> {
 
     let stopped = Instant::now();
     while first.status().await?.store.hash != third.status().await?.store.hash {
-        if stopped.elapsed() > LONGEST {
+        if stopped.elapsed() > TIMEOUT {
             return Err("the nodes do not become equal".into());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;

@@ -24,16 +24,16 @@ async fn greet(
     State(node): State<NodeHandle>,
     Path(name): Path<String>,
 ) -> Result<String, (StatusCode, String)> {
-    let greeted = node.increment("greeted", 1).await.map_err(refused)?;
+    let greeted = node.increment("greeted", 1).await.map_err(error_response)?;
     Ok(format!("Hello {name}, you are number {greeted}\n"))
 }
 
 async fn flags(State(node): State<NodeHandle>) -> Result<Json<Value>, (StatusCode, String)> {
-    let flags = node.keys("flags/").await.map_err(|error| refused(error.into()))?;
+    let flags = node.keys("flags/").await.map_err(|error| error_response(error.into()))?;
     Ok(Json(flags.into_iter().map(|entry| (entry.key, entry.value)).collect()))
 }
 
-fn refused(error: ChangeError) -> (StatusCode, String) {
+fn error_response(error: ChangeError) -> (StatusCode, String) {
     let status = match error {
         ChangeError::Stopped(_) | ChangeError::Left => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::BAD_REQUEST,
@@ -60,15 +60,15 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let serving = tokio::spawn(serving.into_future());
 
     node.set("flags/new-checkout", true).await?;
-    let first = ask(address, "/greet/Ada").await?;
-    let second = ask(address, "/greet/Grace").await?;
-    let flags = ask(address, "/flags").await?;
+    let first = http_get(address, "/greet/Ada").await?;
+    let second = http_get(address, "/greet/Grace").await?;
+    let flags = http_get(address, "/flags").await?;
     print!("{first}\n{second}\n{flags}\n");
-    for (answer, expected) in
+    for (response, expected) in
         [(first, "Ada, you are number 1"), (second, "number 2"), (flags, r#"{"flags/new-checkout":true}"#)]
     {
-        if !answer.contains(expected) {
-            return Err(format!("{expected} is not in {answer}").into());
+        if !response.contains(expected) {
+            return Err(format!("{expected} is not in {response}").into());
         }
     }
 
@@ -80,19 +80,19 @@ async fn run() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-async fn ask(address: std::net::SocketAddr, path: &str) -> Result<String, Box<dyn Error>> {
+async fn http_get(address: std::net::SocketAddr, path: &str) -> Result<String, Box<dyn Error>> {
     let mut stream = TcpStream::connect(address).await?;
     let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    Ok(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await?;
+    Ok(response)
 }
 
 #[cfg(test)]
 mod tests {
     #[tokio::test]
-    async fn it_runs_to_its_end() {
+    async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(60);
         tokio::time::timeout(limit, run).await.expect("in time").expect("it works");

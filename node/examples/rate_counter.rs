@@ -83,7 +83,7 @@ async fn same(first: &NodeHandle, second: &NodeHandle, counter: &str) -> Result<
 #[cfg(test)]
 mod tests {
     #[tokio::test]
-    async fn it_runs_to_its_end() {
+    async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(60);
         tokio::time::timeout(limit, run).await.expect("in time").expect("it works");

@@ -18,7 +18,7 @@ struct Registry {
 
 impl Registry {
     /// Publishes the address and health of this node's instance of the service `name`.
-    async fn enter(&self, name: &str, address: &str, health: Health) -> Result<(), Box<dyn Error>> {
+    async fn register(&self, name: &str, address: &str, health: Health) -> Result<(), Box<dyn Error>> {
         let service = Service { address: Some(address.to_owned()), port: Some(8080), ..Service::new(name) };
         Ok(self.node.publish(service.with_health(health, "")).await?)
     }
@@ -64,13 +64,13 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let second = builder("pay-2").join(shop.url()).start().await?;
     let registry = |node: &NodeHandle| Registry { node: node.clone() };
 
-    registry(&first).enter("pay", "10.0.0.1", Health::Up).await?;
-    registry(&second).enter("pay", "10.0.0.2", Health::Up).await?;
+    registry(&first).register("pay", "10.0.0.1", Health::Up).await?;
+    registry(&second).register("pay", "10.0.0.2", Health::Up).await?;
     let registry_of_shop = registry(&shop);
     registry_of_shop.wait_for("pay", &["10.0.0.1", "10.0.0.2"]).await?;
     println!("the shop knows two instances");
 
-    registry(&first).enter("pay", "10.0.0.1", Health::Degraded).await?;
+    registry(&first).register("pay", "10.0.0.1", Health::Degraded).await?;
     registry_of_shop.wait_for("pay", &["10.0.0.2"]).await?;
     println!("the degraded one is left alone");
 
@@ -79,9 +79,9 @@ async fn run() -> Result<(), Box<dyn Error>> {
     registry_of_shop.wait_for("pay", &["10.0.0.1"]).await?;
     println!("the other is gone, so the degraded one is better than none");
 
-    registry(&first).enter("pay", "10.0.0.1", Health::Up).await?;
+    registry(&first).register("pay", "10.0.0.1", Health::Up).await?;
     let back = builder("pay-2").join(shop.url()).start().await?;
-    registry(&back).enter("pay", "10.0.0.3", Health::Up).await?;
+    registry(&back).register("pay", "10.0.0.3", Health::Up).await?;
     registry_of_shop.wait_for("pay", &["10.0.0.1", "10.0.0.3"]).await?;
     println!("it is back, at another address");
 
@@ -95,7 +95,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
 #[cfg(test)]
 mod tests {
     #[tokio::test]
-    async fn it_runs_to_its_end() {
+    async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(120);
         tokio::time::timeout(limit, run).await.expect("in time").expect("it works");

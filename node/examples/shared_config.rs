@@ -89,7 +89,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
 #[cfg(test)]
 mod tests {
     #[tokio::test]
-    async fn it_runs_to_its_end() {
+    async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(60);
         tokio::time::timeout(limit, run).await.expect("in time").expect("it works");

@@ -1,14 +1,14 @@
 //! The final report: convergence times for each kind of fault, and log volume and memory growth for each
 //! node.
 
-use crate::Trouble;
+use crate::Fault;
 use crate::nodes::Nodes;
 use anyhow::ensure;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Fractions of the run at which memory use is sampled.
-const WEIGHED_AT: [f64; 4] = [0.0, 0.25, 0.5, 1.0];
+const SAMPLED_AT: [f64; 4] = [0.0, 0.25, 0.5, 1.0];
 
 /// Limit on the non-INFO log lines of one node in a run of up to an hour. An operator should be able to read
 /// all of them when investigating a problem.
@@ -30,7 +30,7 @@ pub(crate) struct Settled {
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     /// The number of occurrences and the longest convergence times for each kind of fault.
-    troubles: BTreeMap<Trouble, (u64, Settled)>,
+    faults: BTreeMap<Fault, (u64, Settled)>,
     /// Memory use of each node in KiB, for each sample.
     memory: Vec<Vec<u64>>,
     /// Writes per second before each fault.
@@ -39,13 +39,13 @@ pub(crate) struct Findings {
 
 impl Findings {
     /// Returns the number of faults injected so far.
-    pub(crate) fn troubles(&self) -> u64 {
-        self.troubles.values().map(|(count, _)| count).sum()
+    pub(crate) fn faults(&self) -> u64 {
+        self.faults.values().map(|(count, _)| count).sum()
     }
 
-    pub(crate) fn note(&mut self, trouble: Trouble, settled: Settled, rate: f64) {
+    pub(crate) fn note(&mut self, fault: Fault, settled: Settled, rate: f64) {
         self.rates.push(rate);
-        let (count, longest) = self.troubles.entry(trouble).or_default();
+        let (count, longest) = self.faults.entry(fault).or_default();
         *count += 1;
         longest.members = longest.members.max(settled.members);
         longest.values = longest.values.max(settled.values);
@@ -53,7 +53,7 @@ impl Findings {
 
     /// Samples the nodes' memory use if a sample is due. `done` is the completed fraction of the run.
     pub(crate) fn weigh(&mut self, done: f64, nodes: &Nodes) -> anyhow::Result<()> {
-        while WEIGHED_AT.get(self.memory.len()).is_some_and(|at| done >= *at) {
+        while SAMPLED_AT.get(self.memory.len()).is_some_and(|at| done >= *at) {
             self.memory.push(nodes.memory()?);
         }
         Ok(())
@@ -64,15 +64,11 @@ impl Findings {
         let (least, all) =
             (self.rates.iter().copied().fold(f64::MAX, f64::min), self.rates.iter().sum::<f64>());
         let average = all / self.rates.len() as f64;
-        println!("Before a trouble there were {average:.0} writes a second on average, {least:.0} at least.");
-        println!(
-            "\n{:<15} {:>5}  {:>18}  {:>16}",
-            "trouble", "times", "members known, at", "values equal, at"
-        );
+        println!("Before a fault there were {average:.0} writes a second on average, {least:.0} at least.");
+        println!("\n{:<15} {:>5}  {:>18}  {:>16}", "fault", "times", "members known, at", "values equal, at");
         println!("{:<15} {:>5}  {:>18}  {:>16}", "", "", "most after", "most after");
-        for (trouble, (count, Settled { members, values })) in &self.troubles {
-            let (name, members, values) =
-                (format!("{trouble:?}"), members.as_secs_f64(), values.as_secs_f64());
+        for (fault, (count, Settled { members, values })) in &self.faults {
+            let (name, members, values) = (format!("{fault:?}"), members.as_secs_f64(), values.as_secs_f64());
             println!("{name:<15} {count:>5}  {members:>16.1} s  {values:>14.1} s");
         }
         println!(

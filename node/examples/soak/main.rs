@@ -34,7 +34,7 @@ const AGREED_WITHIN: Duration = Duration::from_secs(120);
 
 /// A fault to inject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Trouble {
+enum Fault {
     /// One node is killed with SIGKILL.
     Kill,
     /// One node is stopped with SIGTERM.
@@ -57,7 +57,7 @@ enum Trouble {
     WrongClock,
 }
 
-impl Trouble {
+impl Fault {
     const ALL: [Self; 10] = [
         Self::Kill,
         Self::Stop,
@@ -140,14 +140,14 @@ fn main() -> anyhow::Result<()> {
 async fn soak(plan: &Plan) -> anyhow::Result<()> {
     let mut nodes = Nodes::start(&plan.programs, Network::new(plan.nodes)?).await?;
     let (possible, left_out): (Vec<_>, Vec<_>) =
-        Trouble::ALL.into_iter().partition(|trouble| trouble.is_possible(&nodes));
+        Fault::ALL.into_iter().partition(|fault| fault.is_possible(&nodes));
     if !left_out.is_empty() {
         println!("LEFT OUT, for want of networks of our own, or of a C compiler: {left_out:?}");
     }
     if plan.programs.next.is_none() {
         println!("LEFT OUT, for want of a second program (--next): nodes of two versions");
     }
-    let troubles = if plan.power_cuts.is_some() { vec![Trouble::PowerCut] } else { possible };
+    let faults = if plan.power_cuts.is_some() { vec![Fault::PowerCut] } else { possible };
     println!("{} nodes, seed {}; their logs and data: {}", plan.nodes, plan.seed, nodes.folder().display());
     let writers = Writers::start(nodes.clients(), plan.writers);
     agree(0, &nodes, &writers).await?;
@@ -155,7 +155,7 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
     let (mut findings, mut drawn) = (Findings::default(), Vec::new());
     loop {
         let done = match plan.power_cuts {
-            Some(cuts) => findings.troubles() as f64 / cuts as f64,
+            Some(cuts) => findings.faults() as f64 / cuts as f64,
             None => begun.elapsed().as_secs_f64() / (plan.minutes * 60) as f64,
         };
         findings.weigh(done, &nodes)?;
@@ -167,27 +167,27 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
         let rate = (writers.answered() - before) as f64 / since.elapsed().as_secs_f64();
         // Draw without replacement, so that a short run covers every kind of fault.
         if drawn.is_empty() {
-            drawn.clone_from(&troubles);
+            drawn.clone_from(&faults);
         }
-        let trouble = drawn.swap_remove(rng.below(drawn.len() as u64) as usize);
+        let fault = drawn.swap_remove(rng.below(drawn.len() as u64) as usize);
         let node = rng.below(plan.nodes.into()) as usize;
         let span = Duration::from_millis(200 + rng.below(20_000));
         println!(
-            "{:>6.0?} {trouble:?}, node {node}, {span:.1?}, under {rate:.0} writes a second",
+            "{:>6.0?} {fault:?}, node {node}, {span:.1?}, under {rate:.0} writes a second",
             begun.elapsed()
         );
-        if trouble == Trouble::WrongClock {
+        if fault == Fault::WrongClock {
             writers.pause().await.doubt(span + 2 * AGREED_WITHIN);
         }
-        happen(trouble, node, span, &mut nodes, &mut rng).await.with_context(|| format!("{trouble:?}"))?;
+        inject(fault, node, span, &mut nodes, &mut rng).await.with_context(|| format!("{fault:?}"))?;
         let settled =
-            agree(node, &nodes, &writers).await.with_context(|| format!("after {trouble:?}, node {node}"))?;
-        if trouble == Trouble::WrongClock {
+            agree(node, &nodes, &writers).await.with_context(|| format!("after {fault:?}, node {node}"))?;
+        if fault == Fault::WrongClock {
             // Other nodes' hybrid logical clocks may have advanced by up to `AHEAD_MAX`, and stay ahead until
             // real time catches up.
             writers.pause().await.doubt(Duration::from_micros(AHEAD_MAX.as_micros()));
         }
-        findings.note(trouble, settled, rate);
+        findings.note(fault, settled, rate);
     }
     let (attempted, promised) = writers.pause().await.count();
     let seconds = begun.elapsed().as_secs_f64();
@@ -200,32 +200,32 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
 }
 
 /// Injects a fault and then recovers from it.
-async fn happen(
-    trouble: Trouble,
+async fn inject(
+    fault: Fault,
     node: usize,
     span: Duration,
     nodes: &mut Nodes,
     rng: &mut Rng,
 ) -> anyhow::Result<()> {
-    match trouble {
-        Trouble::Kill => {
+    match fault {
+        Fault::Kill => {
             nodes.signal(node, "KILL")?;
             nodes.ended(node).await?;
             sleep(span).await;
             nodes.run(node).await
         }
-        Trouble::Stop => {
+        Fault::Stop => {
             nodes.signal(node, "TERM")?;
             nodes.ended(node).await?;
             sleep(span).await;
             nodes.run(node).await
         }
-        Trouble::Hang => {
+        Fault::Hang => {
             nodes.signal(node, "STOP")?;
             sleep(span).await;
             nodes.signal(node, "CONT")
         }
-        Trouble::PowerCut => {
+        Fault::PowerCut => {
             (0..nodes.len()).try_for_each(|node| nodes.signal(node, "KILL"))?;
             for node in 0..nodes.len() {
                 nodes.ended(node).await?;
@@ -235,7 +235,7 @@ async fn happen(
             }
             Ok(())
         }
-        Trouble::RollingRestart => {
+        Fault::RollingRestart => {
             // The next rolling restart switches the other half, so the faults in between hit a mixed-version
             // cluster.
             let half = usize::from(nodes.is_half_updated());
@@ -250,7 +250,7 @@ async fn happen(
             println!("        {} of {} nodes speak as a later version now", nodes.updated(), nodes.len());
             Ok(())
         }
-        Trouble::EmptyRestart => {
+        Fault::EmptyRestart => {
             for node in 0..nodes.len() {
                 nodes.signal(node, "TERM")?;
                 nodes.ended(node).await?;
@@ -260,22 +260,22 @@ async fn happen(
             }
             Ok(())
         }
-        Trouble::FullDisk => {
+        Fault::FullDisk => {
             nodes.fill_disk(node)?;
             sleep(span).await;
             nodes.free_disk(node)
         }
-        Trouble::CutCable => {
+        Fault::CutCable => {
             nodes.network().cut(node)?;
             sleep(span).await;
-            nodes.network().mend(node)
+            nodes.network().reconnect(node)
         }
-        Trouble::Halves => {
+        Fault::Halves => {
             (0..nodes.len() / 2).try_for_each(|node| nodes.network().move_apart(node))?;
             sleep(span).await;
-            (0..nodes.len() / 2).try_for_each(|node| nodes.network().mend(node))
+            (0..nodes.len() / 2).try_for_each(|node| nodes.network().reconnect(node))
         }
-        Trouble::WrongClock => {
+        Fault::WrongClock => {
             // The offset ranges from one second to about nine hours.
             let off_s = 1 << rng.below(16);
             let ahead_s = if rng.below(2) == 0 { off_s } else { -off_s };
@@ -304,7 +304,7 @@ async fn agree(node: usize, nodes: &Nodes, writers: &Writers) -> anyhow::Result<
     let values = until_none(nodes, nodes::difference).await?;
     paused.check(asked).await?;
     if paused.is_in_doubt() {
-        paused.write_anew(asked).await?;
+        paused.rewrite_all(asked).await?;
         until_none(nodes, nodes::difference).await?;
         paused.check(asked).await.context("a clock had been wrong, and was right again")?;
     }

@@ -56,7 +56,7 @@ impl Network {
             run(&format!("ip -n n{node} address add {}/24 dev eth0", network.host(node)))?;
             run(&format!("ip -n n{node} link set eth0 up"))?;
             run(&format!("ip -n n{node} link set lo up"))?;
-            network.mend(node)?;
+            network.reconnect(node)?;
         }
         Ok(network)
     }
@@ -100,7 +100,7 @@ impl Network {
     }
 
     /// Reconnects a node to the main bridge.
-    pub(crate) fn mend(&self, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn reconnect(&self, node: usize) -> anyhow::Result<()> {
         run(&format!("ip link set cable{node} master together"))?;
         run(&format!("ip link set cable{node} up"))
     }

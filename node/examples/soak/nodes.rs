@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 /// Maximum time for a node to start or exit.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Size of a node's disk, several times the amount of data that the writers produce.
 const DISK: &str = "size=96m";
@@ -158,7 +158,7 @@ impl Nodes {
                 "node {node} ended with {ended:?}; its log is {}",
                 self.log(node).display()
             );
-            ensure!(begun.elapsed() < PATIENCE, "node {node} does not answer after its start");
+            ensure!(begun.elapsed() < TIMEOUT, "node {node} does not answer after its start");
             sleep(Duration::from_millis(20)).await;
         }
         Ok(())
@@ -172,7 +172,7 @@ impl Nodes {
     pub(crate) async fn ended(&mut self, node: usize) -> anyhow::Result<()> {
         let begun = Instant::now();
         while self.running[node].try_wait()?.is_none() {
-            ensure!(begun.elapsed() < PATIENCE, "node {node} does not end");
+            ensure!(begun.elapsed() < TIMEOUT, "node {node} does not end");
             sleep(Duration::from_millis(10)).await;
         }
         Ok(())
@@ -190,7 +190,7 @@ impl Nodes {
             if answer.starts_with("HTTP/1.1 200") {
                 return Ok(());
             }
-            ensure!(begun.elapsed() < PATIENCE, "node {node} is not ready: {answer}");
+            ensure!(begun.elapsed() < TIMEOUT, "node {node} is not ready: {answer}");
             sleep(Duration::from_millis(20)).await;
         }
     }

@@ -27,7 +27,7 @@ const HASTY: usize = 8;
 const REST: Duration = Duration::from_millis(5);
 
 /// Allowance for the duration of `rewrite_all`, in microseconds. It is far above the expected duration.
-const PATIENCE_US: u128 = 10_000_000;
+const SLACK_US: u128 = 10_000_000;
 
 /// Key of the shared counter.
 const COUNTER: &str = "soak-visits";
@@ -143,7 +143,7 @@ impl Paused<'_> {
     /// Writes a new value for each durable writer through `node`, which must be fully synchronised so that
     /// the new values supersede all earlier ones. Fails if a timestamp is further ahead than the maximum
     /// accepted clock skew.
-    pub(crate) async fn write_anew(&mut self, node: &Client) -> anyhow::Result<()> {
+    pub(crate) async fn rewrite_all(&mut self, node: &Client) -> anyhow::Result<()> {
         let believed = SystemTime::now() + Duration::from_micros(AHEAD_MAX.as_micros());
         let believed_us = believed.duration_since(UNIX_EPOCH)?.as_micros();
         let patient = self.0.iter_mut().filter(|writer| writer.is_patient);
@@ -157,7 +157,7 @@ impl Paused<'_> {
             writer.doubtful.clear();
             let stamp = u128::from(written.stamp_us.context("a register has a stamp")?);
             ensure!(
-                stamp <= believed_us + PATIENCE_US,
+                stamp <= believed_us + SLACK_US,
                 "'{path}' was stamped {stamp}, and it is {believed_us} at most"
             );
             anyhow::Ok(())
