@@ -37,7 +37,7 @@ fn start(name: &'static str, join: Option<String>) -> NodeHandle {
                 builder = builder.join(join);
             }
             let node = builder.start().await.expect("the node starts");
-            sender.send(node.clone()).expect("somebody waits for it");
+            sender.send(node.clone()).expect("the caller is waiting for the handle");
             node.left().await;
         });
     });
@@ -82,7 +82,7 @@ async fn main() -> Result<()> {
     while second.status().await?.store.keys < keys {
         sleep(Duration::from_millis(100)).await;
     }
-    println!("two nodes hold {keys} keys");
+    println!("two nodes store {keys} keys");
     let mut events = second.member_events().await?;
     for _ in 0..DASHBOARDS {
         tokio::spawn(observe(first.clone()));
@@ -108,7 +108,7 @@ async fn main() -> Result<()> {
     took.sort();
     let at = |part: usize| took[(took.len() - 1) * part / 100];
     println!(
-        "{} times asked whether it lives: {:.1?} half of them, {:.1?} 99 of 100, {:.1?} at most",
+        "{} health checks: median {:.1?}, p99 {:.1?}, maximum {:.1?}",
         took.len(),
         at(50),
         at(99),
@@ -118,6 +118,6 @@ async fn main() -> Result<()> {
     while let Ok(Some(event)) = tokio::time::timeout(Duration::from_millis(10), events.next()).await {
         suspected += u32::from(event.status == Status::Suspect);
     }
-    println!("{suspected} times suspected");
+    println!("{suspected} suspicions");
     Ok(())
 }

@@ -74,19 +74,19 @@ async fn main() -> Result<()> {
     });
     let third = builder("third").join(first.url()).start().await?;
     let took = wait_for(&third, keys).await?;
-    println!("a third one has them after {took:.1?}, under {writes_per_s} writes a second");
+    println!("the third node has all keys after {took:.1?}, at {writes_per_s} writes per second");
     writing.abort();
 
     let stopped = Instant::now();
     while first.status().await?.store.hash != third.status().await?.store.hash {
         if stopped.elapsed() > TIMEOUT {
-            return Err("the nodes do not become equal".into());
+            return Err("the nodes did not converge".into());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    println!("all are equal {:.1?} after the last write", stopped.elapsed());
+    println!("the nodes converged {:.1?} after the last write", stopped.elapsed());
     while let Ok(Some(event)) = tokio::time::timeout(Duration::from_millis(10), events.next()).await {
-        println!("a member changed: {} is {}", event.id, event.status);
+        println!("membership change: {} is {}", event.id, event.status);
     }
     Ok(())
 }

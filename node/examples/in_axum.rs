@@ -68,7 +68,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
         [(first, "Ada, you are number 1"), (second, "number 2"), (flags, r#"{"flags/new-checkout":true}"#)]
     {
         if !response.contains(expected) {
-            return Err(format!("{expected} is not in {response}").into());
+            return Err(format!("expected {expected} in the response: {response}").into());
         }
     }
 
@@ -95,6 +95,6 @@ mod tests {
     async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(60);
-        tokio::time::timeout(limit, run).await.expect("in time").expect("it works");
+        tokio::time::timeout(limit, run).await.expect("example timed out").expect("example failed");
     }
 }

@@ -57,7 +57,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     }
     println!("{allowed} of {} requests were served by two instances", 2 * LIMIT_PER_MINUTE);
     if allowed != LIMIT_PER_MINUTE {
-        return Err(format!("{LIMIT_PER_MINUTE} were allowed, {allowed} were served").into());
+        return Err(format!("expected {LIMIT_PER_MINUTE} requests to be served, got {allowed}").into());
     }
 
     // Any instance can delete the counter of a past minute. A concurrent increment on another node survives.
@@ -86,6 +86,6 @@ mod tests {
     async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(60);
-        tokio::time::timeout(limit, run).await.expect("in time").expect("it works");
+        tokio::time::timeout(limit, run).await.expect("example timed out").expect("example failed");
     }
 }

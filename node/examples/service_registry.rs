@@ -68,22 +68,22 @@ async fn run() -> Result<(), Box<dyn Error>> {
     registry(&second).register("pay", "10.0.0.2", Health::Up).await?;
     let registry_of_shop = registry(&shop);
     registry_of_shop.wait_for("pay", &["10.0.0.1", "10.0.0.2"]).await?;
-    println!("the shop knows two instances");
+    println!("the shop discovered two instances");
 
     registry(&first).register("pay", "10.0.0.1", Health::Degraded).await?;
     registry_of_shop.wait_for("pay", &["10.0.0.2"]).await?;
-    println!("the degraded one is left alone");
+    println!("the degraded instance is skipped");
 
     // Stop without leaving the cluster, as if the process had been killed.
     second.shutdown().await;
     registry_of_shop.wait_for("pay", &["10.0.0.1"]).await?;
-    println!("the other is gone, so the degraded one is better than none");
+    println!("the healthy instance failed, so the shop falls back to the degraded one");
 
     registry(&first).register("pay", "10.0.0.1", Health::Up).await?;
     let back = builder("pay-2").join(shop.url()).start().await?;
     registry(&back).register("pay", "10.0.0.3", Health::Up).await?;
     registry_of_shop.wait_for("pay", &["10.0.0.1", "10.0.0.3"]).await?;
-    println!("it is back, at another address");
+    println!("the failed instance restarted at a new address");
 
     for node in [back, first, shop] {
         node.leave().await?;
@@ -98,6 +98,6 @@ mod tests {
     async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(120);
-        tokio::time::timeout(limit, run).await.expect("in time").expect("it works");
+        tokio::time::timeout(limit, run).await.expect("example timed out").expect("example failed");
     }
 }

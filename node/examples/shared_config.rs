@@ -67,9 +67,12 @@ async fn run() -> Result<(), Box<dyn Error>> {
     first.set_if("settings/rate-limit", 200, seen.clone()).await?;
     match first.set_if("settings/rate-limit", 50, seen).await {
         Err(ChangeError::PreconditionFailed { current, .. }) => {
-            println!("the second edit was refused; it reads {:?} now", current.map(|entry| entry.value));
+            println!(
+                "the second edit was rejected; the current value is {:?}",
+                current.map(|entry| entry.value)
+            );
         }
-        other => return Err(format!("an edit on top of nothing known: {other:?}").into()),
+        other => return Err(format!("expected the stale edit to be rejected, got {other:?}").into()),
     }
     settings[1].wait_for("rate-limit", Some(&200.into())).await?;
 
@@ -92,6 +95,6 @@ mod tests {
     async fn example_runs_to_completion() {
         let run = super::run();
         let limit = std::time::Duration::from_secs(60);
-        tokio::time::timeout(limit, run).await.expect("in time").expect("it works");
+        tokio::time::timeout(limit, run).await.expect("example timed out").expect("example failed");
     }
 }

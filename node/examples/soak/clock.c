@@ -1,7 +1,7 @@
-/* A wrong clock for one process, given to it with LD_PRELOAD: the machine's clock is everybody's, and no namespace has one of its
- * own. The file that SOAK_CLOCK names holds by how many seconds the process is to see it ahead, as eight bytes; they may change
- * at any time. Clocks that only grow stay right. This is C because such a library cannot be written without unsafe code, of
- * which the project has none. */
+/* An LD_PRELOAD library that skews the wall clock of one process. No namespace isolates CLOCK_REALTIME, so the library
+ * intercepts clock_gettime instead. The file named by SOAK_CLOCK contains the offset in seconds as a 64-bit integer, which
+ * may change at any time. Monotonic clocks are not affected. This is written in C because it would need unsafe code in
+ * Rust, which the project does not use. */
 
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -46,7 +46,8 @@ impl Clocks {
     pub(crate) fn set(&self, node: usize, ahead_s: i64) -> anyhow::Result<()> {
         // The node has the file memory-mapped, so update it in place.
         let file = fs::OpenOptions::new().create(true).truncate(false).write(true).open(self.file(node))?;
-        std::os::unix::fs::FileExt::write_all_at(&file, &ahead_s.to_ne_bytes(), 0).context("a clock's file")
+        std::os::unix::fs::FileExt::write_all_at(&file, &ahead_s.to_ne_bytes(), 0)
+            .context("failed to write the clock offset")
     }
 
     /// Configures `program` to use the clock of `node`.

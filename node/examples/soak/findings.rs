@@ -64,15 +64,15 @@ impl Findings {
         let (least, all) =
             (self.rates.iter().copied().fold(f64::MAX, f64::min), self.rates.iter().sum::<f64>());
         let average = all / self.rates.len() as f64;
-        println!("Before a fault there were {average:.0} writes a second on average, {least:.0} at least.");
-        println!("\n{:<15} {:>5}  {:>18}  {:>16}", "fault", "times", "members known, at", "values equal, at");
-        println!("{:<15} {:>5}  {:>18}  {:>16}", "", "", "most after", "most after");
+        println!("Writes per second before a fault: mean {average:.0}, minimum {least:.0}.");
+        println!("\n{:<15} {:>5}  {:>18}  {:>16}", "fault", "count", "membership", "data");
+        println!("{:<15} {:>5}  {:>18}  {:>16}", "", "", "converged (max)", "converged (max)");
         for (fault, (count, Settled { members, values })) in &self.faults {
             let (name, members, values) = (format!("{fault:?}"), members.as_secs_f64(), values.as_secs_f64());
             println!("{name:<15} {count:>5}  {members:>16.1} s  {values:>14.1} s");
         }
         println!(
-            "\n{:<5} {:>6} {:>9}  memory in KiB at the start, after a quarter, a half, in the end",
+            "\n{:<5} {:>6} {:>9}  memory in KiB at 0%, 25%, 50% and 100% of the run",
             "node", "starts", "log lines"
         );
         let (mut kinds, mut most) = (BTreeMap::<String, usize>::new(), 0);
@@ -85,16 +85,13 @@ impl Findings {
                 *kinds.entry(kind(&line)).or_default() += 1;
             }
         }
-        println!("\nLog lines are those that are no information. The most frequent, of all nodes:");
+        println!("\nLog line counts exclude INFO. Most frequent messages across all nodes:");
         let mut kinds: Vec<(String, usize)> = kinds.into_iter().collect();
         kinds.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         for (kind, count) in kinds.iter().take(KINDS_SHOWN) {
             println!("{count:>6}  {kind}");
         }
-        ensure!(
-            most < LINES_MAX,
-            "a node logged {most} lines that are no information; fewer than {LINES_MAX} are wanted"
-        );
+        ensure!(most < LINES_MAX, "a node logged {most} non-INFO lines; expected fewer than {LINES_MAX}");
         Ok(())
     }
 }

@@ -116,13 +116,13 @@ fn plan() -> anyhow::Result<Plan> {
             "--writers" => plan.writers = value.parse().context("--writers")?,
             _ => {
                 bail!(
-                    "there is no {name}; there are --program, --next, --minutes, --nodes, --seed, --power-cuts \
-                     and --writers"
+                    "unknown option {name}; expected --program, --next, --minutes, --nodes, --seed, --power-cuts \
+                     or --writers"
                 )
             }
         }
     }
-    ensure!((3..=100).contains(&plan.nodes), "--nodes may be 3 to 100");
+    ensure!((3..=100).contains(&plan.nodes), "--nodes must be between 3 and 100");
     for program in [Some(&mut plan.programs.current), plan.programs.next.as_mut()].into_iter().flatten() {
         *program = program.canonicalize().with_context(|| format!("{}", program.display()))?;
     }
@@ -142,13 +142,13 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
     let (possible, left_out): (Vec<_>, Vec<_>) =
         Fault::ALL.into_iter().partition(|fault| fault.is_possible(&nodes));
     if !left_out.is_empty() {
-        println!("LEFT OUT, for want of networks of our own, or of a C compiler: {left_out:?}");
+        println!("SKIPPED (network namespaces or a C compiler are unavailable): {left_out:?}");
     }
     if plan.programs.next.is_none() {
-        println!("LEFT OUT, for want of a second program (--next): nodes of two versions");
+        println!("SKIPPED (no second binary was given with --next): mixed versions");
     }
     let faults = if plan.power_cuts.is_some() { vec![Fault::PowerCut] } else { possible };
-    println!("{} nodes, seed {}; their logs and data: {}", plan.nodes, plan.seed, nodes.folder().display());
+    println!("{} nodes, seed {}; logs and data are in {}", plan.nodes, plan.seed, nodes.folder().display());
     let writers = Writers::start(nodes.clients(), plan.writers);
     agree(0, &nodes, &writers).await?;
     let (mut rng, begun) = (Rng::new(plan.seed), Instant::now());
@@ -173,7 +173,7 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
         let node = rng.below(plan.nodes.into()) as usize;
         let span = Duration::from_millis(200 + rng.below(20_000));
         println!(
-            "{:>6.0?} {fault:?}, node {node}, {span:.1?}, under {rate:.0} writes a second",
+            "{:>6.0?} {fault:?}, node {node}, {span:.1?}, at {rate:.0} writes per second",
             begun.elapsed()
         );
         if fault == Fault::WrongClock {
@@ -192,7 +192,7 @@ async fn soak(plan: &Plan) -> anyhow::Result<()> {
     let (attempted, promised) = writers.pause().await.count();
     let seconds = begun.elapsed().as_secs_f64();
     println!(
-        "\n{attempted} writes in {seconds:.0} s, {promised} of them promised to be on disk: all are there"
+        "\n{attempted} writes in {seconds:.0} s, {promised} of them acknowledged as durable; none was lost"
     );
     findings.show(&nodes)?;
     nodes.remove_folder();
@@ -247,7 +247,7 @@ async fn inject(
                 }
                 nodes.run(node).await?;
             }
-            println!("        {} of {} nodes speak as a later version now", nodes.updated(), nodes.len());
+            println!("        {} of {} nodes now run the future version", nodes.updated(), nodes.len());
             Ok(())
         }
         Fault::EmptyRestart => {
@@ -286,7 +286,7 @@ async fn inject(
                 let statuses = nodes.statuses().await?;
                 let dead = statuses.iter().find(|status| status.members.contains_key(&Status::Down));
                 if let Some(status) = dead {
-                    bail!("{} holds {:?}, though only a clock is wrong", status.node, status.members);
+                    bail!("{} marked a member as down during clock skew: {:?}", status.node, status.members);
                 }
                 sleep(Duration::from_millis(200)).await;
             }
@@ -306,7 +306,7 @@ async fn agree(node: usize, nodes: &Nodes, writers: &Writers) -> anyhow::Result<
     if paused.is_in_doubt() {
         paused.rewrite_all(asked).await?;
         until_none(nodes, nodes::difference).await?;
-        paused.check(asked).await.context("a clock had been wrong, and was right again")?;
+        paused.check(asked).await.context("after the clock skew was corrected")?;
     }
     Ok(Settled { members, values })
 }
@@ -325,7 +325,7 @@ async fn until_none(
         match wrong {
             None => return Ok(begun.elapsed()),
             Some(wrong) if begun.elapsed() > AGREED_WITHIN => {
-                bail!("the nodes do not agree after {AGREED_WITHIN:?}: {wrong}")
+                bail!("the nodes did not converge within {AGREED_WITHIN:?}: {wrong}")
             }
             Some(_) => sleep(Duration::from_millis(100)).await,
         }

@@ -50,7 +50,7 @@ impl Nodes {
         let folder = std::env::temp_dir().join(format!("rumormill-soak-{}", std::process::id()));
         // Process IDs repeat across PID namespaces, so an earlier run may have used the same directory.
         if folder.exists() {
-            fs::remove_dir_all(&folder).context("what an earlier run has left")?;
+            fs::remove_dir_all(&folder).context("failed to remove the directory of an earlier run")?;
         }
         fs::create_dir_all(&folder)?;
         let (clocks, len) = (Clocks::new(&folder)?, network.len());
@@ -124,7 +124,7 @@ impl Nodes {
         for seed in 0..3 {
             command.args(["--join", &format!("http://{}", self.network.address(seed))]);
         }
-        command.stdin(Stdio::null()).stderr(log).spawn().context("the program")
+        command.stdin(Stdio::null()).stderr(log).spawn().context("failed to start a node")
     }
 
     /// Restarts a node that has exited, and waits until it responds.
@@ -155,10 +155,10 @@ impl Nodes {
             let ended = self.running[node].try_wait()?;
             ensure!(
                 ended.is_none(),
-                "node {node} ended with {ended:?}; its log is {}",
+                "node {node} exited with {ended:?}; its log is {}",
                 self.log(node).display()
             );
-            ensure!(begun.elapsed() < TIMEOUT, "node {node} does not answer after its start");
+            ensure!(begun.elapsed() < TIMEOUT, "node {node} did not respond after starting");
             sleep(Duration::from_millis(20)).await;
         }
         Ok(())
@@ -172,7 +172,7 @@ impl Nodes {
     pub(crate) async fn ended(&mut self, node: usize) -> anyhow::Result<()> {
         let begun = Instant::now();
         while self.running[node].try_wait()?.is_none() {
-            ensure!(begun.elapsed() < TIMEOUT, "node {node} does not end");
+            ensure!(begun.elapsed() < TIMEOUT, "node {node} did not exit");
             sleep(Duration::from_millis(10)).await;
         }
         Ok(())
@@ -270,11 +270,11 @@ impl Drop for Nodes {
 pub(crate) fn wrong_list(statuses: &[StatusView]) -> Option<String> {
     let alive = |status: &StatusView| status.members.get(&Status::Alive).copied().unwrap_or_default();
     let wrong = statuses.iter().find(|status| alive(status) as usize != statuses.len());
-    wrong.map(|status| format!("{} holds {:?}", status.node, status.members))
+    wrong.map(|status| format!("{} sees the members {:?}", status.node, status.members))
 }
 
 /// Describes the first node whose store hash differs from that of node 0, if there is one.
 pub(crate) fn difference(statuses: &[StatusView]) -> Option<String> {
     let other = statuses.iter().find(|status| status.store.hash != statuses[0].store.hash);
-    other.map(|status| format!("{} and {} hold something else", statuses[0].node, status.node))
+    other.map(|status| format!("the stores of {} and {} differ", statuses[0].node, status.node))
 }

@@ -155,10 +155,10 @@ impl Paused<'_> {
             writer.promised = writer.attempted;
             writer.done += 1;
             writer.doubtful.clear();
-            let stamp = u128::from(written.stamp_us.context("a register has a stamp")?);
+            let stamp = u128::from(written.stamp_us.context("the register has no timestamp")?);
             ensure!(
                 stamp <= believed_us + SLACK_US,
-                "'{path}' was stamped {stamp}, and it is {believed_us} at most"
+                "'{path}' has timestamp {stamp}, which exceeds the limit {believed_us}"
             );
             anyhow::Ok(())
         });
@@ -182,12 +182,12 @@ impl Paused<'_> {
             let read = value(&key).unwrap_or_default().cast_unsigned();
             let Writer { promised, open, doubtful, .. } = &**writer;
             let is_right = read == *promised || open.contains(&read) || doubtful.contains(&read);
-            ensure!(is_right, "'{key}' reads {read}, and {promised} was promised");
+            ensure!(is_right, "'{key}' is {read}, but {promised} was acknowledged as durable");
         }
         let (least, most) =
             self.0.iter().fold((0, 0), |sum, writer| (sum.0 + writer.added.0, sum.1 + writer.added.1));
         let read = value(COUNTER).unwrap_or_default();
-        ensure!((least..=most).contains(&read), "the counter reads {read}, and not {least} to {most}");
+        ensure!((least..=most).contains(&read), "the counter is {read}; expected {least} to {most}");
         Ok(())
     }
 }
