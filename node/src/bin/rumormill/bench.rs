@@ -84,10 +84,7 @@ pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
         cluster.knows_all(at, begun).await?;
     }
     let joined_ms = millis(begun.elapsed());
-    progress(&format!(
-        "{} nodes know each other after {joined_ms:.0} ms; measuring what they do when idle",
-        args.nodes
-    ));
+    progress(&format!("{} nodes joined in {joined_ms:.0} ms; measuring idle cost", args.nodes));
     let arrivals = cluster.watch().await?;
     // Let the traffic caused by joining subside before measuring the idle cost.
     sleep(Duration::from_secs(2)).await;
@@ -218,11 +215,15 @@ impl Cluster {
                 return Ok(());
             }
             if begun.elapsed() > JOIN_LIMIT {
-                bail!("{} knows {alive} of {count} nodes after {} s", self.names[at], JOIN_LIMIT.as_secs());
+                bail!(
+                    "membership did not converge: {} sees {alive} of {count} nodes as alive after {} s",
+                    self.names[at],
+                    JOIN_LIMIT.as_secs()
+                );
             }
             for (name, child) in &mut self.children {
                 if let Some(status) = child.try_wait()? {
-                    bail!("{name} ended ({status}); its reason stands above");
+                    bail!("{name} exited ({status}); see its output above");
                 }
             }
             sleep(LOOK).await;
@@ -334,7 +335,7 @@ impl Cluster {
         let mut last = begun.elapsed();
         while reached.contains(&false) {
             let Ok(arrival) = timeout_at(begun + UPDATE_LIMIT, arrivals.recv()).await else { break };
-            let (at, arrived) = arrival.context("the nodes have stopped")?;
+            let (at, arrived) = arrival.context("all nodes stopped during the benchmark")?;
             if arrived == u64::from(number) {
                 reached[at] = true;
                 last = begun.elapsed();
@@ -389,7 +390,10 @@ impl Cluster {
 fn port(args: &BenchSpreadArgs, at: usize) -> anyhow::Result<u16> {
     let port = u16::try_from(at).ok().and_then(|at| args.listen.port().checked_add(at));
     port.ok_or_else(|| {
-        Exit::usage(format!("--listen {} leaves no room for {} ports", args.listen, args.nodes))
+        Exit::usage(format!(
+            "--listen {} is too high for {} consecutive ports; choose a lower port",
+            args.listen, args.nodes
+        ))
     })
 }
 

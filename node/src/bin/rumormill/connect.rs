@@ -29,12 +29,14 @@ pub(crate) fn client(target: &Target) -> anyhow::Result<Client> {
 pub(crate) fn explain(error: ClientError) -> anyhow::Error {
     match error {
         ClientError::Unreachable { .. } => {
-            anyhow!("{error}; start a node there with `rumormill run`, or name another with --url")
+            anyhow!("{error}; start a node there with `rumormill run`, or select another node with --url")
         }
         ClientError::Untrusted { .. } => {
-            anyhow!("{error}; --key-file names another file of keys, and --cluster the node's cluster")
+            anyhow!("{error}; check that --key-file and --cluster match the node")
         }
-        ClientError::UnexpectedResponse { .. } => anyhow!("{error}; name a node with --url"),
+        ClientError::UnexpectedResponse { .. } => {
+            anyhow!("{error}; check that --url points to a Rumormill node")
+        }
         ClientError::Refused(ref problem) if problem.status == 404 => Exit::missing(error),
         ClientError::Url { .. } => Exit::usage(format!("--url: {error}")),
         ClientError::Token => Exit::usage(format!("--token: {error}")),

@@ -16,7 +16,7 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
     let link = link(&client, args.role, None).await.map_err(connect::explain)?;
     print(&format!("{link}\n"))?;
     if !args.no_open && stdout().is_terminal() && !open(&link) {
-        println!("No browser was found to open it with.");
+        println!("Failed to start a browser. Open the link manually.");
     }
     Ok(())
 }

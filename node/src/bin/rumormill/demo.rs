@@ -65,11 +65,11 @@ async fn end(nodes: &[NodeHandle]) {
 pub(crate) fn places(args: &DemoArgs) -> anyhow::Result<Vec<Place>> {
     let (first, count) = (args.listen, args.nodes);
     let why = if first.port() == 0 {
-        Some("is no port to count from: a demo takes consecutive ports".to_owned())
+        Some("uses port 0, but a demo needs consecutive ports; choose a fixed port".to_owned())
     } else if first.ip().is_unspecified() {
-        Some(format!("is every address of this machine; name one, for example 127.0.0.1:{}", first.port()))
+        Some(format!("is a wildcard address; choose a specific one, such as 127.0.0.1:{}", first.port()))
     } else if first.port().checked_add(count - 1).is_none() {
-        Some(format!("leaves no room for {count} ports; choose a lower one"))
+        Some(format!("is too high for {count} consecutive ports; choose a lower port"))
     } else {
         None
     };
@@ -104,15 +104,15 @@ pub(crate) async fn announce(args: &DemoArgs, places: &[Place], keys: Option<&Ke
         // Use the path that the binary was started with, because it may not be on `PATH`.
         let program = std::env::args().next().unwrap_or_else(|| "rumormill".to_owned());
         println!(
-            "The link opens it once, within an hour. For another one: {program} dashboard --url {}",
+            "The link works once and expires in an hour. To get a new one: {program} dashboard --url {}",
             client.url()
         );
     }
-    println!("Ctrl-C ends the demo.");
+    println!("Ctrl-C stops the demo.");
     // Flush so that a reader on a pipe sees the output immediately.
     let _ = stdout().flush();
     if !args.no_open && stdout().is_terminal() && !dashboard::open(&link().await?) {
-        println!("No browser was found to open it with.");
+        println!("Failed to start a browser. Open the link manually.");
     }
     Ok(())
 }

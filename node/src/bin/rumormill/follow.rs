@@ -102,7 +102,7 @@ async fn events<T: DeserializeOwned>(
                 loop {
                     match stream.next_as().await {
                         Ok(Some(event)) => tell(event, &stream),
-                        Ok(None) => break format!("{} has ended the watch", target.url),
+                        Ok(None) => break format!("{} closed the watch stream", target.url),
                         Err(error) => break error.to_string(),
                     }
                 }
@@ -139,7 +139,7 @@ pub(crate) fn tell_outage(why: &str) {
 pub(crate) fn tell_return() {
     if !std::mem::take(&mut *told_reasons()).is_empty() {
         // Use the same level as for the outage, so that a log filter shows both messages or neither.
-        warn!("the node is back");
+        warn!("reconnected to the node");
     }
 }
 

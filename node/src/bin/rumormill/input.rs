@@ -21,7 +21,7 @@ fn bytes(path: &Path) -> Result<Vec<u8>, String> {
 
 /// Reads a value from stdin and strips one trailing line ending, such as the one that `echo` appends.
 pub(crate) fn value() -> Result<String, String> {
-    let bytes = stdin().map_err(|error| format!("stdin cannot be read ({error})"))?;
+    let bytes = stdin().map_err(|error| format!("failed to read stdin: {error}"))?;
     let mut text = decode_text(&bytes).map_err(|error| format!("stdin: {error}"))?;
     if text.ends_with('\n') {
         text.pop();

@@ -78,8 +78,7 @@ pub(crate) fn for_demo(args: &KeyArgs, insecure: bool) -> anyhow::Result<Option<
     if insecure {
         return Ok(None);
     }
-    let nowhere =
-        "there is no folder for your configuration here; name a file with --key-file, or choose --insecure";
+    let nowhere = "cannot determine your configuration directory; pass --key-file or --insecure";
     let path = args.key_file.clone().or_else(file::default_path).context(nowhere)?;
     let keys = file::read_or_create(&path)?;
     Ok(Some((path, keys)))

@@ -10,20 +10,19 @@ pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
     if args.print {
         return print(&format!("{}\n", Key::random().to_secret_text()));
     }
-    let nowhere =
-        || Exit::usage("there is no folder for your configuration here; name a file with --key-file");
+    let nowhere = || Exit::usage("cannot determine your configuration directory; pass --key-file");
     let path = args.key.key_file.or_else(file::default_path).ok_or_else(nowhere)?;
     let shown = path.display();
     if args.add {
         file::add(&path)?;
         return print(&format!(
-            "{shown} holds one more key.\nCopy the file to every machine of the cluster. Once all nodes have it, remove the \
-             older key's line everywhere.\n"
+            "Added a new cluster key to {shown}\nCopy the file to every machine in the cluster. Once all nodes have loaded it, \
+             remove the old key's line from every copy.\n"
         ));
     }
     file::create(&path)?;
     print(&format!(
-        "{shown} holds the key of a new cluster.\nCopy the file to every machine of the cluster, as carefully as a password: \
-         whoever has it is a member.\n"
+        "Wrote a new cluster key to {shown}\nCopy the file to every machine in the cluster. Protect it like a password: \
+         it grants full access to the cluster.\n"
     ))
 }

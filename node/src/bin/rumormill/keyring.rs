@@ -54,7 +54,10 @@ pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
         .collect();
     print(&table(["KEY", "NODES", "ONLY KEY OF"], &rows))?;
     if !unknown.is_empty() {
-        print(&format!("\nNot known of {}: down, or with none of your keys.\n", unknown.join(", ")))?;
+        print(&format!(
+            "\nNo key information for {}: the node is down or accepts none of your keys.\n",
+            unknown.join(", ")
+        ))?;
     }
     Ok(())
 }

@@ -29,8 +29,12 @@ impl LockedFile {
         let shown = given.display();
         ensure!(given.is_file() || !(given.exists() || path.is_symlink()), "{shown} is not a regular file");
         let lock = try_lock(&helper(&path, "lock"));
-        let Some(lock) = lock.with_context(|| format!("cannot write in the folder of {shown}"))? else {
-            bail!("another rumormill writes {shown}; stop it, or name another file");
+        let Some(lock) =
+            lock.with_context(|| format!("failed to create a lock file in the directory of {shown}"))?
+        else {
+            bail!(
+                "{shown} is locked by another rumormill process; stop that process or use a different file"
+            );
         };
         Ok(Self { path, _lock: lock })
     }

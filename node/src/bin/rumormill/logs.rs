@@ -140,7 +140,7 @@ pub(crate) fn parse(wanted: &str) -> Result<Targets, String> {
     let filter = filter.parse().ok().filter(|_| !items.is_empty() && items.iter().all(is_known));
     filter.ok_or_else(|| {
         format!(
-            "'{wanted}' is no log filter; write off, error, warn, info, debug, trace, or a list like \
+            "'{wanted}' is not a valid log filter; use off, error, warn, info, debug, trace, or a list such as \
              rumormill_node=debug,warn"
         )
     })
@@ -161,7 +161,7 @@ mod tests {
             ("hyper", "hyper"),
             ("rumormill_node::link=trace", "rumormill_node::link=trace"),
         ] {
-            assert_eq!(parse(wanted), Ok(expected.parse().expect("a filter")), "{wanted}");
+            assert_eq!(parse(wanted), Ok(expected.parse().expect("valid filter")), "{wanted}");
         }
         for wanted in ["", "info.", "verbose", "inof,warn", "rumormill=loud", "ruormill_node=debug", "\"\""] {
             assert!(parse(wanted).is_err(), "{wanted}");
@@ -173,10 +173,10 @@ mod tests {
         let (mut full, mut roomy) = ([0; 10], [0; 8]);
         let mut lines = Lines { to: &mut full[..], refused: Arc::default(), is_torn: false };
         for line in ["first\n", "second\n", "third\n"] {
-            lines.write_all(line.as_bytes()).expect("nobody is held up");
+            lines.write_all(line.as_bytes()).expect("write errors are not propagated");
         }
         lines.to = &mut roomy;
-        lines.write_all(b"fourth\n").expect("nobody is held up");
+        lines.write_all(b"fourth\n").expect("write errors are not propagated");
         assert_eq!(lines.refused.load(Ordering::Relaxed), 2);
         assert_eq!((&full, &roomy), (b"first\nseco", b"\nfourth\n"));
     }

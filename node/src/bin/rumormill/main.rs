@@ -96,7 +96,7 @@ fn run(args: Args) -> anyhow::Result<()> {
         Command::Demo(demo) if demo.manual => on(Threads::One, manual::run(demo)),
         Command::Demo(demo) if demo.processes => on(Threads::One, processes::run(demo, args.log)),
         Command::Demo(demo) => on(Threads::Many, demo::run(demo)),
-        Command::Run(_) => unreachable!("it was run above"),
+        Command::Run(_) => unreachable!("`run` is handled above"),
         Command::Sim(SimArgs { command: Sim::Spread(args) }) => spread::run(args),
         Command::Sim(SimArgs { command: Sim::Run(args) }) => sim::run(&args),
         Command::Sim(SimArgs { command: Sim::Swarm(args) }) => sim::swarm(&args),

@@ -11,9 +11,9 @@ use std::io::{Write, stdout};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 const HELP: &str = "\
-Enter        the next node in turn sends to one random other
-text Enter   that node sets its string to the text first, then sends
-q Enter      ends
+Enter        the next node sends its state to a random peer
+text Enter   the next node sets its string to the text, then sends
+q Enter      quit
 ";
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
@@ -24,7 +24,9 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     let rows: Vec<_> =
         cluster.nodes().map(|(id, listen)| [id.to_string(), format!("ws://{listen}/gossip")]).collect();
     print!("{}", table::table(["NODE", "GOSSIP"], &rows));
-    println!("\nEvery node holds one string, empty at first; nothing is sent until you say so.\n{HELP}");
+    println!(
+        "\nEach node stores one string, initially empty. Nothing is sent until you press Enter.\n{HELP}"
+    );
     let outcome = tokio::select! {
         outcome = prompt_loop(&mut cluster) => outcome,
         () = signals::end() => Ok(()),
@@ -41,7 +43,7 @@ async fn prompt_loop(cluster: &mut ManualCluster) -> anyhow::Result<()> {
         print!("{}'s turn> ", names[at]);
         // The prompt is optional, so ignore errors.
         let _ = stdout().flush();
-        let Some(line) = lines.next_line().await.context("cannot read stdin")? else {
+        let Some(line) = lines.next_line().await.context("failed to read stdin")? else {
             println!();
             return Ok(());
         };
@@ -57,7 +59,7 @@ async fn prompt_loop(cluster: &mut ManualCluster) -> anyhow::Result<()> {
         }
         match cluster.send(at).await? {
             Some(exchange) => print_exchange(&names[at], &exchange),
-            None => println!("  {} is alone; there is nobody to send to", names[at]),
+            None => println!("  {} has no peer to send to", names[at]),
         }
         let values = cluster.values().await?;
         let line: Vec<String> =
@@ -78,29 +80,31 @@ fn print_exchange(from: &NodeId, exchange: &Exchange) {
         exchange.steps.iter().any(|step| matches!(step.event, Event::Sent { kind, .. } if kind == wanted))
     };
     if exchange.complete && sent(MessageKind::Digest) && !sent(MessageKind::Delta) {
-        println!("    {} has all of that and more; {from} only gives, so it learns nothing", exchange.peer);
+        println!("    {} is already ahead; {from} only pushes, so it receives no update", exchange.peer);
     }
     if !exchange.complete {
-        println!("    the exchange did not come to its end; try again");
+        println!("    the exchange did not complete; try again");
     }
 }
 
 fn describe_step(Heard { node, event, value }: &Heard) -> Option<String> {
     Some(match event {
         Event::Sent { to: Some(to), kind, bytes, cause, .. } => {
-            format!("{node} -> {to}  {kind}, {bytes} bytes, because {}", cause.as_str())
+            format!("{node} -> {to}  {kind}, {bytes} bytes, cause: {}", cause.as_str())
         }
-        Event::Sent { to: None, bytes, .. } => format!("{node} greets on a new link, {bytes} bytes"),
+        Event::Sent { to: None, bytes, .. } => {
+            format!("{node} sends a handshake on a new connection, {bytes} bytes")
+        }
         Event::Received { from, kind, news: true, .. } if kind.is_payload() => {
-            format!("{node} merges what {from} sent: its string is {value:?} now")
+            format!("{node} merges the state from {from}: its string is now {value:?}")
         }
         Event::Received { from, kind, .. } if kind.is_payload() => {
-            format!("{node} merges what {from} sent: it knew all of it")
+            format!("{node} merges the state from {from}: no change")
         }
-        Event::LinkUp { peer, dialed: true } => format!("{node} has connected to {peer}"),
+        Event::LinkUp { peer, dialed: true } => format!("{node} connected to {peer}"),
         Event::LinkDown { peer, reason, .. } => {
             let peer = peer.as_ref().map_or("a node", NodeId::as_str);
-            format!("{node} has lost its link to {peer}: {reason}")
+            format!("{node} lost its connection to {peer}: {reason}")
         }
         _ => return None,
     })

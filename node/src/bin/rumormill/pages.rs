@@ -23,7 +23,7 @@ pub(crate) fn man(args: &ManArgs) -> anyhow::Result<()> {
         command = command.find_subcommand(name).ok_or_else(|| {
             let names: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
             Exit::usage(format!(
-                "there is no command '{name}' to print a page of; there are: {}",
+                "no man page for unknown command '{name}'; available commands: {}",
                 names.join(", ")
             ))
         })?;

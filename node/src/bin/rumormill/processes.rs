@@ -61,9 +61,9 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
             outcome = &mut play => return outcome,
             Some(Ok((name, pid, status))) = ended.join_next() => {
                 let pid = pid.map_or_else(String::new, |pid| format!(" (process {pid})"));
-                println!("{name}{pid} ended: {}", describe_exit(status));
+                println!("{name}{pid} exited: {}", describe_exit(status));
                 if ended.is_empty() {
-                    bail!("no node is left");
+                    bail!("all nodes have exited");
                 }
             }
         }
@@ -85,7 +85,7 @@ pub(crate) fn command(
     tuning: &TuningArgs,
     key_file: Option<&Path>,
 ) -> anyhow::Result<Command> {
-    let program = std::env::current_exe().context("cannot find this program to start nodes from")?;
+    let program = std::env::current_exe().context("failed to locate the rumormill executable")?;
     let mut command = Command::new(program);
     command.args(["run", "--until-stdin-ends", "--name", &place.name]);
     command.args(["--listen", &place.listen.to_string()]);
@@ -129,7 +129,7 @@ pub(crate) fn tell(command: &mut Command, pages: &PageArgs, log: &LogArgs) {
 
 pub(crate) fn spawn(place: &Place, mut command: Command) -> anyhow::Result<Child> {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true);
-    command.spawn().with_context(|| format!("cannot start the process of {}", place.name))
+    command.spawn().with_context(|| format!("failed to start the process for {}", place.name))
 }
 
 /// Waits until the most recently started node responds. If the node exits instead, it prints the cause to the
@@ -141,10 +141,10 @@ pub(crate) async fn answers(
 ) -> anyhow::Result<()> {
     let client = client(place, keys)?;
     let limit = Instant::now() + START_LIMIT;
-    let (name, child) = children.last_mut().context("a node was just started")?;
+    let (name, child) = children.last_mut().context("no node process was started")?;
     loop {
         if let Some(status) = child.try_wait()? {
-            bail!("{name} did not start ({status}); its reason stands above");
+            bail!("{name} did not start ({status}); see its output above");
         }
         // Compare the name and process ID, because another node may already own the port. In that case the
         // child exits, which the check above detects.
@@ -155,7 +155,7 @@ pub(crate) async fn answers(
             return Ok(());
         }
         if Instant::now() > limit {
-            bail!("{name} does not answer on {} within {} s", place.url(), START_LIMIT.as_secs());
+            bail!("{name} did not respond at {} within {} s", place.url(), START_LIMIT.as_secs());
         }
         sleep(ASK_PAUSE).await;
     }

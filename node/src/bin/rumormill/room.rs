@@ -22,12 +22,12 @@ pub(crate) async fn open(address: Option<SocketAddr>, stage: &Stage) -> anyhow::
     let address = address.or_else(|| Some(SocketAddr::new(own_address()?, next_port)));
     let Some(address) = address.filter(|address| !address.ip().is_unspecified()) else {
         return Err(Exit::usage(format!(
-            "name the address at which phones reach this machine, like --room 192.168.1.20:{next_port}"
+            "cannot determine an address that phones can reach; specify one, such as --room 192.168.1.20:{next_port}"
         )));
     };
-    let listener = TcpListener::bind(address)
-        .await
-        .with_context(|| format!("cannot open the room at {address}; name another address after --room"))?;
+    let listener = TcpListener::bind(address).await.with_context(|| {
+        format!("failed to listen on {address} (use --room ADDRESS to choose another address)")
+    })?;
     let address = listener.local_addr()?;
     let room = Room::open(listener, &stage.nodes).await?;
     let link = format!("http://{address}/#room={}", room.token());
@@ -38,8 +38,8 @@ pub(crate) async fn open(address: Option<SocketAddr>, stage: &Stage) -> anyhow::
     }
     println!(
         "\nRoom: {link}\n\
-         This opens {address} to the network, without TLS, until the demo ends. Whoever has the link,\n\
-         or overhears it, can be a member: read this demo's keys and write them. It opens no API and no dashboard."
+         {address} is open to the network without TLS until the demo stops. Anyone who has or intercepts\n\
+         the link can join and read and write this demo's keys. The API and the dashboard are not exposed."
     );
     Ok(room)
 }

@@ -55,7 +55,7 @@ impl Runner {
     /// Runs `command` with `input` on its stdin. Returns an error unless it exits with status 0.
     pub(crate) async fn run(&mut self, command: Command, input: &str) -> anyhow::Result<()> {
         let Some(path) = self.lock.clone() else { return self.run_to_end(command, input).await };
-        let _lock = self.unless_stopped(lock(&path)).await.context("told to stop")??;
+        let _lock = self.unless_stopped(lock(&path)).await.context("interrupted by a signal")??;
         #[cfg(unix)]
         rustix::io::fcntl_setfd(&_lock, rustix::io::FdFlags::empty())?;
         let outcome = self.run_to_end(command, input).await;
@@ -68,9 +68,10 @@ impl Runner {
     async fn run_to_end(&mut self, mut command: Command, input: &str) -> anyhow::Result<()> {
         let program = command.as_std().get_program().display().to_string();
         let child = command.stdin(Stdio::piped()).kill_on_drop(true).spawn();
-        let hint = if program.contains(' ') { " (there is no shell: give each word by itself)" } else { "" };
-        let mut child = child.with_context(|| format!("cannot start '{program}'{hint}"))?;
-        let mut stdin = child.stdin.take().expect("it is piped");
+        let hint =
+            if program.contains(' ') { " (no shell is used; pass each argument separately)" } else { "" };
+        let mut child = child.with_context(|| format!("failed to start '{program}'{hint}"))?;
+        let mut stdin = child.stdin.take().expect("stdin is piped");
         let feed = async move {
             // The command is not required to read its input.
             let _ = stdin.write_all(input.as_bytes()).await;
@@ -90,7 +91,7 @@ impl Runner {
                     if std::mem::replace(&mut self.is_stopping, true) {
                         bail!("'{program}' was killed");
                     }
-                    warn!("stopping when '{program}' has ended; a second signal kills it");
+                    warn!("waiting for '{program}' to exit before stopping; send a second signal to kill it");
                 }
             }
         }
@@ -99,7 +100,7 @@ impl Runner {
 
 /// Builds a command from a program name followed by its arguments. Panics if `words` is empty.
 pub(crate) fn command(words: &[impl AsRef<OsStr>]) -> Command {
-    let (program, arguments) = words.split_first().expect("empty commands are refused where they are read");
+    let (program, arguments) = words.split_first().expect("empty commands are rejected during parsing");
     let mut command = Command::new(program);
     command.args(arguments);
     command
@@ -121,11 +122,14 @@ pub(crate) async fn alarm(at: Option<Instant>) {
 async fn lock(path: &Path) -> anyhow::Result<File> {
     let mut has_warned = false;
     loop {
-        if let Some(lock) = try_lock(path).with_context(|| format!("cannot lock {}", path.display()))? {
+        if let Some(lock) = try_lock(path).with_context(|| format!("failed to lock {}", path.display()))? {
             return Ok(lock);
         }
         if !std::mem::replace(&mut has_warned, true) {
-            warn!("waiting for a command from before the restart; remove {} to go on now", path.display());
+            warn!(
+                "waiting for a command started before the restart; remove {} to continue now",
+                path.display()
+            );
         }
         sleep(LOCK_PAUSE).await;
     }

@@ -53,9 +53,9 @@ async fn counter(stage: &Stage) -> anyhow::Result<()> {
     let (clients, count) = (stage.clients()?, stage.places.len());
     let expected = INCREMENTS * i64::try_from(count)?;
     println!(
-        "{count} nodes add 1 to '{COUNTER}' at once, {INCREMENTS} times each, without asking each other."
+        "{count} nodes increment '{COUNTER}' concurrently, {INCREMENTS} times each, without coordination."
     );
-    println!("Look at the counter in the dashboard: every node shows what it has seen so far.");
+    println!("The dashboard shows each node's current value of the counter.");
     let begun = Instant::now();
     let mut adding = JoinSet::new();
     for client in clients.clone() {
@@ -77,7 +77,7 @@ async fn counter(stage: &Stage) -> anyhow::Result<()> {
             *sum = client.get::<CounterView>(&counter_path()).await?.value;
         }
         if begun.elapsed() > LIMIT {
-            bail!("the nodes read {sums:?}, not {expected}");
+            bail!("the counter did not converge: expected {expected}, but the nodes read {sums:?}");
         }
         sleep(LOOK).await;
     }
@@ -85,10 +85,10 @@ async fn counter(stage: &Stage) -> anyhow::Result<()> {
         stage.places.iter().zip(&sums).map(|(place, sum)| [place.name.clone(), sum.to_string()]).collect();
     print!("{}", table::table(["NODE", "READS"], &rows));
     println!(
-        "Exact on all: {count} × {INCREMENTS} = {expected}. Written in {added_ms} ms, read everywhere after {} ms.",
+        "All nodes agree: {count} × {INCREMENTS} = {expected}. Written in {added_ms} ms, converged after {} ms.",
         begun.elapsed().as_millis()
     );
-    println!("Go on yourself: rumormill incr {COUNTER} 5 --url {}", stage.places[count - 1].url());
+    println!("Try it yourself: rumormill incr {COUNTER} 5 --url {}", stage.places[count - 1].url());
     Ok(())
 }
 
@@ -98,7 +98,7 @@ fn counter_path() -> String {
 
 async fn config(stage: &Stage) -> anyhow::Result<()> {
     let clients = stage.clients()?;
-    println!("A watcher on each node tells when a setting arrives; each is written on another node.");
+    println!("The nodes take turns writing settings. A watcher on each node reports when they arrive.");
     let (tell, mut told) = mpsc::channel(1_024);
     let mut watchers = JoinSet::new();
     for (place, client) in stage.places.iter().zip(&clients) {
@@ -130,8 +130,9 @@ async fn config(stage: &Stage) -> anyhow::Result<()> {
         let mut missing = clients.len();
         while missing > 0 {
             let next = tokio::time::timeout_at(begun + LIMIT, told.recv()).await;
-            let (name, at, event) =
-                next.context("a watcher was not told in time")?.context("the watchers ended")?;
+            let (name, at, event) = next
+                .context("timed out waiting for a change to reach all watchers")?
+                .context("all watch streams closed")?;
             if event.entry.as_ref().is_some_and(|told| told.version == entry.version && told.key == entry.key)
             {
                 missing -= 1;
@@ -139,14 +140,14 @@ async fn config(stage: &Stage) -> anyhow::Result<()> {
                     .from
                     .as_ref()
                     .map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
-                println!("  {name} was told after {:.1} ms, {from}", (at - begun).as_secs_f64() * 1_000.0);
+                println!("  {name} received it after {:.1} ms, {from}", (at - begun).as_secs_f64() * 1_000.0);
             }
         }
         sleep(PAUSE).await;
     }
-    println!("\nGo on yourself: rumormill set {SETTINGS}mode blue --url {}", stage.places[0].url());
+    println!("\nTry it yourself: rumormill set {SETTINGS}mode blue --url {}", stage.places[0].url());
     while let Some((name, _, event)) = told.recv().await {
-        let value = event.entry.map_or_else(|| "gone".to_owned(), |entry| entry.value.to_string());
+        let value = event.entry.map_or_else(|| "(removed)".to_owned(), |entry| entry.value.to_string());
         println!("  {name}: {} = {value}", event.key);
     }
     bail!("all nodes have stopped")
@@ -155,7 +156,7 @@ async fn config(stage: &Stage) -> anyhow::Result<()> {
 async fn health(stage: &mut Stage) -> anyhow::Result<()> {
     let clients = stage.clients()?;
     println!("Each node publishes the health of its service '{SERVICE}'; every node sees all of them.");
-    println!("Look at the members in the dashboard.");
+    println!("The dashboard shows the health in its member list.");
     for client in &clients {
         publish(client, Health::Up, "").await?;
     }
@@ -163,31 +164,31 @@ async fn health(stage: &mut Stage) -> anyhow::Result<()> {
     for at in &everyone {
         seen(stage, &clients, &everyone, *at, Health::Up).await?;
     }
-    println!("\nAll {} are up, and all nodes see it.", clients.len());
+    println!("\nEvery node sees all {} instances as up.", clients.len());
     let last = clients.len() - 1;
     sleep(PAUSE).await;
-    step(stage, "says that it is slow");
+    step(stage, "reports its service as degraded");
     publish(&clients[last], Health::Degraded, "the database is slow").await?;
     seen(stage, &clients, &everyone, last, Health::Degraded).await?;
     sleep(PAUSE).await;
-    step(stage, "is well again");
+    step(stage, "reports its service as healthy again");
     publish(&clients[last], Health::Up, "").await?;
     seen(stage, &clients, &everyone, last, Health::Up).await?;
     if stage.nodes.is_empty() || last == 0 {
-        println!("\nEnd a node's process (kill PID) and watch its service go down with it.");
+        println!("\nStop a node's process (kill PID) to see its service marked as down.");
         return Ok(());
     }
     sleep(PAUSE).await;
-    step(stage, "fails, without a goodbye. The others suspect it, and then hold it to be down");
+    step(stage, "crashes. Its peers suspect it and then mark it as down");
     stage.nodes[last].shutdown().await;
     seen(stage, &clients, &everyone[..last], last, Health::Down).await?;
     sleep(PAUSE).await;
-    step(stage, "comes back, and its service with it");
+    step(stage, "restarts and publishes its service again");
     stage.nodes[last] = stage.start(last, 0).await?;
     publish(&clients[last], Health::Up, "").await?;
     seen(stage, &clients, &everyone, last, Health::Up).await?;
     println!(
-        "\nGo on yourself: curl -X POST {}/api/v1/services -H 'content-type: application/json' \\",
+        "\nTry it yourself: curl -X POST {}/api/v1/services -H 'content-type: application/json' \\",
         stage.places[0].url()
     );
     println!("  -d '{{\"name\": \"{SERVICE}\", \"health\": \"degraded\", \"reason\": \"lunch\"}}'");
@@ -236,7 +237,7 @@ async fn seen(
         }
         waiting = still;
         if begun.elapsed() > LIMIT {
-            bail!("not all nodes see {whose} {health} after {} s", LIMIT.as_secs());
+            bail!("some nodes still do not see {whose} as {health} after {} s", LIMIT.as_secs());
         }
         sleep(LOOK).await;
     }

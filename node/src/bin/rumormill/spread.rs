@@ -131,7 +131,7 @@ fn line(cells: [String; 8]) -> String {
 fn summary(results: &[SpreadResult]) -> String {
     let complete: Vec<&SpreadResult> =
         results.iter().filter(|result| result.informed == result.nodes).collect();
-    let mut text = format!("\nall nodes had the change in {} of {} runs", complete.len(), results.len());
+    let mut text = format!("\nthe change reached all nodes in {} of {} runs", complete.len(), results.len());
     let median = |value: fn(&SpreadResult) -> f64| {
         let mut values: Vec<f64> = complete.iter().map(|result| value(result)).collect();
         values.sort_by(f64::total_cmp);

@@ -18,6 +18,6 @@ pub(crate) fn stops() {
 #[cfg(unix)]
 fn send(state: NotifyState<'_>) {
     if let Err(error) = notify(&[state]) {
-        tracing::warn!(%error, "systemd cannot be told how the node does");
+        tracing::warn!(%error, "failed to send a status notification to systemd");
     }
 }

@@ -9,7 +9,8 @@ use anyhow::Context;
 
 pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     let found = keyfile::find(args.key.key_file.as_deref())?;
-    let (_, keys) =
-        found.context("there is no key here to sign a token with; `rumormill keygen` makes one")?;
+    let (_, keys) = found.context(
+        "failed to sign the token: no cluster key found; pass --key-file or run `rumormill keygen`",
+    )?;
     print(&format!("{}\n", keys.token(&args.cluster, args.role, args.lifetime)))
 }

@@ -40,13 +40,13 @@ pub(crate) fn switch(text: &str) -> Result<bool, &'static str> {
 pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
     match text.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(()),
-        _ => Err("it must be an address and a port, like 127.0.0.1:7700 or [::1]:7700".to_owned()),
+        _ => Err("expected an address and a port, like 127.0.0.1:7700 or [::1]:7700".to_owned()),
     }
 }
 
 /// Parses the host of a service: an IP address or a host name.
 pub(crate) fn host(text: &str) -> Result<String, &'static str> {
-    let why = "it must be an IP address or a host name, without scheme and port, like 10.0.0.9 or db.example";
+    let why = "expected an IP address or host name without a scheme or port, such as 10.0.0.9 or db.example";
     cluster::host(text).map(str::to_owned).ok_or(why)
 }
 
@@ -54,18 +54,20 @@ pub(crate) fn host(text: &str) -> Result<String, &'static str> {
 pub(crate) fn service_name(text: &str) -> Result<String, String> {
     match Service::new(text).check() {
         Ok(()) => Ok(text.to_owned()),
-        Err(rule) => Err(format!("{rule}; neither it nor a part between slashes may be empty, '.' or '..'")),
+        Err(rule) => {
+            Err(format!("{rule}; the name and its slash-separated segments must not be empty, '.' or '..'"))
+        }
     }
 }
 
 /// Splits `text` into a program and its arguments, using shell quoting rules. Rejects pipes, redirections and
 /// command lists.
 pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
-    let words = shlex::split(text).ok_or("a quote is not closed")?;
+    let words = shlex::split(text).ok_or("the command has an unterminated quote")?;
     if words.iter().any(|word| ["|", "||", "&&", ";", "<", ">"].contains(&word.as_str())) {
-        return Err("it runs without a shell; for pipes and the like, write sh -c '...'");
+        return Err("the command runs without a shell; use sh -c '...' for pipes, redirections and lists");
     }
-    if words.is_empty() { Err("it names no program") } else { with_home(&words) }
+    if words.is_empty() { Err("the command is empty") } else { with_home(&words) }
 }
 
 /// Expands a leading `~/` in each argument to the home directory.
@@ -74,7 +76,11 @@ pub(crate) fn with_home(words: &[String]) -> Result<Box<[String]>, &'static str>
         Some(below) => Some(format!("{}/{below}", std::env::home_dir()?.to_str()?)),
         None => Some(word.clone()),
     };
-    words.iter().map(fill).collect::<Option<_>>().ok_or("there is no home folder here; write '~' out")
+    words
+        .iter()
+        .map(fill)
+        .collect::<Option<_>>()
+        .ok_or("cannot expand '~': the home directory is unknown; use an absolute path")
 }
 
 /// Parses a path and expands a leading `~`. Shells do not expand `~` after `=`, in quotes or in files. A path
@@ -85,16 +91,22 @@ pub(crate) fn path(given: &OsStr) -> Result<PathBuf, String> {
         return Ok(given.into());
     }
     if given.is_empty() {
-        return Err("it is empty; leave it out, or name a file or folder".to_owned());
+        return Err("the path is empty; omit it or specify a file or directory".to_owned());
     }
     let path = Path::new(given.to_str().map_or(given, |text| OsStr::new(bare(text))));
     if path.as_os_str().as_encoded_bytes().starts_with(b"$") {
-        return Err(format!("nobody fills in variables here; write '{}' out", path.display()));
+        return Err(format!(
+            "environment variables are not expanded in '{}'; use the full path",
+            path.display()
+        ));
     }
     match (path.strip_prefix("~"), std::env::home_dir()) {
         (Err(_), _) => Ok(path.into()),
         (Ok(below), Some(home)) => Ok(home.join(below)),
-        (Ok(_), None) => Err(format!("there is no home folder here; write '{}' out", path.display())),
+        (Ok(_), None) => Err(format!(
+            "cannot expand '{}': the home directory is unknown; use an absolute path",
+            path.display()
+        )),
     }
 }
 
@@ -122,11 +134,13 @@ mod tests {
     #[test]
     fn path_expands_tilde_and_rejects_variables() {
         let read = |text: &str| path(OsStr::new(text));
-        let home = std::env::home_dir().expect("tests have one");
+        let home = std::env::home_dir().expect("home directory");
         assert_eq!(read("~/none/x"), Ok(home.join("none/x")));
         assert_eq!(read(" \"none/x\" "), Ok("none/x".into()));
-        assert_eq!(read("~none/x"), Ok("~none/x".into()), "somebody's folder, not a home");
-        assert!(read("$HOME/none").expect_err("a folder of that name").contains("'$HOME/none' out"));
+        assert_eq!(read("~none/x"), Ok("~none/x".into()), "`~user` is not expanded");
+        assert!(
+            read("$HOME/none").expect_err("unexpanded variable").contains("not expanded in '$HOME/none'")
+        );
         #[cfg(unix)]
         {
             let odd: &OsStr = std::os::unix::ffi::OsStrExt::from_bytes(b"none/\xE9");

@@ -12,14 +12,14 @@ fn text(path: &std::path::Path) -> &str {
 #[test]
 fn cli_needs_no_client_certificate_and_reports_expiry() {
     let CertificateFiles { cert, key, ca, .. } = Authority::new("commands").sign("node", in_days(10));
-    let ca = ca.expect("it has one");
+    let ca = ca.expect("CA file");
     let flags = ["--tls-cert", text(&cert), "--tls-key", text(&key), "--tls-ca", text(&ca)];
     let node = Process::start("certified", "127.0.0.1:0", &flags);
     node.ask(&["set", "k", "v"]);
     assert_eq!(node.ask(&["get", "k"])["value"], json!("v"));
     let status = succeeds(&["status", "--url", &node.url]);
     assert!(status.contains("THE CERTIFICATE ENDS in 9 days; renew it"), "{status}");
-    until("a warning of its end", || node.logged("the node's certificate ends in 9 days"));
+    until("an expiry warning", || node.logged("the node's certificate ends in 9 days"));
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn invalid_tls_options_are_rejected_at_startup() {
     let (ca, run) = (Authority::new("lacking"), ["run", "--listen", "127.0.0.1:0"]);
     let (one, other) = (ca.sign("one", in_days(90)), ca.sign("other", in_days(90)));
     let (cert, key, authority) =
-        (text(&one.cert), text(&one.key), one.ca.as_deref().map(text).expect("it has one"));
+        (text(&one.cert), text(&one.key), one.ca.as_deref().map(text).expect("CA file"));
     let check = |flags: &[&str], parts: &[&str]| fails(&[&run, flags].concat(), 2, parts);
     check(&["--tls-cert", cert], &["--tls-cert: ", "'tls.key'", "name both"]);
     check(&["--tls-ca", authority], &["--tls-ca: ", "'tls.cert' and 'tls.key'"]);

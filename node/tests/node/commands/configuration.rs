@@ -34,7 +34,7 @@ fn a_configuration_is_printed_with_its_origins() {
     let file = File::new("printed.yaml", "fanout: 3\narity: 3\n");
     let mut command =
         rumormill(&["run", "--config", file.path(), "--arity", "4", "--print-config", "--json"]);
-    let printed = command.env("RUMORMILL_NAME", "from-environment").output().expect("the program runs");
+    let printed = command.env("RUMORMILL_NAME", "from-environment").output().expect("run rumormill");
     let printed: Value = serde_json::from_slice(&printed.stdout).expect("JSON");
     assert_eq!(printed["fanout"], json!({ "value": 3, "origin": file.path() }));
     assert_eq!(printed["arity"], json!({ "value": 4, "origin": "--arity" }));
@@ -60,7 +60,7 @@ fn a_configuration_is_printed_with_its_origins() {
     fails(&["run", "--config", "node.conf"], 2, &["node.conf", "cannot be read"]);
     fails(&["run", "--limiter", "none", "--listen", "127.0.0.1:0"], 2, &["--limiter", "unlimited"]);
     fails(&["run", "--log", "rumormill=shout", "--listen", "127.0.0.1:0"], 2, &["--log", "no log filter"]);
-    let output = rumormill(&["run"]).env("RUMORMILL_FANUOT", "2").output().expect("the program runs");
+    let output = rumormill(&["run"]).env("RUMORMILL_FANUOT", "2").output().expect("run rumormill");
     assert_eq!(output.status.code(), Some(2));
     assert!(text(&output.stderr).contains("RUMORMILL_FANUOT"), "{output:?}");
 }

@@ -4,12 +4,12 @@ use std::process::{ChildStdout, Output, Stdio};
 
 fn start_demo(arguments: &[&str]) -> (Running, BufReader<ChildStdout>, Vec<String>) {
     let mut command = rumormill(&[&["demo", "--no-open"], arguments].concat());
-    let mut demo = Running(command.stdout(Stdio::piped()).spawn().expect("the program runs"));
+    let mut demo = Running(command.stdout(Stdio::piped()).spawn().expect("run rumormill"));
     let mut out = BufReader::new(demo.0.stdout.take().expect("piped"));
     let mut lines = Vec::new();
     while lines.last().is_none_or(|line: &String| !line.starts_with("Ctrl-C")) {
         let mut line = String::new();
-        assert!(out.read_line(&mut line).expect("text") > 0, "the demo ended: {lines:?}");
+        assert!(out.read_line(&mut line).expect("valid UTF-8") > 0, "the demo exited: {lines:?}");
         lines.push(line.trim_end().to_owned());
     }
     (demo, out, lines)
@@ -31,7 +31,7 @@ fn read_to(out: &mut BufReader<ChildStdout>, start: &str) -> String {
     let mut text = String::new();
     loop {
         let mut line = String::new();
-        assert!(out.read_line(&mut line).expect("text") > 0, "the demo ended: {text}");
+        assert!(out.read_line(&mut line).expect("valid UTF-8") > 0, "the demo exited: {text}");
         text.push_str(&line);
         if line.starts_with(start) {
             return text;
@@ -45,8 +45,8 @@ fn counter_scenario_converges_to_exact_sum() {
         let listen = free_ports(3);
         let arguments = [&["--nodes", "3", "--listen", &listen, "--scenario", "counter"], processes].concat();
         let (_demo, mut out, _) = start_demo(&arguments);
-        let text = read_to(&mut out, "Go on yourself");
-        assert!(text.contains("n3    300") && text.contains("Exact on all: 3 × 100 = 300."), "{text}");
+        let text = read_to(&mut out, "Try it yourself");
+        assert!(text.contains("n3    300") && text.contains("All nodes agree: 3 × 100 = 300."), "{text}");
         let read = value(&["get", "demo/hits", "--json", "--url", &format!("http://{listen}")]);
         assert_eq!(read["value"], 300);
     }
@@ -56,9 +56,9 @@ fn counter_scenario_converges_to_exact_sum() {
 fn config_scenario_notifies_all_watchers() {
     let listen = free_ports(3);
     let (_demo, mut out, _) = start_demo(&["--nodes", "3", "--listen", &listen, "--scenario", "config"]);
-    let text = read_to(&mut out, "Go on yourself");
-    assert_eq!(text.matches("was told after").count(), 4 * 3, "{text}");
-    assert!(text.contains("n1 was told after") && text.contains("from n1"), "{text}");
+    let text = read_to(&mut out, "Try it yourself");
+    assert_eq!(text.matches("received it after").count(), 4 * 3, "{text}");
+    assert!(text.contains("n1 received it after") && text.contains("from n1"), "{text}");
     succeeds(&["set", "demo/mode", "blue", "--url", &format!("http://{listen}")]);
     let text = read_to(&mut out, "  n3: demo/mode");
     assert!(text.contains("demo/mode = \"blue\""), "{text}");
@@ -70,7 +70,7 @@ fn health_scenario_shows_failure_and_recovery() {
     let quick = ["--interval-ms", "100", "--probe-ms", "100"];
     let arguments = [&["--nodes", "3", "--listen", &listen, "--scenario", "health"][..], &quick].concat();
     let (_demo, mut out, _) = start_demo(&arguments);
-    let text = read_to(&mut out, "Go on yourself");
+    let text = read_to(&mut out, "Try it yourself");
     for part in ["n1 sees n3 degraded (the database is slow)", "n2 sees n3 down", "n1 sees n3 up"] {
         assert!(text.contains(part), "no {part} in {text}");
     }
@@ -89,9 +89,9 @@ fn demo_forms_cluster_and_stops_on_sigterm() {
         until("five nodes alive", || (alive(url) == 5).then_some(()));
     }
     terminate(&demo.0);
-    assert_eq!(until("the demo to end", || demo.0.try_wait().expect("waitable")).code(), Some(0));
+    assert_eq!(until("the demo to exit", || demo.0.try_wait().expect("poll child")).code(), Some(0));
     let mut rest = String::new();
-    out.read_to_string(&mut rest).expect("text");
+    out.read_to_string(&mut rest).expect("valid UTF-8");
     assert_eq!(rest, "stopping\n");
 }
 
@@ -107,8 +107,8 @@ fn process_demo_survives_node_crash_and_children_exit_with_it() {
     assert!(rows.iter().all(|row| row.2 != demo.0.id()));
     kill(*victim);
     let mut line = String::new();
-    out.read_line(&mut line).expect("text");
-    assert!(line.starts_with(&format!("{name} (process {victim}) ended: signal")), "{line}");
+    out.read_line(&mut line).expect("valid UTF-8");
+    assert!(line.starts_with(&format!("{name} (process {victim}) exited: signal")), "{line}");
     until("the dead node to be down", || {
         let status = value(&["status", "--json", "--url", &rows[0].1]);
         (status["members"]["down"] == 1).then_some(())
@@ -125,20 +125,20 @@ fn process_demo_survives_node_crash_and_children_exit_with_it() {
 fn manual_demo_is_driven_by_stdin() {
     let mut command = rumormill(&["demo", "--nodes", "3", "--manual", "--listen", &free_ports(3)]);
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-    let mut child = child.expect("the program runs");
+    let mut child = child.expect("run rumormill");
     // The first node sets a value. The nodes then take enough turns for the value to reach all of them.
     let script = format!("hello\n{}q\n", "\n".repeat(60));
-    child.stdin.take().expect("piped").write_all(script.as_bytes()).expect("the program reads");
-    let Output { status, stdout, stderr } = child.wait_with_output().expect("the program ends");
+    child.stdin.take().expect("piped").write_all(script.as_bytes()).expect("write stdin");
+    let Output { status, stdout, stderr } = child.wait_with_output().expect("wait for exit");
     let said = text(&stdout);
     assert!(status.success(), "{}", text(&stderr));
     assert!(said.contains("n1 sets its string to \"hello\""), "{said}");
     assert!(said.contains("n1 sends to "), "{said}");
     assert_eq!(
-        said.matches("its string is \"hello\" now").count(),
+        said.matches("its string is now \"hello\"").count(),
         2,
-        "two nodes learn it, once each: {said}"
+        "each of the other two nodes receives the value once: {said}"
     );
     assert!(said.contains("now: n1 \"hello\"  n2 \"hello\"  n3 \"hello\""), "{said}");
-    assert!(!said.contains("did not come to its end"), "{said}");
+    assert!(!said.contains("did not complete"), "{said}");
 }

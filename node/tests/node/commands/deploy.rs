@@ -81,7 +81,7 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
             of_image().into_iter().chain(added).map(|(name, value)| (name, here(value))).collect();
         let command = [words(after("ENTRYPOINT ", DOCKERFILE)), words(after("CMD ", DOCKERFILE))].concat();
         let mut command = in_container(&command, &environment);
-        let process = Running(command.stderr(Stdio::piped()).spawn().expect("the program runs"));
+        let process = Running(command.stderr(Stdio::piped()).spawn().expect("run rumormill"));
         Container { process, environment, url }
     };
     let mut containers: Vec<_> = containers.into_iter().map(run).collect();
@@ -102,7 +102,7 @@ impl Container {
     /// What a command inside the container says. There the node has the port that commands ask if nobody names one.
     fn output(&self, words: &[&str]) -> Output {
         let mut command = in_container(words, &self.environment);
-        command.env("RUMORMILL_URL", &self.url).output().expect("the program runs")
+        command.env("RUMORMILL_URL", &self.url).output().expect("run rumormill")
     }
 }
 
@@ -184,5 +184,5 @@ fn the_service_s_file_shows_settings_that_there_are() {
             printed.lines().find(|line| line.starts_with(&format!("{key}: "))).expect("each is printed");
         assert!(line.ends_with("-shown.yaml"), "{line}");
     }
-    std::fs::remove_file(path).expect("it is there");
+    std::fs::remove_file(path).expect("path exists");
 }

@@ -139,7 +139,7 @@ fn nodes_that_were_all_told_to_stop_find_each_other_again_and_know_who_is_not_we
     a.ask(&["revoke", token.trim()]);
     for mut node in [a, b] {
         super::terminate(&node.running.0);
-        until("the node to end", || node.running.0.try_wait().expect("waitable"));
+        until("the node to exit", || node.running.0.try_wait().expect("poll child"));
     }
     let [a, b] = [("a", 0), ("b", 1)].map(|(name, at)| start(name, &listen[at], &places[at], &[]));
     // The first that the node answers, so that nothing has had time to reach it.
@@ -160,7 +160,7 @@ fn data_is_for_one_process_of_one_node() {
     fails(&[&run[..], &["a"]].concat(), 1, &["another process uses this data: stop it", &text]);
     let mut node = node;
     super::terminate(&node.running.0);
-    until("the node to end", || node.running.0.try_wait().expect("waitable"));
+    until("the node to exit", || node.running.0.try_wait().expect("poll child"));
     fails(&[&run[..], &["b"]].concat(), 1, &["node 'a' of the cluster 'rumormill': start under these names"]);
     let node = start("a", "127.0.0.1:0", &data, &[]);
     assert_eq!(node.ask(&["get", "colour"])["value"], "blue");
@@ -177,10 +177,10 @@ fn data_that_somebody_removed_is_written_anew() {
         runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&body))).is_ok()
     };
     assert!(write("before"));
-    std::fs::remove_file(data.join("state.redb")).expect("it is there");
+    std::fs::remove_file(data.join("state.redb")).expect("path exists");
     until("a write that is promised", || write("after").then_some(()));
     // hapostgres/pg_auto_failover #993: a cleaner of temporary files takes the folder, too.
-    std::fs::remove_dir_all(&data).expect("it is there");
+    std::fs::remove_dir_all(&data).expect("path exists");
     until("a write that is promised", || write("later").then_some(()));
     kill(node.running.0.id());
     drop(node);
@@ -211,9 +211,9 @@ fn a_backup_holds_every_kind_and_goes_to_any_cluster() {
     let backup = succeeds(&["backup", "--url", &old.url]);
     assert_eq!(backup.lines().count(), 6, "{backup}");
     let file = place("backup.jsonl");
-    std::fs::create_dir_all(file.parent().expect("it lies in a folder")).expect("a place for it");
-    std::fs::write(&file, &backup).expect("a place for it");
-    until("a value to end", || (old.ask(&["keys"])["keys"].as_array()?.len() == 5).then_some(()));
+    std::fs::create_dir_all(file.parent().expect("it lies in a folder")).expect("create test fixture");
+    std::fs::write(&file, &backup).expect("create test fixture");
+    until("a value to exit", || (old.ask(&["keys"])["keys"].as_array()?.len() == 5).then_some(()));
 
     let new = Process::start("new", "127.0.0.1:0", &[]);
     new.ask(&["set", "colour", "red"]);
@@ -246,7 +246,7 @@ fn a_backup_holds_every_kind_and_goes_to_any_cluster() {
     let mixed = r#"{"key":"visits","kind":"set","value":["a"]}"#.to_owned()
         + "\n"
         + r#"{"key":"late","kind":"register","value":1}"#;
-    std::fs::write(&file, mixed).expect("a place for it");
+    std::fs::write(&file, mixed).expect("create test fixture");
     let restored = output(&["restore", &file, "--url", &new.url]);
     let said = text(&restored.stderr);
     assert_eq!(restored.status.code(), Some(1), "{said}");
@@ -254,14 +254,14 @@ fn a_backup_holds_every_kind_and_goes_to_any_cluster() {
         assert!(said.contains(part), "{said}");
     }
     assert_eq!(new.ask(&["get", "late"])["value"], 1, "the rest is restored");
-    std::fs::write(&file, "{}").expect("a place for it");
+    std::fs::write(&file, "{}").expect("create test fixture");
     fails(&["restore", &file, "--url", &new.url], 2, &["line 1 is not one of a backup"]);
 }
 
 #[test]
 fn a_node_with_a_full_disk_goes_on_and_says_so() {
     let data = place("full");
-    std::fs::create_dir_all(&data).expect("a place for it");
+    std::fs::create_dir_all(&data).expect("create test fixture");
     // The program, with a disk of two megabytes, of which something else takes most.
     let on_small_disk = || {
         let mut command = Command::new("unshare");
@@ -299,7 +299,7 @@ fn a_node_with_a_full_disk_goes_on_and_says_so() {
 
     // Seen from here, the disk lies in the process's own root.
     let root = format!("/proc/{}/root{}", node.running.0.id(), data.display());
-    std::fs::remove_file(format!("{root}/filler")).expect("it is there");
+    std::fs::remove_file(format!("{root}/filler")).expect("path exists");
     until("the disk to take what changes", || why(&node).is_none().then_some(()));
     write(writes + 1).expect("there is room");
 }

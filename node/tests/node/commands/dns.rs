@@ -46,7 +46,7 @@ fn down_node_is_immediately_excluded_from_answers() {
 fn pipelined_tcp_queries_are_answered_despite_idle_connections() {
     let dns = free_ports(1);
     let _scene = Scene::new("dns-tcp", &format!("dns: {dns}\ndns_ttl_s: 5"));
-    let mut streams: Vec<_> = (0..130).map(|_| TcpStream::connect(&dns).expect("it listens")).collect();
+    let mut streams: Vec<_> = (0..130).map(|_| TcpStream::connect(&dns).expect("connect")).collect();
     let stream = streams.last_mut().expect("many");
     stream.set_read_timeout(Some(LIMIT)).expect("a time");
     let query = query("dns-tcp.node.rumormill.", RecordType::A);

@@ -38,8 +38,8 @@ fn failed_command_is_retried_until_value_changes() {
     scene.holds("out", "a=good\n");
     scene.run("rumormill set a bad; rumormill set b 1");
     scene.says("out", "b=1");
-    scene.says("log", "again in 250ms");
-    scene.says("log", "again in 500ms");
+    scene.says("log", "retrying in 250ms");
+    scene.says("log", "retrying in 500ms");
     scene.run("rumormill set a good");
     until("the failed run to be undone", || scene.read("out").ends_with("a=good\n").then_some(()));
 }
@@ -52,9 +52,9 @@ fn sigterm_lets_running_command_finish() {
     let mut watcher = scene.spawn(watch);
     scene.holds("out", "a=1\n");
     super::terminate(&watcher.0.0);
-    scene.says("log", "stopping when 'sh' has ended");
+    scene.says("log", "waiting for 'sh' to exit before stopping");
     scene.run("rumormill set b 2; rm hold");
-    assert!(until("its end", || watcher.0.0.try_wait().expect("a child")).success());
+    assert!(until("the process to exit", || watcher.0.0.try_wait().expect("poll child")).success());
     let _watcher = scene.spawn(watch);
     scene.holds("out", "a=1\nb=2\n");
 }
@@ -66,12 +66,12 @@ fn watcher_resumes_from_state_file() {
     scene.run("for key in a b c; do rumormill set $key 1; done");
     let watcher = scene.spawn(watch);
     scene.says("log", "watching");
-    scene.fails(watch, 1, "another rumormill writes state");
+    scene.fails(watch, 1, "state is locked by another rumormill process");
     scene.run("rumormill set b 1; rumormill set a 2");
     scene.holds("out", "a=2\n");
     watcher.stop();
-    scene.fails("rumormill watch x/ --state state --exec true", 2, "for the prefix ''");
-    scene.fails("rumormill watch --state act --exec true", 2, "not the state of a watcher");
+    scene.fails("rumormill watch x/ --state state --exec true", 2, "belongs to the prefix ''");
+    scene.fails("rumormill watch --state act --exec true", 2, "not a watch state file");
     scene.run("rumormill set a 2; rumormill del b; rumormill set d 1; rumormill set d 2");
     let _watcher = scene.spawn(watch);
     scene.holds("out", "a=2\nb=gone\nd=2\n");
@@ -87,7 +87,7 @@ fn orphaned_command_is_awaited_and_not_recorded_as_done() {
     killed.kill();
     scene.run("rumormill del a");
     let _watcher = scene.spawn(watch);
-    scene.says("log", "waiting for a command from before the restart");
+    scene.says("log", "waiting for a command started before the restart");
     assert_eq!(scene.read("out"), "a=1\n");
     scene.run("rm hold");
     scene.holds("out", "a=1\na=gone\n");

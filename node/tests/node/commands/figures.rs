@@ -17,7 +17,7 @@ fn bench_spread_reports_latency_and_cost() {
             (&json!(3), &json!(4), &json!(0))
         );
         let times: Vec<f64> =
-            lines[..4].iter().map(|line| line["ms"].as_f64().expect("it arrived")).collect();
+            lines[..4].iter().map(|line| line["ms"].as_f64().expect("update reached all nodes")).collect();
         assert_eq!(summary["max_ms"].as_f64(), times.iter().copied().reduce(f64::max));
         for figure in ["messages_per_update", "idle_bytes_per_second_per_node", "rss_bytes_per_node"] {
             assert!(summary[figure].as_f64().is_some_and(|figure| figure > 0.0), "{figure}: {summary}");
@@ -41,9 +41,9 @@ fn sim_spread_reports_reproducible_runs() {
         assert!(run["hops_max"].as_u64().is_some_and(|hops| hops <= 5), "{run}");
         assert!(run["messages_until_quiet"].as_u64().is_some_and(|messages| messages <= 58), "{run}");
     }
-    assert_eq!(succeeds(&arguments), printed, "the same seeds measure the same");
+    assert_eq!(succeeds(&arguments), printed, "the same seeds give the same results");
     let table = succeeds(&arguments[..arguments.len() - 1]);
-    assert!(table.contains("all nodes had the change in 4 of 4 runs"), "{table}");
+    assert!(table.contains("the change reached all nodes in 4 of 4 runs"), "{table}");
 }
 
 /// A scenario that fails by design: a counter's tombstone is garbage-collected before the partitioned node
@@ -64,15 +64,18 @@ acts:
 fn failing_scenario_is_printed_if_it_cannot_be_saved() {
     let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join("full-of-folders");
     // Block the output path with a directory, because file permissions do not apply to root.
-    std::fs::create_dir_all(place.join("rumormill-seed-7.json")).expect("a place for it");
-    std::fs::write(place.join("fails.yaml"), FAILS).expect("a place for it");
+    std::fs::create_dir_all(place.join("rumormill-seed-7.json")).expect("create test fixture");
+    std::fs::write(place.join("fails.yaml"), FAILS).expect("create test fixture");
     let mut command = rumormill(&["sim", "run", "fails.yaml", "--json"]);
-    let output = command.current_dir(&place).env("TMPDIR", &place).output().expect("the program runs");
+    let output = command.current_dir(&place).env("TMPDIR", &place).output().expect("run rumormill");
     let said = text(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("this is the scenario") && said.contains("\"seed\": 7"), "{said}");
+    assert!(
+        said.contains("could not be saved; its content follows") && said.contains("\"seed\": 7"),
+        "{said}"
+    );
     let report: Value = serde_json::from_slice(&output.stdout).expect("one value");
-    let failure = report["failure"].as_object().expect("it fails");
+    let failure = report["failure"].as_object().expect("failure object");
     assert_eq!(failure["violation"]["property"], "counters");
-    assert_eq!(failure.keys().collect::<Vec<_>>(), ["seed", "violation"], "it names no file");
+    assert_eq!(failure.keys().collect::<Vec<_>>(), ["seed", "violation"], "the report has no scenario path");
 }

@@ -11,21 +11,21 @@ use std::process::{Output, Stdio};
 fn variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
     let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
     [
-        ("as it is", text.into()),
-        ("with a mark", [b"\xEF\xBB\xBF", text.as_bytes()].concat()),
-        ("lines of Windows", text.replace('\n', "\r\n").into()),
-        ("blank lines at the end", format!("{text}\n\n").into()),
-        ("UTF-16", [b"\xFF\xFE", &wide(u16::to_le_bytes)[..]].concat()),
-        ("UTF-16, the other way round", [b"\xFE\xFF", &wide(u16::to_be_bytes)[..]].concat()),
-        ("UTF-16 without a mark", wide(u16::to_le_bytes)),
+        ("UTF-8", text.into()),
+        ("UTF-8 with BOM", [b"\xEF\xBB\xBF", text.as_bytes()].concat()),
+        ("CRLF", text.replace('\n', "\r\n").into()),
+        ("trailing blank lines", format!("{text}\n\n").into()),
+        ("UTF-16LE", [b"\xFF\xFE", &wide(u16::to_le_bytes)[..]].concat()),
+        ("UTF-16BE", [b"\xFE\xFF", &wide(u16::to_be_bytes)[..]].concat()),
+        ("UTF-16LE without BOM", wide(u16::to_le_bytes)),
     ]
 }
 
 fn save(name: &str, bytes: &[u8]) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("saved");
-    std::fs::create_dir_all(&folder).expect("a place for it");
+    std::fs::create_dir_all(&folder).expect("create test fixture");
     let path = folder.join(name);
-    std::fs::write(&path, bytes).expect("a place for it");
+    std::fs::write(&path, bytes).expect("create test fixture");
     path
 }
 
@@ -67,10 +67,14 @@ fn files_are_read_in_all_supported_encodings() {
 /// Runs a command with `bytes` on its stdin.
 fn piped(arguments: &[&str], bytes: &[u8]) -> Output {
     let mut command = rumormill(arguments);
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it runs");
-    child.stdin.take().expect("piped").write_all(bytes).expect("it reads");
-    child.wait_with_output().expect("it ends")
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("process is running");
+    child.stdin.take().expect("piped").write_all(bytes).expect("write input");
+    child.wait_with_output().expect("wait for exit")
 }
 
 /// See nats-io/natscli PR 1026 and hashicorp/vault #583.
@@ -102,11 +106,12 @@ fn non_utf8_paths_are_preserved() {
     command.env("LEGACY", odd.as_os_str()).env("RUMORMILL_DATA_DIR", odd.as_os_str());
     drop(Process::start_by(command, "odd", &free_ports(1), &[]));
     let names: Vec<_> =
-        std::fs::read_dir(&folder).expect("it is there").map(|entry| entry.expect("listed").path()).collect();
+        std::fs::read_dir(&folder).expect("path exists").map(|entry| entry.expect("listed").path()).collect();
     assert_eq!(names, [odd]);
     let refused = rumormill(&["run"]).env("RUMORMILL_NAME", std::ffi::OsStr::from_bytes(b"caf\xE9")).output();
     assert!(
-        text(&refused.expect("it runs").stderr).contains("RUMORMILL_NAME: it holds bytes that are no text")
+        text(&refused.expect("process is running").stderr)
+            .contains("RUMORMILL_NAME: it holds bytes that are no text")
     );
 }
 
@@ -115,9 +120,12 @@ fn non_utf8_paths_are_preserved() {
 fn tilde_is_expanded_after_equals_sign() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("at-home");
     let _ = std::fs::remove_dir_all(&home);
-    let made = rumormill(&["keygen", "--key-file=~/none/key"]).env("HOME", &home).output().expect("it runs");
+    let made = rumormill(&["keygen", "--key-file=~/none/key"])
+        .env("HOME", &home)
+        .output()
+        .expect("process is running");
     assert!(made.status.success() && home.join("none").join("key").is_file(), "{made:?}");
-    fails(&["keygen", "--key-file", "$HOME/key"], 2, &["write '$HOME/key' out"]);
+    fails(&["keygen", "--key-file", "$HOME/key"], 2, &["not expanded in '$HOME/key'"]);
 }
 
 /// See kurrent-io/KurrentDB #2548. Docker also keeps the quotes around values in an `--env-file`.
@@ -138,11 +146,11 @@ fn environment_values_are_parsed_leniently() {
         ("LOG", "\"info\"", "log: \"info\" "),
     ] {
         let printed = rumormill(&["run", "--print-config"]).env(format!("RUMORMILL_{name}"), value).output();
-        let printed = printed.expect("it runs");
+        let printed = printed.expect("process is running");
         assert!(text(&printed.stdout).contains(expected), "{name}={value}: {printed:?}");
     }
     let refused = output(&["run", "--log", "inof", "--listen", "127.0.0.1:0"]);
-    assert!(text(&refused.stderr).contains("'inof' is no log filter"), "{refused:?}");
+    assert!(text(&refused.stderr).contains("'inof' is not a valid log filter"), "{refused:?}");
 }
 
 /// Large numeric identifiers must not lose precision.

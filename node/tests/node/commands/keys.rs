@@ -16,37 +16,40 @@ fn keygen_writes_default_path_and_never_overwrites() {
     let home = folder("made");
     let keygen = |arguments: &[&str]| {
         let arguments = [&["keygen"], arguments].concat();
-        rumormill(&arguments).env("XDG_CONFIG_HOME", &home).output().expect("the program runs")
+        rumormill(&arguments).env("XDG_CONFIG_HOME", &home).output().expect("run rumormill")
     };
     let path = home.join("rumormill").join("key");
     let made = keygen(&[]);
-    assert!(made.status.success() && text(&made.stdout).contains(path.to_str().expect("text")), "{made:?}");
-    let first = fs::read_to_string(&path).expect("the file is there");
+    assert!(
+        made.status.success() && text(&made.stdout).contains(path.to_str().expect("valid UTF-8")),
+        "{made:?}"
+    );
+    let first = fs::read_to_string(&path).expect("read key file");
     let again = keygen(&[]);
     assert!(!again.status.success() && text(&again.stderr).contains("--add"), "{again:?}");
-    assert_eq!(fs::read_to_string(&path).expect("the file is there"), first);
+    assert_eq!(fs::read_to_string(&path).expect("read key file"), first);
     assert!(keygen(&["--add"]).status.success());
-    let both = fs::read_to_string(&path).expect("the file is there");
+    let both = fs::read_to_string(&path).expect("read key file");
     assert!(both.starts_with(first.trim_end()) && both.len() > first.len(), "{both}");
-    file::read(&path).expect("both are keys");
+    file::read(&path).expect("parse both keys");
 }
 
 #[test]
 fn key_file_is_reloaded_on_change() {
     let path = folder("changed").join("key");
-    let named = ["--key-file", path.to_str().expect("text")];
+    let named = ["--key-file", path.to_str().expect("valid UTF-8")];
     succeeds(&[&["keygen"], &named[..]].concat());
     let node = Process::start("changing", "127.0.0.1:0", &named);
     let ask = [&["status", "--url", &node.url], &named[..]].concat();
     succeeds(&ask);
 
-    fs::write(&path, "hunter2\n").expect("the file is ours");
+    fs::write(&path, "hunter2\n").expect("modify key file");
     signal("-HUP", node.running.0.id());
-    until("a word about the mistake", || node.logged("going on with the keys as before"));
-    fs::remove_file(&path).expect("the file is ours");
+    until("the key file error to be logged", || node.logged("going on with the keys as before"));
+    fs::remove_file(&path).expect("modify key file");
     succeeds(&[&["keygen"], &named[..]].concat());
     // Send no signal this time, so that only polling can detect the change.
-    until("the new key to be in force", || output(&ask).status.success().then_some(()));
+    until("the new key to take effect", || output(&ask).status.success().then_some(()));
 }
 
 #[test]
@@ -59,7 +62,7 @@ fn keygen_print_outputs_one_line() {
 #[test]
 fn keygen_honours_key_file_option() {
     let path = folder("told").join("key");
-    let path = path.to_str().expect("text");
+    let path = path.to_str().expect("valid UTF-8");
     succeeds(&["keygen", "--key-file", path]);
     fails(&["keygen", "--key-file", path], 1, &[path, "there already"]);
     fails(&["keygen", "--add", "--key-file", "/none/key"], 1, &["/none/key", "rumormill keygen"]);
@@ -68,14 +71,14 @@ fn keygen_honours_key_file_option() {
 #[test]
 fn keyring_lists_nodes_that_depend_on_old_key() {
     let folder = folder("ring");
-    let [old, both] = ["old", "both"].map(|name| folder.join(name).to_str().expect("text").to_owned());
+    let [old, both] = ["old", "both"].map(|name| folder.join(name).to_str().expect("valid UTF-8").to_owned());
     succeeds(&["keygen", "--key-file", &old]);
-    fs::copy(&old, &both).expect("the folder is ours");
+    fs::copy(&old, &both).expect("copy key file");
     succeeds(&["keygen", "--add", "--key-file", &both]);
     let first = Process::start("first", "127.0.0.1:0", &["--key-file", &both]);
     let second = Process::start("second", "127.0.0.1:0", &["--key-file", &old, "--join", &first.url]);
     let ring = || value(&["keyring", "--json", "--url", &first.url, "--key-file", &both]);
-    let ring = until("both to be asked", || {
+    let ring = until("both nodes to report their keys", || {
         Some(ring()).filter(|ring| ring["keys"][0]["nodes"] == 2 || ring["keys"][1]["nodes"] == 2)
     });
     let keys = ring["keys"].as_array().expect("keys");
@@ -89,7 +92,7 @@ fn keyring_lists_nodes_that_depend_on_old_key() {
 #[test]
 fn watchers_do_not_starve_other_token_clients() {
     let path = folder("watched").join("key");
-    let named = ["--key-file", path.to_str().expect("text")];
+    let named = ["--key-file", path.to_str().expect("valid UTF-8")];
     succeeds(&[&["keygen"], &named[..]].concat());
     // With this limit the node accepts 64 connections, 48 of them from clients with tokens.
     let node = Process::start_by(with_files(256), "watched", "127.0.0.1:0", &named);
@@ -103,5 +106,5 @@ fn watchers_do_not_starve_other_token_clients() {
     };
     let watchers: Vec<_> = (0..60).map(|_| ask("/api/v1/watch")).collect();
     assert_eq!(watchers.iter().filter(|(status, _)| status.ends_with("200")).count(), 24);
-    assert!(ask("/api/v1/status").0.ends_with("200"), "there is room beside them");
+    assert!(ask("/api/v1/status").0.ends_with("200"), "other requests are still served");
 }

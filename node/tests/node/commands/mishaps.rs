@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 /// Sends a raw HTTP request and returns the status code and the complete response.
 fn http(node: &str, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
     let mut stream = TcpStream::connect(node.trim_start_matches("http://")).ok()?;
-    stream.set_read_timeout(Some(Duration::from_secs(5))).expect("not zero");
+    stream.set_read_timeout(Some(Duration::from_secs(5))).expect("set read timeout");
     let length = body.len();
     let head = format!(
         "{method} {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
@@ -57,12 +57,12 @@ fn upgrade_request(path: &str, protocol: &str) -> String {
 #[test]
 fn blocked_log_pipe_does_not_block_node() {
     let mut command = rumormill(&["run", "--insecure", "--name", "unread", "--listen", "127.0.0.1:0"]);
-    let mut running = Running(command.stderr(Stdio::piped()).spawn().expect("the program runs"));
+    let mut running = Running(command.stderr(Stdio::piped()).spawn().expect("run rumormill"));
     let mut log = BufReader::new(running.0.stderr.take().expect("piped"));
     let mut line = String::new();
     while !line.contains("started") {
         line.clear();
-        log.read_line(&mut line).expect("text");
+        log.read_line(&mut line).expect("valid UTF-8");
     }
     let url =
         line.split("url=\"").nth(1).and_then(|rest| rest.split('"').next()).expect("its URL").to_owned();
@@ -72,12 +72,12 @@ fn blocked_log_pipe_does_not_block_node() {
         let body = json!({ "name": "web", "health": health }).to_string();
         assert_eq!(code(&url, "POST", "/api/v1/services", &body), Some(200), "change {turn}");
     }
-    let (_, metrics) = http(&url, "GET", "/metrics", "").expect("an answer");
+    let (_, metrics) = http(&url, "GET", "/metrics", "").expect("a response");
     let is_dropped = metrics.contains("\nrumormill_log_lines_dropped_total ")
         && !metrics.contains("\nrumormill_log_lines_dropped_total 0\n");
-    assert!(is_dropped, "there were more lines than may wait");
+    assert!(is_dropped, "the log buffer should have overflowed");
     terminate(&running.0);
-    let ended = until("the node to end", || running.0.try_wait().expect("waitable"));
+    let ended = until("the node to exit", || running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(0));
     drop(log);
 }
@@ -92,21 +92,21 @@ fn log_on_full_disk_does_not_block_node_and_resumes() {
     command.arg(&log).arg(env!("CARGO_BIN_EXE_rumormill"));
     let listen = free_ports(1);
     command.args(["run", "--insecure", "--name", "logs", "--listen", &listen]);
-    let running = Running(command.spawn().expect("the program runs"));
+    let running = Running(command.spawn().expect("run rumormill"));
     until("the node", || code(&listen, "GET", "/healthz", ""));
     let change = |health: &str| {
         let body = json!({ "name": "web", "health": health }).to_string();
         assert_eq!(code(&listen, "POST", "/api/v1/services", &body), Some(200));
     };
-    until("a line that is refused", || {
+    until("a dropped log line", || {
         (0..50).for_each(|_| ["up", "degraded"].into_iter().for_each(change));
         let (_, metrics) = http(&listen, "GET", "/metrics", "")?;
         (!metrics.contains("\nrumormill_log_lines_dropped_total 0\n")).then_some(())
     });
-    File::options().write(true).truncate(true).open(&log).expect("it is there");
+    File::options().write(true).truncate(true).open(&log).expect("path exists");
     change("down");
-    until("the line after that", || {
-        std::fs::read_to_string(&log).expect("text").contains("down").then_some(())
+    until("logging to resume", || {
+        std::fs::read_to_string(&log).expect("valid UTF-8").contains("down").then_some(())
     });
     drop(running);
 }
@@ -142,9 +142,9 @@ fn unreachable_seed_is_logged_once() {
 #[test]
 fn node_with_unreachable_seeds_eventually_becomes_ready() {
     let node = Process::start("first", "127.0.0.1:0", &["--insecure", "--join", "http://127.0.0.1:9"]);
-    let (status, answer) = http(&node.url, "GET", "/readyz", "").expect("an answer");
+    let (status, answer) = http(&node.url, "GET", "/readyz", "").expect("a response");
     assert!(status == 503 && answer.contains("has met nobody yet"), "{answer}");
-    until("it to be ready", || (code(&node.url, "GET", "/readyz", "") == Some(200)).then_some(()));
+    until("the node to be ready", || (code(&node.url, "GET", "/readyz", "") == Some(200)).then_some(()));
 }
 
 /// See data-fair/data-fair PR 473 and hashicorp/nomad #2441.
@@ -152,16 +152,16 @@ fn node_with_unreachable_seeds_eventually_becomes_ready() {
 fn stopping_node_fails_readiness_before_rejecting_requests() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
     let mut second = Process::start("second", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
-    until("it to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(200)).then_some(()));
+    until("the node to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(200)).then_some(()));
     terminate(&second.running.0);
-    until("it not to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(503)).then_some(()));
+    until("readiness to fail", || (code(&second.url, "GET", "/readyz", "") == Some(503)).then_some(()));
     assert_eq!(
         code(&second.url, "PUT", "/api/v1/keys/k", r#"{"value": 1}"#),
         Some(200),
-        "it still takes work"
+        "a draining node still accepts writes"
     );
     let mut refusals = 0;
-    while second.running.0.try_wait().expect("waitable").is_none() {
+    while second.running.0.try_wait().expect("poll child").is_none() {
         match http(&second.url, "PUT", "/api/v1/keys/k", r#"{"value": 1}"#) {
             Some((200, _)) | None => {}
             Some((503, answer)) => {
@@ -171,7 +171,7 @@ fn stopping_node_fails_readiness_before_rejecting_requests() {
             Some((_, answer)) => panic!("{answer}"),
         }
     }
-    assert!(refusals > 0, "while it said goodbye");
+    assert!(refusals > 0, "writes are rejected during the graceful leave");
 }
 
 /// See PurpleI2P/i2pd #1822.
@@ -182,10 +182,10 @@ fn watchers_cannot_exhaust_file_descriptors() {
     let mut watchers = Vec::new();
     let answers: Vec<String> = (0..80)
         .map(|_| {
-            let mut stream = TcpStream::connect(node.listen()).expect("it listens");
-            stream.write_all(watch.as_bytes()).expect("it reads");
+            let mut stream = TcpStream::connect(node.listen()).expect("connect");
+            stream.write_all(watch.as_bytes()).expect("write input");
             let mut answer = [0; 12];
-            stream.read_exact(&mut answer).expect("the first line of an answer");
+            stream.read_exact(&mut answer).expect("read status line");
             watchers.push(stream);
             String::from_utf8_lossy(&answer).into_owned()
         })
@@ -194,12 +194,12 @@ fn watchers_cannot_exhaust_file_descriptors() {
     let (watching, refused) = (count("HTTP/1.1 200"), count("HTTP/1.1 503"));
     assert!(
         watching > 0 && refused > 0 && watching + refused == 80,
-        "{watching} watch, {refused} are refused"
+        "{watching} watches accepted, {refused} rejected"
     );
     assert_eq!(code(&node.url, "GET", "/healthz", ""), Some(200));
     assert_eq!(code(&node.url, "PUT", "/api/v1/keys/k", r#"{"value": 1}"#), Some(200));
     let late = Process::start("late", "127.0.0.1:0", &["--insecure", "--join", &node.url]);
-    until("a new node to have its data", || {
+    until("the key to reach the new node", || {
         (code(&late.url, "GET", "/api/v1/keys/k", "") == Some(200)).then_some(())
     });
     assert_eq!(node.times_logged("cannot accept"), 0);
@@ -211,21 +211,19 @@ fn watchers_cannot_exhaust_file_descriptors() {
 fn descriptor_exhaustion_limits_warnings_and_recovers() {
     let node = Process::start("none", "127.0.0.1:0", &["--insecure", "--log", "debug"]);
     let pid = node.running.0.id();
-    let open = std::fs::read_dir(format!("/proc/{pid}/fd")).expect("it runs").count() as u64;
+    let open = std::fs::read_dir(format!("/proc/{pid}/fd")).expect("process is running").count() as u64;
     // Lower the limit after startup. Otherwise the node would size its connection limits to stay below it.
     let limit = Rlimit { current: Some(open + 10), maximum: Some(open + 10) };
-    prlimit(Pid::from_raw(pid.cast_signed()), Resource::Nofile, limit).expect("it is this test's own");
+    prlimit(Pid::from_raw(pid.cast_signed()), Resource::Nofile, limit).expect("set the child's file limit");
     let silent: Vec<TcpStream> = (0..40)
         .map(|_| {
-            let mut stream = TcpStream::connect(node.listen()).expect("it listens");
-            stream
-                .write_all(upgrade_request("/gossip", "rumormill.v1").as_bytes())
-                .expect("room in a socket");
+            let mut stream = TcpStream::connect(node.listen()).expect("connect");
+            stream.write_all(upgrade_request("/gossip", "rumormill.v1").as_bytes()).expect("send request");
             stream
         })
         .collect();
-    until("it to have tried often", || (node.times_logged("cannot accept") > 5).then_some(()));
-    until("an answer", || (code(&node.url, "GET", "/healthz", "") == Some(200)).then_some(()));
+    until("repeated accept failures", || (node.times_logged("cannot accept") > 5).then_some(()));
+    until("a response", || (code(&node.url, "GET", "/healthz", "") == Some(200)).then_some(()));
     let warnings = node.times_logged("\"level\":\"WARN\"");
     assert!((1..5).contains(&warnings), "{warnings} warnings");
     drop(silent);
@@ -251,10 +249,10 @@ fn forget_removes_only_down_members() {
 fn watch_resumes_after_node_restart() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
     let mut command = rumormill(&["watch", "app/", "--json", "--url", &node.url]);
-    let mut watching = Running(command.stdout(Stdio::piped()).spawn().expect("the program runs"));
+    let mut watching = Running(command.stdout(Stdio::piped()).spawn().expect("run rumormill"));
     let mut lines = BufReader::new(watching.0.stdout.take().expect("piped")).lines();
     let mut next = || -> Value {
-        let line = lines.next().expect("a change").expect("text");
+        let line = lines.next().expect("a change").expect("valid UTF-8");
         serde_json::from_str(&line).expect("JSON lines")
     };
     // The watch starts at an unknown time, so keep writing until the node stops.
@@ -269,7 +267,7 @@ fn watch_resumes_after_node_restart() {
     }
     let listen = node.listen().to_owned();
     drop(node);
-    written.join().expect("the writer ends with the node");
+    written.join().expect("join writer thread");
     let again = Process::start("watched", &listen, &[]);
     again.ask(&["set", "app/n", "after"]);
     while next()["entry"]["value"] != "after" {}
@@ -285,12 +283,12 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
     let asleep: Vec<_> = (0..OBSERVERS_MAX).map(|_| observe()).collect();
     let accepted = asleep.iter().filter(|(status, _)| status.ends_with("101")).count();
     assert_eq!(accepted, OBSERVERS_MAX, "{}", asleep[0].0);
-    assert!(observe().0.ends_with("503"), "there is no room");
+    assert!(observe().0.ends_with("503"), "the observer limit is reached");
 
     let silent = Process::start("silent", "127.0.0.1:0", &[]);
     let mut command = rumormill(&["watch", "--json", "--url", &silent.url]);
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut watching = Running(command.spawn().expect("the program runs"));
+    let mut watching = Running(command.spawn().expect("run rumormill"));
     let mut changes = BufReader::new(watching.0.stdout.take().expect("piped")).lines();
     let mut complaints = BufReader::new(watching.0.stderr.take().expect("piped")).lines();
     // The watch starts at an unknown time, so keep writing until it reports a change.
@@ -301,17 +299,17 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
                 silent.ask(&["set", "k", "before"]);
             }
         });
-        changes.next().expect("a change").expect("text");
+        changes.next().expect("a change").expect("valid UTF-8");
         is_seen.store(true, Ordering::Relaxed);
     });
     signal("-STOP", silent.running.0.id());
-    let complaint = complaints.next().expect("a complaint").expect("text");
+    let complaint = complaints.next().expect("a warning").expect("valid UTF-8");
     assert!(complaint.contains("no sign of life"), "{complaint}");
     signal("-CONT", silent.running.0.id());
     silent.ask(&["set", "k", "after"]);
-    while !changes.next().expect("a change").expect("text").contains("after") {}
+    while !changes.next().expect("a change").expect("valid UTF-8").contains("after") {}
 
-    until("room for another observer", || observe().0.ends_with("101").then_some(()));
+    until("a free observer slot", || observe().0.ends_with("101").then_some(()));
 }
 
 /// See etcd-io/etcd #2020 and #4740, and hashicorp/consul PR 2476.
@@ -340,7 +338,7 @@ fn empty_and_unrelated_environment_variables_are_ignored() {
         if name != "URL" {
             command.args(["--url", &node.url]);
         }
-        let said = text(&command.output().expect("the program runs").stderr);
+        let said = text(&command.output().expect("run rumormill").stderr);
         assert!(
             if name == "URL" { said.contains("127.0.0.1:7700") || said.is_empty() } else { said.is_empty() },
             "{name}: {said}"
@@ -352,12 +350,12 @@ fn empty_and_unrelated_environment_variables_are_ignored() {
     for name in variables.chain(["config"]) {
         let mut command = rumormill(&["run", "--print-config"]);
         let output =
-            command.env(format!("RUMORMILL_{}", name.to_uppercase()), "").output().expect("the program runs");
+            command.env(format!("RUMORMILL_{}", name.to_uppercase()), "").output().expect("run rumormill");
         assert_eq!((text(&output.stdout), text(&output.stderr)), (plain.clone(), String::new()), "{name}");
     }
     for neighbour in ["STATSD_PORT_8125_UDP_PROTO", "STATSD_PORT_8125_SCTP_PORT", "WEB_PORT_80_TCP_ADDR"] {
         let mut command = rumormill(&["run", "--print-config"]);
-        let output = command.env(format!("RUMORMILL_{neighbour}"), "udp").output().expect("the program runs");
+        let output = command.env(format!("RUMORMILL_{neighbour}"), "udp").output().expect("run rumormill");
         assert!(output.status.success(), "{neighbour}: {}", text(&output.stderr));
     }
 }
@@ -368,7 +366,7 @@ fn empty_and_unrelated_environment_variables_are_ignored() {
 fn key_that_expired_during_suspension_is_not_served() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
     let second = Process::start("second", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
-    until("it to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(200)).then_some(()));
+    until("the node to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(200)).then_some(()));
     signal("-STOP", second.running.0.id());
     let body = r#"{"value": "first", "ttl_ms": 2500}"#;
     assert_eq!(code(&first.url, "PUT", "/api/v1/keys/lock", body), Some(200));
@@ -383,7 +381,7 @@ fn key_that_expired_during_suspension_is_not_served() {
 /// The client fetches all result pages of a listing, here over plain HTTP.
 #[tokio::test]
 async fn client_joins_paginated_key_listing() {
-    let node = crate::support::node("long").start().await.expect("it starts");
+    let node = crate::support::node("long").start().await.expect("start node");
     for count in 0..777 {
         node.set(&format!("k/{count:04}"), count).await.expect("set");
     }
@@ -396,9 +394,9 @@ async fn client_joins_paginated_key_listing() {
         assert!(list.keys.is_sorted_by(|a, b| a.key < b.key), "{path}");
         assert_eq!(list.next.is_some(), path.contains("limit"), "{path}");
     }
-    let mut all = node.watch_all("k/").await.expect("it runs");
+    let mut all = node.watch_all("k/").await.expect("process is running");
     for count in 0..777 {
-        assert_eq!(all.next().await.expect("it runs").key, format!("k/{count:04}"));
+        assert_eq!(all.next().await.expect("process is running").key, format!("k/{count:04}"));
     }
 }
 
@@ -423,20 +421,20 @@ fn report_covers_all_nodes_and_omits_secrets() {
 #[test]
 fn node_notifies_systemd_of_readiness_and_shutdown() {
     let path = std::env::temp_dir().join(format!("rumormill-notify-{}", std::process::id()));
-    let socket = std::os::unix::net::UnixDatagram::bind(&path).expect("a place for it");
-    socket.set_read_timeout(Some(Duration::from_secs(30))).expect("not zero");
+    let socket = std::os::unix::net::UnixDatagram::bind(&path).expect("create test fixture");
+    socket.set_read_timeout(Some(Duration::from_secs(30))).expect("set read timeout");
     let mut command = rumormill(&[]);
     command.env("NOTIFY_SOCKET", &path);
     let node = Process::start_by(command, "service", "127.0.0.1:0", &[]);
     let said = || {
         let mut text = [0; 64];
-        let length = socket.recv(&mut text).expect("a word in time");
+        let length = socket.recv(&mut text).expect("receive notification");
         String::from_utf8_lossy(&text[..length]).into_owned()
     };
     assert!(said().contains("READY=1"));
     terminate(&node.running.0);
     assert!(said().contains("STOPPING=1"));
-    std::fs::remove_file(path).expect("it is there");
+    std::fs::remove_file(path).expect("path exists");
 }
 
 /// See lukaszlach/docker-tc PR 4. A script waits for the first change with `| head -1`.
@@ -444,7 +442,7 @@ fn node_notifies_systemd_of_readiness_and_shutdown() {
 fn watch_exits_when_stdout_is_closed() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
     let watch = rumormill(&["watch", "--url", &node.url]).stdout(Stdio::piped()).spawn();
-    let mut watch = Running(watch.expect("it runs"));
+    let mut watch = Running(watch.expect("process is running"));
     let mut changes = BufReader::new(watch.0.stdout.take().expect("piped"));
     let (tell, told) = mpsc::channel();
     thread::spawn(move || tell.send(changes.read_line(&mut String::new()).is_ok()));
@@ -454,7 +452,7 @@ fn watch_exits_when_stdout_is_closed() {
         told.try_recv().ok()
     });
     assert!(has_read);
-    let ended = until("the watch to end", || watch.0.try_wait().expect("waitable"));
+    let ended = until("the watch to exit", || watch.0.try_wait().expect("poll child"));
     assert!(ended.success());
 }
 
@@ -469,10 +467,10 @@ fn node_exits_when_its_terminal_closes() {
     let mut terminal = Command::new("script");
     let terminal =
         terminal.args(["-qfec", &run, "/dev/null"]).stdin(Stdio::null()).stdout(Stdio::null()).spawn();
-    let terminal = Running(terminal.expect("`script` is part of every Linux"));
+    let terminal = Running(terminal.expect("spawn `script`"));
     until("the node", || code(&listen, "GET", "/healthz", ""));
     drop(terminal);
-    until("nobody to be left", || code(&listen, "GET", "/healthz", "").is_none().then_some(()));
+    until("the node to exit", || code(&listen, "GET", "/healthz", "").is_none().then_some(()));
 }
 
 /// Generating a cluster key must not lock the CLI out of a node that was started without one.
@@ -486,18 +484,18 @@ fn cli_reaches_node_started_before_keygen() {
         command
     };
     let said = |mut command: Command| {
-        let output = command.output().expect("the program runs");
+        let output = command.output().expect("run rumormill");
         text(&output.stdout) + &text(&output.stderr)
     };
     let old = Process::start_by(at_home(&[]), "old", "127.0.0.1:0", &[]);
     said(at_home(&["keygen"]));
     assert_eq!(said(at_home(&["set", "color", "blue", "--url", &old.url])), "color = blue\n");
-    assert_eq!(code(&old.url, "GET", "/api/v1/keys/color", ""), Some(200), "as before");
+    assert_eq!(code(&old.url, "GET", "/api/v1/keys/color", ""), Some(200), "the node still needs no key");
     // `output` uses the key shared by the other tests, which is a different key.
     let refused = output(&["get", "color", "--url", &old.url]);
     assert!(text(&refused.stderr).contains("--insecure"), "{refused:?}");
     let new = Process::start_by(at_home(&[]), "new", "127.0.0.1:0", &["--join", &old.url]);
-    until("it to say why it joins nobody", || new.logged("was started without a key; start it again"));
+    until("the join failure to be logged", || new.logged("was started without a key; start it again"));
     assert_eq!(code(&old.url, "GET", "/api/v1/members/new", "").filter(|code| *code == 200), None);
 }
 
@@ -510,8 +508,7 @@ fn commands_succeed_on_broken_pipe() {
     for asked in ["status", "members", "keys", "backup", "report"] {
         let (reader, writer) = std::io::pipe().expect("a pipe");
         drop(reader);
-        let ended =
-            rumormill(&[asked, "--url", &node.url]).stdout(writer).output().expect("the program runs");
+        let ended = rumormill(&[asked, "--url", &node.url]).stdout(writer).output().expect("run rumormill");
         assert!(ended.status.success(), "{asked}: {}", text(&ended.stderr));
     }
 }
@@ -522,9 +519,9 @@ async fn deleting_keys_releases_memory() {
     let node = Process::start("forgetful", "127.0.0.1:0", &[]);
     let client = &client(&node.url);
     let held = || {
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", node.running.0.id())).expect("it runs");
-        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).expect("Linux counts it");
+        let status = std::fs::read_to_string(format!("/proc/{}/status", node.running.0.id()))
+            .expect("process is running");
+        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).expect("RssAnon field");
         line.trim_end_matches("kB").trim().parse::<u64>().expect("a number")
     };
     let value = json!({ "value": "x".repeat(8_000) });
@@ -533,7 +530,7 @@ async fn deleting_keys_releases_memory() {
             let (method, path) = (method.clone(), format!("keys/{key}"));
             async move { client.send::<Value>(method, &path, body).await }
         });
-        sent.buffer_unordered(32).for_each(async |sent| drop(sent.expect("it is done"))).await;
+        sent.buffer_unordered(32).for_each(async |sent| drop(sent.expect("request succeeds"))).await;
     };
     each(Method::PUT, Some(&value)).await;
     let full = held();
@@ -552,6 +549,6 @@ fn listening_on_localhost_binds_ipv4_loopback() {
         "{}",
         node.url
     );
-    let port = node.url.rsplit(':').next().expect("it has one");
+    let port = node.url.rsplit(':').next().expect("URL has a port");
     succeeds(&["status", "--url", &format!("http://127.0.0.1:{port}")]);
 }

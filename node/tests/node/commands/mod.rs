@@ -62,7 +62,7 @@ pub(super) fn rumormill(arguments: &[&str]) -> Command {
 fn home() -> &'static Path {
     static HOME: LazyLock<PathBuf> = LazyLock::new(|| {
         let home = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("home");
-        file::read_or_create(&home.join("rumormill").join("key")).expect("a key can be made");
+        file::read_or_create(&home.join("rumormill").join("key")).expect("create cluster key");
         home
     });
     &HOME
@@ -79,16 +79,16 @@ pub(super) fn with_files(most: u32) -> Command {
 /// Sends a raw HTTP request. Returns the start of the status line, such as `HTTP/1.1 200`, and the open
 /// connection.
 pub(super) fn begun(node: &Process, request: &str) -> (String, TcpStream) {
-    let mut stream = TcpStream::connect(node.listen()).expect("it listens");
-    stream.write_all(request.as_bytes()).expect("it reads");
+    let mut stream = TcpStream::connect(node.listen()).expect("connect");
+    stream.write_all(request.as_bytes()).expect("write input");
     let mut status = [0; 12];
-    stream.read_exact(&mut status).expect("it answers");
+    stream.read_exact(&mut status).expect("read status line");
     (text(&status), stream)
 }
 
 /// Runs the binary to completion.
 pub(super) fn output(arguments: &[&str]) -> Output {
-    rumormill(arguments).output().expect("the program runs")
+    rumormill(arguments).output().expect("run rumormill")
 }
 
 pub(super) fn text(bytes: &[u8]) -> String {
@@ -119,7 +119,7 @@ pub(super) fn fails(arguments: &[&str], code: i32, parts: &[&str]) {
     assert_eq!(status.code(), Some(code), "{arguments:?}: {said}");
     assert_eq!(text(&stdout), "", "{arguments:?}");
     for part in parts {
-        assert!(said.contains(part), "{arguments:?} does not say {part}: {said}");
+        assert!(said.contains(part), "{arguments:?} stderr does not contain {part}: {said}");
     }
 }
 
@@ -130,7 +130,7 @@ pub(super) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> 
         if let Some(result) = condition() {
             return result;
         }
-        assert!(Instant::now() < end, "waited in vain for {what}");
+        assert!(Instant::now() < end, "timed out waiting for {what}");
         thread::sleep(Duration::from_millis(20));
     }
 }
@@ -141,8 +141,8 @@ pub(super) struct Running(pub(super) Child);
 impl Running {
     /// Kills the process, but not its children, and waits for it to exit.
     fn kill(&mut self) {
-        self.0.kill().expect("it ran");
-        self.0.wait().expect("it ends");
+        self.0.kill().expect("kill process");
+        self.0.wait().expect("wait for exit");
     }
 }
 
@@ -172,7 +172,7 @@ impl Process {
         arguments.extend(["--interval-ms", "100", "--probe-ms", "300"]);
         arguments.extend(further);
         command.args(arguments).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the program runs");
+        let mut child = command.spawn().expect("run rumormill");
         let mut log = BufReader::new(child.stderr.take().expect("piped")).lines();
         let started = log.find_map(|line| {
             let line: Value = serde_json::from_str(&line.expect("the log is text")).expect("the log is JSON");
@@ -183,7 +183,7 @@ impl Process {
         let rest = kept.clone();
         thread::spawn(move || {
             for line in log.map_while(Result::ok) {
-                rest.lock().expect("no reader panics").push_str(&line);
+                rest.lock().expect("log mutex is not poisoned").push_str(&line);
             }
         });
         Self { running: Running(child), url: started.expect("the node starts"), log: kept }
@@ -196,7 +196,7 @@ impl Process {
 
     /// Returns the number of times that the node has logged `part` since startup.
     pub(super) fn times_logged(&self, part: &str) -> usize {
-        self.log.lock().expect("no writer panics").matches(part).count()
+        self.log.lock().expect("log mutex is not poisoned").matches(part).count()
     }
 
     pub(super) fn listen(&self) -> &str {
@@ -236,7 +236,7 @@ pub(super) fn free_ports(count: u16) -> String {
         let first = u16::try_from(first).ok()?;
         (first..first.checked_add(count)?).map(bind).collect::<Result<Vec<_>, _>>().is_ok().then_some(first)
     });
-    format!("127.0.0.1:{}", first.expect("free ports in a row"))
+    format!("127.0.0.1:{}", first.expect("consecutive free ports"))
 }
 
 pub(super) fn terminate(child: &Child) {
@@ -250,6 +250,6 @@ pub(super) fn kill(process: u32) {
 /// Sends a signal with `kill`, because the standard library can only send SIGKILL, and only to child
 /// processes.
 pub(super) fn signal(signal: &str, process: u32) {
-    let sent = Command::new("kill").args([signal, &process.to_string()]).status().expect("`kill` is there");
+    let sent = Command::new("kill").args([signal, &process.to_string()]).status().expect("run `kill`");
     assert!(sent.success(), "kill {signal} {process}");
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread;
 
 /// Environment variable that is set when the test re-executes itself in a private network namespace.
-const INSIDE: &str = "INSIDE_A_NETWORK_OF_ITS_OWN";
+const INSIDE: &str = "INSIDE_NETWORK_NAMESPACE";
 
 /// The C library queries the unresponsive server first on every lookup and waits five seconds for it.
 #[test]
@@ -16,7 +16,7 @@ fn node_joins_by_name_despite_unresponsive_name_server() {
         return inside();
     }
     let resolv = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("resolv.conf");
-    std::fs::write(&resolv, "nameserver 127.0.0.2\nnameserver 127.0.0.3\n").expect("a place for it");
+    std::fs::write(&resolv, "nameserver 127.0.0.2\nnameserver 127.0.0.3\n").expect("create test fixture");
     let alone = |then: &str| {
         let mut command = Command::new("unshare");
         let begin =
@@ -25,27 +25,27 @@ fn node_joins_by_name_despite_unresponsive_name_server() {
         command
     };
     if !alone("true").status().is_ok_and(|status| status.success()) {
-        return eprintln!("left out: this system gives no program a network of its own");
+        return eprintln!("skipped: this system does not allow creating a network namespace");
     }
     let test = "commands::names::node_joins_by_name_despite_unresponsive_name_server";
     let mut again = alone("exec \"$@\"");
     again
-        .arg(std::env::current_exe().expect("it runs"))
+        .arg(std::env::current_exe().expect("process is running"))
         .args(["--exact", test, "--nocapture"])
         .env(INSIDE, "1");
-    let output = again.env("XDG_CONFIG_HOME", home()).output().expect("it runs");
+    let output = again.env("XDG_CONFIG_HOME", home()).output().expect("process is running");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
 }
 
 fn inside() {
-    let _dead = UdpSocket::bind("127.0.0.2:53").expect("a network of its own");
-    let server = UdpSocket::bind("127.0.0.3:53").expect("a network of its own");
+    let _dead = UdpSocket::bind("127.0.0.2:53").expect("bind port 53 in the namespace");
+    let server = UdpSocket::bind("127.0.0.3:53").expect("bind port 53 in the namespace");
     thread::spawn(move || {
         let mut question = [0; 512];
         while let Ok((length, asker)) = server.recv_from(&mut question) {
             // Echo the header (RFC 1035, section 4.1.1) and the question, and append one answer for an A
             // query.
-            let end = 12 + question[12..].iter().position(|byte| *byte == 0).expect("a name ends") + 5;
+            let end = 12 + question[12..].iter().position(|byte| *byte == 0).expect("name terminator") + 5;
             let is_a = question[end - 3] == 1;
             let mut answer = question[..end.min(length)].to_vec();
             (answer[2], answer[3]) = (0x81, 0x80);

@@ -51,7 +51,7 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
     first.holds("second", "down");
     let second = Process::start("second", &listen, &["--join", &first.url]);
     first.holds("second", "alive");
-    until("the store to come back", || {
+    until("the store to resynchronise", || {
         let keys = second.ask(&["keys"])["keys"].as_array().map(Vec::len);
         (keys == Some(3)).then_some(())
     });
@@ -59,7 +59,7 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
     let mut second = second;
     assert_eq!(second.ask(&["leave"])["status"], "left");
     first.holds("second", "left");
-    let ended = until("the node that left to end", || second.running.0.try_wait().expect("waitable"));
+    let ended = until("the node that left to exit", || second.running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(0));
 }
 
@@ -71,7 +71,7 @@ fn sigterm_triggers_graceful_leave() {
     assert_eq!(joining["found"], "first");
     first.holds("second", "alive");
     terminate(&second.running.0);
-    let ended = until("the node to end", || second.running.0.try_wait().expect("waitable"));
+    let ended = until("the node to exit", || second.running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(0));
     first.holds("second", "left");
 }
@@ -84,13 +84,13 @@ fn newer_node_exits_with_1_on_name_conflict() {
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn();
-    let mut second = Running(second.expect("the program runs"));
-    let ended = until("the later one to end", || second.0.try_wait().expect("waitable"));
+    let mut second = Running(second.expect("run rumormill"));
+    let ended = until("the newer node to exit", || second.0.try_wait().expect("poll child"));
     let mut said = String::new();
-    second.0.stderr.take().expect("piped").read_to_string(&mut said).expect("text");
+    second.0.stderr.take().expect("piped").read_to_string(&mut said).expect("valid UTF-8");
     assert_eq!(ended.code(), Some(1), "{said}");
     assert!(said.contains("error: the cluster has another node") && said.contains("--name"), "{said}");
-    assert_eq!(first.ask(&["status"])["status"], "alive", "the earlier one goes on");
+    assert_eq!(first.ask(&["status"])["status"], "alive", "the older node keeps running");
 }
 
 /// See hashicorp/consul #4879.
@@ -105,7 +105,7 @@ fn replaced_node_exits_when_it_resumes() {
     let new = Process::start("twin", "127.0.0.1:0", &join);
     first.holds("twin", "alive");
     signal("-CONT", old.running.0.id());
-    let ended = until("the old one to end", || old.running.0.try_wait().expect("waitable"));
+    let ended = until("the replaced node to exit", || old.running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(1));
     thread::sleep(Duration::from_secs(3));
     assert_eq!(new.ask(&["status"])["status"], "alive");
@@ -117,7 +117,7 @@ fn del_removes_key_and_is_idempotent() {
     let node = Process::start("deleting", "127.0.0.1:0", &[]);
     node.ask(&["set", "a key", "1"]);
     assert_eq!(node.ask(&["del", "a key"]), json!({ "key": "a key", "deleted": true }));
-    assert_eq!(node.ask(&["del", "a key"])["deleted"], false, "as HTTP has it, that is no failure");
+    assert_eq!(node.ask(&["del", "a key"])["deleted"], false, "deleting a missing key is not an error");
     fails(&["get", "a key", "--url", &node.url], 3, &["a key"]);
 }
 
@@ -145,7 +145,7 @@ fn rolling_restart_loses_no_data() {
     }
     for (at, node) in (0..).zip(&mut nodes) {
         terminate(&node.running.0);
-        until("the node to end", || node.running.0.try_wait().expect("waitable"));
+        until("the node to exit", || node.running.0.try_wait().expect("poll child"));
         *node = start(at);
     }
     for node in &nodes {
@@ -154,9 +154,9 @@ fn rolling_restart_loses_no_data() {
     // The last node to stop has no handoff target and logs the number of unreplicated keys.
     for node in &mut nodes {
         terminate(&node.running.0);
-        until("the node to end", || node.running.0.try_wait().expect("waitable"));
+        until("the node to exit", || node.running.0.try_wait().expect("poll child"));
     }
-    until("the last one to say what it takes along", || {
+    until("the last node to log its unreplicated keys", || {
         nodes[2].logged("nobody else is known to have these keys")
     });
     assert_eq!(nodes[0].times_logged("nobody else"), 0);

@@ -70,13 +70,13 @@ fn certificate_recipe_installs_only_valid_pairs() {
     there.run(renewal);
     here.says("out", "reload");
     there.run("rumormill set certs/shop nonsense");
-    here.says("log", "the check did not pass");
+    here.says("log", "the check failed");
     there.run("openssl genpkey -algorithm ed25519 -out other.pem");
     // Give each attempt its own directory and log, so that an earlier rejection cannot satisfy the assertion.
     for (folder, files) in [("no-key", "fullchain.pem"), ("wrong-key", "fullchain.pem other.pem")] {
         there.run(&format!("mkdir {folder}; cat {files} | rumormill set certs/shop -"));
         let _render = there.spawn(&format!("cd {folder}; exec 2>log\n{everywhere}"));
-        there.says(&format!("{folder}/log"), "the check did not pass");
+        there.says(&format!("{folder}/log"), "the check failed");
     }
     assert_eq!(here.read("shop.pem"), there.run("cat fullchain.pem privkey.pem"));
     assert!(here.run("ls -l shop.pem").starts_with("-rw-------"));

@@ -36,13 +36,13 @@ fn file_is_replaced_only_by_changed_and_valid_output() {
     let real = scene.folder.join("real");
     // Only root can change a file's owner. For other users, the test checks that their own ownership is kept.
     chown(&real, rustix::process::geteuid().is_root().then_some(4_321), None).expect("allowed");
-    let access = || fs::metadata(&real).map(|it| (it.uid(), it.gid(), it.mode())).expect("there");
-    let (before, reader) = (access(), fs::File::open(&real).expect("there"));
+    let access = || fs::metadata(&real).map(|it| (it.uid(), it.gid(), it.mode())).expect("file exists");
+    let (before, reader) = (access(), fs::File::open(&real).expect("file exists"));
     let render = scene.spawn("exec rumormill render t file --check 'grep -qv bad' --exec cat real");
     scene.holds("out", "one\n");
-    assert_eq!(read_to_string(reader).expect("text"), "old\n", "the old file is never written to");
+    assert_eq!(read_to_string(reader).expect("valid UTF-8"), "old\n", "the old file is never written to");
     scene.run("rumormill set a bad");
-    scene.says("log", "the check did not pass");
+    scene.says("log", "the check failed");
     assert_eq!(scene.read("file"), "one\n");
     scene.run("rumormill set a two");
     scene.holds("out", "one\ntwo\n");
@@ -56,7 +56,7 @@ fn pending_command_runs_after_restart() {
     let scene = Scene::new("render-pending", "");
     scene.write("t", "text");
     let mut render = scene.spawn("exec rumormill render t file --exec false");
-    scene.says("log", "again in 500ms");
+    scene.says("log", "retrying in 500ms");
     render.kill();
     assert_eq!(
         scene.run("echo bad | rumormill render - file --once --check false --exec cat file || :"),
@@ -131,6 +131,6 @@ fn outage_is_logged_once_and_recovery_is_logged() {
     scene.restart_node();
     scene.holds("file", "{}{}");
     assert_eq!(scene.read("log").matches("refused").count(), 1, "{warning}");
-    scene.says("log", "the node is back");
-    scene.says("watch-log", "the node is back");
+    scene.says("log", "reconnected to the node");
+    scene.says("watch-log", "reconnected to the node");
 }

@@ -105,7 +105,7 @@ impl Group {
     /// Sends SIGTERM and waits for a successful exit.
     pub(super) fn stop(mut self) {
         terminate(&self.0.0);
-        assert!(until("its end", || self.0.0.try_wait().expect("a child")).success());
+        assert!(until("the process to exit", || self.0.0.try_wait().expect("poll child")).success());
     }
 
     /// Kills the process, but not its children.

@@ -49,7 +49,7 @@ fn command_check_honours_failure_threshold_and_timeout() {
     becomes(&scene, "slow", "down", "no result within 200 ms");
     scene.says("pids", "\n");
     let state = "ps -o stat= -p $(head -n 1 pids) || [ $? = 1 ]";
-    until("the command's child to end", || {
+    until("the command's child to exit", || {
         matches!(scene.run(state).trim().chars().next(), None | Some('Z')).then_some(())
     });
 }
@@ -90,7 +90,8 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
         let body = json!({ "name": name, "address": address, "port": port, "health": health });
         assert_eq!(ask(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
     }
-    let cluster = node.watch_cluster().await.expect("it runs").next().await.expect("at once");
+    let cluster =
+        node.watch_cluster().await.expect("process is running").next().await.expect("initial cluster view");
     let used = instances("shop", &cluster);
     assert_eq!(Vec::from_iter(used.iter().map(|it| (it.address.as_deref(), it.port))), [(Some("::1"), None)]);
 }

@@ -22,7 +22,7 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
     fails(&["demo", "--nodes", "0"], 2, &["--nodes", "1..=1000"]);
     fails(&["demo", "--strategy", "plum"], 2, &["--strategy", "random, tree, hybrid, plumtree"]);
     fails(&["demo", "--listen", "nowhere"], 2, &["--listen"]);
-    fails(&["demo", "--listen", "127.0.0.1:65535"], 2, &["--listen", "no room for 5 ports"]);
+    fails(&["demo", "--listen", "127.0.0.1:65535"], 2, &["--listen", "too high for 5 consecutive ports"]);
     fails(&["demo", "--manual", "--processes"], 2, &["--manual", "--processes"]);
     fails(&["demo", "--fanout", "65", "--listen", "127.0.0.1:8901"], 2, &["fanout must be 0 to 64"]);
     fails(&["run", "--interval-ms", "1", "--listen", "127.0.0.1:0"], 2, &["from 10 to 3600000"]);
@@ -45,7 +45,7 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
     );
     fails(&["run", "--listen", "0.0.0.0:0"], 2, &["--advertise"]);
     let open = ["run", "--listen", "0.0.0.0:0", "--advertise", "http://192.0.2.7:1"];
-    let output = rumormill(&open).env("XDG_CONFIG_HOME", "/nowhere").output().expect("the program runs");
+    let output = rumormill(&open).env("XDG_CONFIG_HOME", "/nowhere").output().expect("run rumormill");
     let said = text(&output.stderr);
     assert!(
         output.status.code() == Some(2) && said.contains("rumormill keygen") && said.contains("--insecure"),

@@ -82,8 +82,8 @@ pub(crate) enum Ask {
     #[command(
         after_help = "Examples:\n  rumormill watch\n  rumormill watch app/ --json | jq .entry.value\n  \
                       rumormill watch app/ --state app.state --exec systemctl reload app\n\n\
-                      If the node cannot tell which changes were missed, --json prints {\"reset\":true} and then every current \
-                      key. Discard what was printed before."
+                      If the node cannot replay the changes missed during a disconnection, --json prints {\"reset\":true} \
+                      followed by every current key. Discard all earlier output when you see it."
     )]
     Watch(WatchArgs),
     /// Render a template from keys, services and members, and keep the output file up to date
@@ -119,8 +119,8 @@ pub(crate) enum Ask {
     },
     /// Collect diagnostics from all nodes and print them as JSON
     #[command(
-        after_help = "Examples:\n  rumormill report > report.json\n\nIt holds names and addresses of nodes, names of keys, labels, and what services say of \
-                      themselves, but no values and no secrets."
+        after_help = "Examples:\n  rumormill report > report.json\n\nThe report contains node names and addresses, key names, tags and service \
+                      details. It contains no stored values or secrets."
     )]
     Report(Target),
     /// Make a node leave its cluster gracefully
@@ -214,7 +214,7 @@ pub(crate) struct OwnersArgs {
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(mut_arg("json", |json| json.hide(true)), after_help = "\
-A template is Jinja, with key(KEY), keys(PREFIX), service(NAME), services(), members(), node() and owners(KEY, N).
+Templates use Jinja syntax. Functions: key(KEY), keys(PREFIX), service(NAME), services(), members(), node(), owners(KEY, N).
 
 Examples:
   rumormill render app.conf.j2 -
@@ -244,7 +244,7 @@ pub(crate) struct RenderArgs {
 pub(crate) enum ServiceCommand {
     /// Register a service on the node, without a health check, until the node stops
     #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n\n\
-                      For a service that has a check or outlasts a restart, use `services` in the node's configuration.")]
+                      To add a health check or keep the service across restarts, use `services` in the node's configuration.")]
     Add {
         /// Service name. An existing service with this name on the node is replaced
         #[arg(value_parser = words::service_name)]
@@ -314,5 +314,5 @@ fn key(text: &str) -> Result<String, InvalidKey> {
 }
 
 fn integer(text: &str) -> Result<i64, String> {
-    text.parse().map_err(|_| "must be a whole number, like 3 or -3".to_owned())
+    text.parse().map_err(|_| "must be a whole number, such as 3 or -3".to_owned())
 }

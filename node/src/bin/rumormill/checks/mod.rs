@@ -73,7 +73,7 @@ async fn run(service: Service, check: Check, node: NodeHandle) {
 /// node's member record.
 async fn publish(service: Service, node: &NodeHandle) -> bool {
     let bare = Service { reason: String::new(), ..service.clone() };
-    let log = |why: &_| error!(service = service.name, %why, "the service is not published");
+    let log = |why: &_| error!(service = service.name, %why, "failed to publish the service");
     node.publish(service.clone()).await.is_ok() || node.publish(bare).await.inspect_err(log).is_ok()
 }
 

@@ -88,7 +88,7 @@ async fn command(words: &[String]) -> anyhow::Result<Outcome> {
     #[cfg(unix)]
     command.process_group(0);
     let mut child = command.spawn().with_context(|| format!("cannot start '{}'", words[0]))?;
-    let (stdout, stderr) = child.stdout.take().zip(child.stderr.take()).expect("both are piped");
+    let (stdout, stderr) = child.stdout.take().zip(child.stderr.take()).expect("stdout and stderr are piped");
     let status = async {
         #[cfg(unix)]
         let _group = child.id().map(ProcessGroup);

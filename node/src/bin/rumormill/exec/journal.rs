@@ -60,9 +60,9 @@ impl Journal {
     pub(super) fn open(prefix: &str, file: Option<LockedFile>) -> anyhow::Result<Self> {
         let mut records = None;
         if let Some(path) = file.as_ref().map(LockedFile::path).filter(|path| path.exists()) {
-            let bytes = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+            let bytes = fs::read(path).with_context(|| format!("failed to read {}", path.display()))?;
             let refuse =
-                |why| Exit::usage(format!("{}: {why}; name another file with --state", path.display()));
+                |why| Exit::usage(format!("{}: {why}; pass a different file to --state", path.display()));
             records = parse(prefix, &bytes).map_err(refuse)?;
         }
         let is_new = records.is_none();
@@ -106,7 +106,7 @@ impl Journal {
         text.extend(self.records.iter().map(|record| line(&record)));
         self.room = self.records.len() + SLACK_LINES;
         let written = file.draft(&text, None, PRIVATE).and_then(|draft| draft.replace(file.path()));
-        written.with_context(|| format!("cannot write {}", file.path().display()))
+        written.with_context(|| format!("failed to write {}", file.path().display()))
     }
 }
 
@@ -132,13 +132,13 @@ fn put(records: &mut BTreeMap<String, Record>, key: String, record: Option<Recor
 fn parse(prefix: &str, bytes: &[u8]) -> anyhow::Result<Option<BTreeMap<String, Record>>> {
     let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
     let Some(first) = lines.next() else { return Ok(None) };
-    let header: Header = serde_json::from_slice(first).context("it is not the state of a watcher")?;
-    ensure!(header.rumormill_watch == FORMAT, "a later version wrote it");
-    ensure!(header.prefix == prefix, "it is for the prefix '{}'", header.prefix);
+    let header: Header = serde_json::from_slice(first).context("not a watch state file")?;
+    ensure!(header.rumormill_watch == FORMAT, "the state file was written by a newer version");
+    ensure!(header.prefix == prefix, "the state file belongs to the prefix '{}'", header.prefix);
     let mut records = BTreeMap::new();
     for (line, number) in lines.filter(|line| line.ends_with(b"\n")).zip(2..) {
         let (key, record) =
-            serde_json::from_slice(line).with_context(|| format!("line {number} is damaged"))?;
+            serde_json::from_slice(line).with_context(|| format!("line {number} is corrupt"))?;
         put(&mut records, key, record);
     }
     Ok(Some(records))
@@ -151,18 +151,19 @@ mod tests {
     #[test]
     fn state_file_is_compacted_and_survives_torn_write() {
         let folder = std::env::temp_dir().join(format!("rumormill-journal-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("a folder");
+        fs::create_dir_all(&folder).expect("create directory");
         let path = folder.join("state");
         let stored = "{\"rumormill_watch\":1,\"prefix\":\"\"}\n[\"old\",{\"kind\":\"set\",\"done\":\"1\"}]\n[\"old\",nu";
-        fs::write(&path, stored).expect("written");
-        let mut journal = Journal::open("", Some(LockedFile::take(&path).expect("free"))).expect("it opens");
+        fs::write(&path, stored).expect("write file");
+        let mut journal =
+            Journal::open("", Some(LockedFile::take(&path).expect("lock file"))).expect("open journal");
         assert!(journal.record("old").is_some());
         for run in 0..20 {
-            journal.note("key", (run % 2 == 0).then(|| Record::begun(Kind::Register))).expect("noted");
-            let text = fs::read_to_string(&path).expect("there");
+            journal.note("key", (run % 2 == 0).then(|| Record::begun(Kind::Register))).expect("record run");
+            let text = fs::read_to_string(&path).expect("read file");
             assert_eq!(parse("", text.as_bytes()).expect("valid").as_ref(), Some(&journal.records));
             assert!(text.lines().count() <= 5 + SLACK_LINES, "{text}");
         }
-        fs::remove_dir_all(folder).expect("removed");
+        fs::remove_dir_all(folder).expect("remove directory");
     }
 }

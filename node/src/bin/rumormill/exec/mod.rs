@@ -125,7 +125,7 @@ impl Watcher {
         while let Some((key, pause)) = self.queue.pop(Instant::now()) {
             let (wanted, last) = (self.wanted(&key), self.journal.record(&key).cloned());
             if wanted != last {
-                let kind = wanted.or(last).expect("they differ").kind;
+                let kind = wanted.or(last).expect("records that differ cannot both be `None`").kind;
                 self.journal.note(&key, Some(Record::begun(kind)))?;
                 return Ok(Some(Job { entry: self.mirror.entry(&key).cloned(), key, kind, pause }));
             }
@@ -138,7 +138,7 @@ impl Watcher {
             return self.journal.note(&job.key, job.entry.as_ref().map(Record::done));
         };
         let pause = backoff(job.pause);
-        warn!(key = job.key, "{error:#}; trying again in {pause:?}");
+        warn!(key = job.key, "{error:#}; retrying in {pause:?}");
         self.queue.push(&job.key, pause, Instant::now());
         Ok(())
     }

@@ -51,12 +51,12 @@ mod tests {
     fn key_is_queued_once_at_its_earliest_deadline() {
         let (mut queue, now) = (Queue::default(), Instant::now());
         for (key, pause) in
-            [("failed", 9), ("mended", 9), ("b", 0), ("a", 0), ("b", 0), ("mended", 0), ("a", 9)]
+            [("failed", 9), ("updated", 9), ("b", 0), ("a", 0), ("b", 0), ("updated", 0), ("a", 9)]
         {
             queue.push(key, Duration::from_secs(pause), now);
         }
         let due: Vec<String> = std::iter::from_fn(|| queue.pop(now)).map(|(key, _)| key).collect();
-        assert_eq!(due, ["b", "a", "mended"]);
+        assert_eq!(due, ["b", "a", "updated"]);
         assert_eq!(queue.deadline(), Some(now + Duration::from_secs(9)));
     }
 }

@@ -27,10 +27,10 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     let template = Template::read(&args.template, sources.data())?;
     let is_stdout = args.out == Path::new("-");
     if is_stdout && (args.check.is_some() || !args.exec.is_empty()) {
-        return Err(Exit::usage("--check and --exec need a file; name one in place of -"));
+        return Err(Exit::usage("--check and --exec require an output file; pass a path instead of -"));
     }
     if args.template.canonicalize().is_ok_and(|path| args.out.canonicalize().is_ok_and(|out| out == path)) {
-        return Err(Exit::usage("that would overwrite the template; name another file to write"));
+        return Err(Exit::usage("the output would overwrite the template; choose a different output file"));
     }
     if args.once || is_stdout {
         // A one-shot render waits for a node that is starting, but fails immediately if the node is
@@ -55,7 +55,7 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
         }
         pause = if outcome.is_ok() { Duration::ZERO } else { backoff(pause) };
         let retry = outcome.err().map(|error| {
-            warn!("{error:#}; trying again in {pause:?}, or at the next change");
+            warn!("{error:#}; retrying in {pause:?} or on the next change");
             Instant::now() + pause
         });
         runner.unless_stopped(wait(&mut sources, retry)).await.transpose()?;

@@ -27,14 +27,14 @@ pub(super) async fn replace(
         return Ok(());
     }
     let out = args.out.display();
-    let cannot_write = || format!("cannot write {out}");
+    let cannot_write = || format!("failed to write {out}");
     // The check command may need the extension to detect the format. Without a check, omit it so that
     // programs that scan the directory do not pick up the temporary file.
     let extension = args.out.extension().filter(|_| args.check.is_some());
     let draft = file.draft(text, extension, NEW_FILE).with_context(cannot_write)?;
     if let Some(check) = &args.check {
         let checked = runner.run(command(&with_path(check, draft.path())), text).await;
-        checked.with_context(|| format!("the check did not pass, so {out} stays as it is"))?;
+        checked.with_context(|| format!("the check failed, so {out} was not updated"))?;
     }
     let marker = file.helper(PENDING);
     let is_marked_here = !args.exec.is_empty() && !marker.exists();
@@ -59,7 +59,7 @@ pub(super) async fn run_pending(
         return Ok(());
     }
     runner.run(command(&args.exec), "").await?;
-    fs::remove_file(&marker).with_context(|| format!("cannot remove {}", marker.display()))
+    fs::remove_file(&marker).with_context(|| format!("failed to remove {}", marker.display()))
 }
 
 /// Substitutes `path` for `{}` in `words`, or appends it if there is no placeholder. A check without the path

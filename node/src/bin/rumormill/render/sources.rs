@@ -156,7 +156,7 @@ fn cover(wanted: &BTreeSet<String>, most: usize) -> Vec<String> {
         cover.dedup_by(|later, kept| later.starts_with(*kept));
         cover
     });
-    let cover = covers.find(|cover| cover.len() <= most).expect("the empty prefix covers all");
+    let cover = covers.find(|cover| cover.len() <= most).expect("the empty prefix covers every key");
     cover.into_iter().map(str::to_owned).collect()
 }
 

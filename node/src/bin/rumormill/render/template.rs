@@ -69,7 +69,10 @@ impl Template {
 fn check_printable(value: &Value) -> Result<(), Error> {
     match value.kind() {
         ValueKind::Undefined => Err(ErrorKind::UndefinedError.into()),
-        ValueKind::Plain => Err(Error::new(ErrorKind::InvalidOperation, "a function needs parentheses")),
+        ValueKind::Plain => Err(Error::new(
+            ErrorKind::InvalidOperation,
+            "cannot print a function; add parentheses to call it",
+        )),
         ValueKind::Seq | ValueKind::Iterable => value.try_iter()?.try_for_each(|item| check_printable(&item)),
         ValueKind::Map => value.try_iter()?.try_for_each(|key| check_printable(&value.get_item(&key)?)),
         _ => Ok(()),

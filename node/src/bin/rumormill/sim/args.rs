@@ -55,16 +55,14 @@ impl FromStr for Seeds {
         let seeds = text
             .split_once("..")
             .and_then(|(first, end)| Some(Self { first: first.parse().ok()?, end: end.parse().ok()? }));
-        seeds
-            .filter(|seeds| seeds.first < seeds.end)
-            .ok_or("must be two numbers like 0..100, the first one less")
+        seeds.filter(|seeds| seeds.first < seeds.end).ok_or("must be a non-empty range such as 0..100")
     }
 }
 
 fn minutes(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(minutes) if minutes > 0.0 && minutes <= 100_000.0 => Ok(minutes),
-        _ => Err("must be a number of minutes above 0, at most 100000".to_owned()),
+        _ => Err("must be greater than 0 and at most 100000 minutes".to_owned()),
     }
 }
 

@@ -14,7 +14,7 @@ pub(crate) fn read(path: &Path) -> Result<Scenario, String> {
 /// gives faults the same representation in both formats.
 fn parse(text: &str) -> Result<Scenario, String> {
     let mut value: serde_json::Value =
-        serde_saphyr::from_str(text).map_err(|error| format!("is neither YAML nor JSON: {error}"))?;
+        serde_saphyr::from_str(text).map_err(|error| format!("invalid YAML or JSON: {error}"))?;
     // Deserialise the actions one at a time, so that an error can include the index of the action.
     let acts = value.get_mut("acts").and_then(serde_json::Value::as_array_mut).map(std::mem::take);
     let mut scenario: Scenario = deserialize(value)?;
@@ -43,7 +43,7 @@ mod tests {
     fn yaml_and_json_parse_identically() {
         let yaml =
             "nodes: 3\nacts:\n  - at_us: 1000\n    act: {crash: {node: 1}}\n  - {at_us: 2000, act: heal}\n";
-        let scenario = parse(yaml).expect("it makes sense");
+        let scenario = parse(yaml).expect("valid scenario");
         assert_eq!((scenario.nodes, scenario.acts.len()), (3, 2));
         let json = serde_json::to_string(&scenario).expect("scenarios encode");
         assert_eq!(parse(&json), Ok(scenario));
@@ -65,12 +65,12 @@ mod tests {
     #[test]
     fn released_scenario_parses_without_loss() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released/0.1.0/scenario.yaml");
-        let text = std::fs::read_to_string(&path).expect("it is there");
-        let before: Value = serde_saphyr::from_str(&text).expect("it is YAML");
-        let scenario = read(&path).expect("it makes sense");
+        let text = std::fs::read_to_string(&path).expect("read file");
+        let before: Value = serde_saphyr::from_str(&text).expect("valid YAML");
+        let scenario = read(&path).expect("valid scenario");
         assert_eq!((scenario.nodes, scenario.acts.len()), (5, 18));
         let now = serde_json::to_value(&scenario).expect("scenarios encode");
-        assert!(has_all(&now, &before), "{before} was there, and now there is {now}");
+        assert!(has_all(&now, &before), "{now} is missing fields of {before}");
     }
 
     #[test]
@@ -83,7 +83,7 @@ mod tests {
             ("acts: [{at_us: 1, act: {crash: {node: 9}}}]", "nodes are numbered 0 to 4"),
             ("nodes: 0", "1 to 10000 are allowed"),
             ("nods: 3", "unknown field `nods`, expected one of `name`"),
-            ("nodes: [", "neither YAML nor JSON"),
+            ("nodes: [", "invalid YAML or JSON"),
         ] {
             let error = parse(text).expect_err(text);
             assert!(error.contains(expected), "{text}: {error}");

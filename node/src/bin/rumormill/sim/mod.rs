@@ -55,7 +55,7 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
     let own = end.map(|end| args::Seeds { first: scenario.seed, end });
     let seeds = args.seeds.or(own).ok_or_else(|| {
         Exit::usage(format!(
-            "the scenario's seed is {}, but seeds are less; take another, or name some with --seeds",
+            "the scenario's seed {} is too large; use a smaller seed or pass --seeds",
             scenario.seed
         ))
     })?;
@@ -87,13 +87,13 @@ fn finish(played: Played, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
     let trace_hash = hash.map(|hash| format!("{hash:016x}"));
     let report = Report { seeds, settled, seconds: took.as_secs_f64(), trace_hash, failure };
     print(&if json { format!("{}\n", serde_json::to_string(&report)?) } else { format_report(&report) })?;
-    if failed { Err(anyhow!("a property does not hold")) } else { Ok(()) }
+    if failed { Err(anyhow!("a property was violated")) } else { Ok(()) }
 }
 
 /// Shrinks the failing scenario and saves it to a file.
 fn shrink_and_save(failure: &Failure) -> anyhow::Result<Finding> {
     let Failure { scenario, violation } = failure;
-    eprintln!("seed {}: {violation}; making it smaller …", scenario.seed);
+    eprintln!("seed {}: {violation}; shrinking the scenario …", scenario.seed);
     let smaller = shrink::shrink(scenario, shrink::RUNS_MAX);
     let (scenario, violation) = match &smaller {
         Some(smaller) => (&smaller.scenario, &smaller.violation),
@@ -114,10 +114,10 @@ fn keep(scenario: &Scenario, folders: &[PathBuf]) -> anyhow::Result<Option<Kept>
                 let replay = format!("rumormill sim run {}", path.display());
                 return Ok(Some(Kept { scenario: path, replay }));
             }
-            Err(error) => eprintln!("cannot write {}: {error}", path.display()),
+            Err(error) => eprintln!("failed to write {}: {error}", path.display()),
         }
     }
-    eprintln!("this is the scenario:\n{text}");
+    eprintln!("the scenario could not be saved; its content follows:\n{text}");
     Ok(None)
 }
 
@@ -126,7 +126,7 @@ fn format_report(report: &Report) -> String {
     let hash = trace_hash.as_ref().map(|hash| format!("trace hash {hash}\n")).unwrap_or_default();
     let early = match seeds - settled {
         0 => String::new(),
-        early => format!("; {early} ended too early to judge what is due in the end"),
+        early => format!("; {early} ended too early to check convergence"),
     };
     let ran = format!("{hash}{seeds} seeds in {seconds:.1} s{early}");
     match failure {

@@ -54,7 +54,7 @@ pub(crate) fn play(
                     // once the cluster has settled.
                     let single = seeds.end - seeds.first == 1;
                     let run = if single { check } else { check_until_settled };
-                    let checked = run(&scenario).expect("the scenario was checked");
+                    let checked = run(&scenario).expect("the scenario was validated");
                     if sender.send((scenario, checked)).is_err() {
                         return;
                     }

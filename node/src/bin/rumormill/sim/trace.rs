@@ -20,7 +20,7 @@ pub(crate) fn hash(scenario: &Scenario, file: Option<&Path>) -> anyhow::Result<u
         sim.run_to_end();
         return Ok(sim.trace_hash());
     };
-    let failed = || format!("cannot write {}", path.display());
+    let failed = || format!("failed to write {}", path.display());
     let mut file = BufWriter::new(File::create(path).with_context(failed)?);
     let header = scenario.trace_header(&format!("the scenario “{}”", scenario.name));
     write(&mut file, &header).with_context(failed)?;
