@@ -82,7 +82,7 @@ async fn main() -> Result<()> {
     while second.status().await?.store.keys < keys {
         sleep(Duration::from_millis(100)).await;
     }
-    println!("two nodes store {keys} keys");
+    println!("two nodes hold {keys} keys");
     let mut events = second.member_events().await?;
     for _ in 0..DASHBOARDS {
         tokio::spawn(observe(first.clone()));
@@ -107,17 +107,11 @@ async fn main() -> Result<()> {
     listing.abort();
     took.sort();
     let at = |part: usize| took[(took.len() - 1) * part / 100];
-    println!(
-        "{} health checks: median {:.1?}, p99 {:.1?}, maximum {:.1?}",
-        took.len(),
-        at(50),
-        at(99),
-        at(100)
-    );
+    println!("{} health checks: median {:.1?}, p99 {:.1?}, max {:.1?}", took.len(), at(50), at(99), at(100));
     let mut suspected = 0;
     while let Ok(Some(event)) = tokio::time::timeout(Duration::from_millis(10), events.next()).await {
         suspected += u32::from(event.status == Status::Suspect);
     }
-    println!("{suspected} suspicions");
+    println!("{suspected} times suspected");
     Ok(())
 }

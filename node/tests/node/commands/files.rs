@@ -72,7 +72,7 @@ fn piped(arguments: &[&str], bytes: &[u8]) -> Output {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("process is running");
+        .expect("run rumormill");
     child.stdin.take().expect("piped").write_all(bytes).expect("write input");
     child.wait_with_output().expect("wait for exit")
 }
@@ -110,7 +110,7 @@ fn non_utf8_paths_are_preserved() {
     assert_eq!(names, [odd]);
     let refused = rumormill(&["run"]).env("RUMORMILL_NAME", std::ffi::OsStr::from_bytes(b"caf\xE9")).output();
     assert!(
-        text(&refused.expect("process is running").stderr)
+        text(&refused.expect("run rumormill").stderr)
             .contains("RUMORMILL_NAME: it holds bytes that are no text")
     );
 }
@@ -120,10 +120,8 @@ fn non_utf8_paths_are_preserved() {
 fn tilde_is_expanded_after_equals_sign() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("at-home");
     let _ = std::fs::remove_dir_all(&home);
-    let made = rumormill(&["keygen", "--key-file=~/none/key"])
-        .env("HOME", &home)
-        .output()
-        .expect("process is running");
+    let made =
+        rumormill(&["keygen", "--key-file=~/none/key"]).env("HOME", &home).output().expect("run rumormill");
     assert!(made.status.success() && home.join("none").join("key").is_file(), "{made:?}");
     fails(&["keygen", "--key-file", "$HOME/key"], 2, &["not expanded in '$HOME/key'"]);
 }
@@ -146,7 +144,7 @@ fn environment_values_are_parsed_leniently() {
         ("LOG", "\"info\"", "log: \"info\" "),
     ] {
         let printed = rumormill(&["run", "--print-config"]).env(format!("RUMORMILL_{name}"), value).output();
-        let printed = printed.expect("process is running");
+        let printed = printed.expect("run rumormill");
         assert!(text(&printed.stdout).contains(expected), "{name}={value}: {printed:?}");
     }
     let refused = output(&["run", "--log", "inof", "--listen", "127.0.0.1:0"]);

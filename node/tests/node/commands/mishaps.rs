@@ -394,9 +394,9 @@ async fn client_joins_paginated_key_listing() {
         assert!(list.keys.is_sorted_by(|a, b| a.key < b.key), "{path}");
         assert_eq!(list.next.is_some(), path.contains("limit"), "{path}");
     }
-    let mut all = node.watch_all("k/").await.expect("process is running");
+    let mut all = node.watch_all("k/").await.expect("node is running");
     for count in 0..777 {
-        assert_eq!(all.next().await.expect("process is running").key, format!("k/{count:04}"));
+        assert_eq!(all.next().await.expect("node is running").key, format!("k/{count:04}"));
     }
 }
 
@@ -442,7 +442,7 @@ fn node_notifies_systemd_of_readiness_and_shutdown() {
 fn watch_exits_when_stdout_is_closed() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
     let watch = rumormill(&["watch", "--url", &node.url]).stdout(Stdio::piped()).spawn();
-    let mut watch = Running(watch.expect("process is running"));
+    let mut watch = Running(watch.expect("run rumormill"));
     let mut changes = BufReader::new(watch.0.stdout.take().expect("piped"));
     let (tell, told) = mpsc::channel();
     thread::spawn(move || tell.send(changes.read_line(&mut String::new()).is_ok()));

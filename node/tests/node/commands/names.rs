@@ -30,10 +30,10 @@ fn node_joins_by_name_despite_unresponsive_name_server() {
     let test = "commands::names::node_joins_by_name_despite_unresponsive_name_server";
     let mut again = alone("exec \"$@\"");
     again
-        .arg(std::env::current_exe().expect("process is running"))
+        .arg(std::env::current_exe().expect("path of the test binary"))
         .args(["--exact", test, "--nocapture"])
         .env(INSIDE, "1");
-    let output = again.env("XDG_CONFIG_HOME", home()).output().expect("process is running");
+    let output = again.env("XDG_CONFIG_HOME", home()).output().expect("rerun the test in a namespace");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
 }
 

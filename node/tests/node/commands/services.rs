@@ -91,7 +91,7 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
         assert_eq!(ask(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
     }
     let cluster =
-        node.watch_cluster().await.expect("process is running").next().await.expect("initial cluster view");
+        node.watch_cluster().await.expect("node is running").next().await.expect("initial cluster view");
     let used = instances("shop", &cluster);
     assert_eq!(Vec::from_iter(used.iter().map(|it| (it.address.as_deref(), it.port))), [(Some("::1"), None)]);
 }
