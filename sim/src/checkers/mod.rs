@@ -26,6 +26,7 @@ mod live;
 mod run;
 mod services;
 mod survived;
+mod synced;
 
 pub use bounds::Bounds;
 pub use run::{Checked, check, check_on, check_until_settled};
@@ -178,6 +179,11 @@ trait Checker {
 
     /// Called for each trace record, in order.
     fn on_record(&mut self, _record: &TraceRecord) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Called when all records up to the current time have been processed.
+    fn on_records_end(&mut self, _view: &View<'_>) -> Result<(), String> {
         Ok(())
     }
 

@@ -21,6 +21,7 @@ use super::limit::Limit;
 use super::live::Live;
 use super::services::Services;
 use super::survived::Survived;
+use super::synced::Synced;
 use super::{Checker, Property, View, Violation};
 use crate::disk::{self, Storage};
 use crate::scenario::{Act, Scenario, ScenarioError, Timed};
@@ -258,18 +259,27 @@ impl Run {
         }
         // The simulation is already ahead of the stop record, so check stops only after all records have been
         // processed.
-        stopped.into_iter().try_for_each(|node| self.on_stopped(node))
+        stopped.into_iter().try_for_each(|node| self.on_stopped(node))?;
+        self.run_hook(&[], |checker, view| checker.on_records_end(view))
     }
 
     fn on_stopped(&mut self, node: u32) -> Result<(), Violation> {
         // Other nodes may have received writes whose trace records have not been processed yet.
         (0..self.sim.nodes()).try_for_each(|node| self.see(node))?;
-        let view =
-            View { sim: &self.sim, ledger: &self.ledger, calm: &self.calm, mismatches: &[], due: false };
+        self.run_hook(&[], |checker, view| checker.on_stopped(node, view))
+    }
+
+    /// Calls a hook of every checker, and returns the first violation.
+    fn run_hook(
+        &mut self,
+        mismatches: &[(u32, Key, Mismatch)],
+        hook: impl Fn(&mut dyn Checker, &View<'_>) -> Result<(), String>,
+    ) -> Result<(), Violation> {
+        let view = View { sim: &self.sim, ledger: &self.ledger, calm: &self.calm, mismatches, due: false };
         let at_us = self.sim.now().since(Instant::ZERO);
         for checker in &mut self.checkers {
             let property = checker.property();
-            checker.on_stopped(node, &view).map_err(|what| Violation { property, at_us, what })?;
+            hook(checker.as_mut(), &view).map_err(|what| Violation { property, at_us, what })?;
         }
         Ok(())
     }
@@ -281,19 +291,7 @@ impl Run {
 
     fn look(&mut self) -> Result<(), Violation> {
         let mismatches = self.compare();
-        let view = View {
-            sim: &self.sim,
-            ledger: &self.ledger,
-            calm: &self.calm,
-            mismatches: &mismatches,
-            due: false,
-        };
-        for checker in &mut self.checkers {
-            let property = checker.property();
-            let at_us = self.sim.now().since(Instant::ZERO);
-            checker.on_look(&view).map_err(|what| Violation { property, at_us, what })?;
-        }
-        Ok(())
+        self.run_hook(&mismatches, |checker, view| checker.on_look(view))
     }
 
     /// Compares each store that may have changed with the reference model.
@@ -343,6 +341,7 @@ fn checkers(tuning: &Tuning) -> Vec<Box<dyn Checker>> {
     vec![
         Box::new(Limit::new(tuning.limiter)),
         Box::new(Backwards::default()),
+        Box::new(Synced::default()),
         Box::new(Bounded),
         Box::new(Hashes),
         Box::new(Counters),

@@ -5,6 +5,7 @@
 //! tests of core have them.
 
 mod dice;
+mod rolling;
 mod setup;
 mod trouble;
 mod work;
@@ -34,6 +35,10 @@ impl Plan {
 
 /// The scenario of a seed: few writes on few keys.
 pub fn scenario(seed: u64) -> Scenario {
+    let mut dice = Dice::new("rolling", seed);
+    if dice.chance(8) {
+        return rolling::scenario(seed, &mut dice);
+    }
     draw(seed, Dice::new("swarm", seed), false)
 }
 

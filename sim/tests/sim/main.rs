@@ -39,3 +39,4 @@ mod loss;
 mod links;
 /// Random scenarios with every checker on.
 mod swarm;
+mod first_sync;

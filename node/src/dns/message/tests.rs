@@ -109,3 +109,15 @@ fn broken_queries_and_a_node_that_is_not_ready() {
         assert_eq!(code(&bytes[..length]), (length >= 12).then_some(ResponseCode::FormErr));
     }
 }
+
+#[test]
+fn node_that_is_not_ready_does_not_return_a_partial_list_of_instances() {
+    let source = Source { zone: &zone(&[["shop", "10.0.0.9", "down", "alive"]]), ttl_s: 0, is_ready: false };
+    let code = |name| {
+        let bytes = query(name, "A").to_vec().expect("it encodes");
+        let response = respond(&bytes, Transport::Udp, &source).expect("a response");
+        Message::from_vec(&response).expect("it decodes").metadata.response_code
+    };
+    assert_eq!(code("shop.service.rumormill."), ResponseCode::ServFail);
+    assert_eq!(code("n00.node.rumormill."), ResponseCode::NoError);
+}

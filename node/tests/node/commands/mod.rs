@@ -37,6 +37,8 @@ mod dns;
 mod recipes;
 /// A fixture that runs a node and shell scripts in a test directory.
 mod scene;
+/// Nodes that are still syncing, or that cannot finish.
+mod first_sync;
 
 use crate::support::LIMIT;
 use rumormill_node::trust::file;

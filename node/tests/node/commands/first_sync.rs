@@ -1,0 +1,228 @@
+//! Nodes that are still syncing, or that cannot finish: readiness, the gate, backup and restore.
+
+use super::mishaps::code;
+use super::{Process, fails, home, output, rumormill, signal, succeeds, terminate, text, until};
+use crate::support::{self, Answer, ask, check_problem, metric};
+use rumormill_api::Role;
+use rumormill_core::{LimiterConfig, Tuning};
+use rumormill_node::builder::DEFAULT_CLUSTER;
+use rumormill_node::trust::{Keys, file};
+use rumormill_node::{ChangeError, Condition, Faults, Node, NodeBuilder, NodeHandle, SyncState};
+use serde_json::json;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use tokio::task::block_in_place;
+
+/// Number of keys. Each value fills a batch, and the rate limiter paces the batches.
+const KEYS: usize = 40;
+
+const COUNTER_BACKUP: &str = r#"{"key":"z-counter","kind":"counter","value":100}"#;
+
+fn large_value() -> String {
+    "x".repeat(60_000)
+}
+
+fn keys() -> Keys {
+    file::read(&home().join("rumormill").join("key")).expect("the key file exists")
+}
+
+fn token(role: Role) -> String {
+    keys().token(DEFAULT_CLUSTER, role, Duration::from_secs(3_600))
+}
+
+fn write_file(name: &str, content: &str) -> String {
+    let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("first-sync-{name}.jsonl"));
+    std::fs::write(&path, content).expect("the file is writable");
+    path.display().to_string()
+}
+
+async fn ask_with(node: &NodeHandle, token: &str, method: &str, path: &str) -> Answer {
+    ask(node, method, path, &[("authorization", &format!("Bearer {token}"))], "").await
+}
+
+async fn state(node: &NodeHandle) -> SyncState {
+    node.extended_status().await.expect("the node runs").extension.sync.expect("a sync state").state
+}
+
+/// A source with data, and a node that was partitioned from it during its first sync.
+struct Stalled {
+    source: NodeHandle,
+    node: NodeHandle,
+    faults: Faults,
+    /// The source has revoked this token. The revocation has not reached the other node.
+    revoked: String,
+}
+
+impl Stalled {
+    async fn start(configure: impl Fn(NodeBuilder) -> NodeBuilder) -> Self {
+        let (faults, revoked) = (Faults::new(), token(Role::Write));
+        let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 20, reserve: 2 };
+        let builder = |name| {
+            let builder = Node::builder().name(name).listen("127.0.0.1:0").faults(faults.clone());
+            configure(builder.tuning(Tuning { limiter, ..support::quick() }))
+        };
+        let source = builder("source").start().await.expect("the node starts");
+        for number in 0..KEYS {
+            source.set(&format!("k{number:02}"), large_value()).await.expect("the write succeeds");
+        }
+        source.increment("z-counter", 100).await.expect("the write succeeds");
+        source.set_add("z-set", 1).await.expect("the write succeeds");
+        source.revoke(&revoked.parse().expect("a token")).await.expect("the write succeeds");
+        source.ready().await.expect("the node runs");
+        let node = builder("node").join(source.url()).start().await.expect("the node starts");
+        support::until("the first batch", async || node.get("k00").await.expect("the node runs")).await;
+        faults.cut(&[source.id().clone()], &[node.id().clone()]);
+        Self { source, node, faults, revoked }
+    }
+}
+
+#[tokio::test]
+async fn syncing_node_rejects_operations_that_need_a_complete_store() {
+    let Stalled { source: _source, node, faults, .. } = Stalled::start(|builder| builder).await;
+    let probe = ask(&node, "GET", "/readyz", &[], "").await;
+    check_problem(&probe, 503, "not-ready", &format!("of {} entries", KEYS + 3));
+    assert_eq!(probe.json()["sync"]["state"], "syncing");
+    let requests: [(_, _, &[_], _); 8] = [
+        ("DELETE", "/api/v1/keys/z-counter", &[], ""),
+        ("PUT", "/api/v1/keys/k39", &[("if-none-match", "*")], r#"{"value":1}"#),
+        ("POST", "/api/v1/counters/z-counter", &[("if-none-match", "*")], r#"{"by":100}"#),
+        ("POST", "/api/v1/sets/z-set", &[], r#"{"remove":1}"#),
+        ("GET", "/api/v1/watch", &[("last-event-id", "0")], ""),
+        ("GET", "/api/v1/owners/k", &[], ""),
+        ("GET", "/api/v1/watch/cluster", &[], ""),
+        ("POST", "/api/v1/sync/accept-loss", &[], ""),
+    ];
+    let answers = requests.map(|(method, path, headers, body)| ask(&node, method, path, headers, body));
+    let (answers, call) =
+        tokio::join!(futures_util::future::join_all(answers), node.set_if("k39", 1, Condition::Absent));
+    for answer in answers {
+        check_problem(&answer, 503, "not-ready", "the node is syncing");
+        assert_eq!(
+            (answer.headers["retry-after"].as_str(), &answer.json()["sync"]["of"]),
+            ("1", &json!(KEYS + 3))
+        );
+    }
+    assert!(matches!(call, Err(ChangeError::NotReady(_))), "{call:?}");
+
+    for path in ["/healthz", "/api/v1/status", "/api/v1/keys/k00", "/api/v1/members"] {
+        assert_eq!(ask(&node, "GET", path, &[], "").await.status, 200, "{path}");
+    }
+    assert_eq!(ask(&node, "PUT", "/api/v1/keys/new", &[], r#"{"value":1}"#).await.status, 200);
+    assert_eq!(metric(&node, r#"rumormill_sync_state{state="syncing"}"#).await, 1);
+
+    faults.heal();
+    node.synced().await.expect("the node runs");
+    assert_eq!(ask(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
+    assert_eq!(node.delete("z-counter").await, Ok(true));
+}
+
+#[tokio::test]
+async fn revoked_token_is_never_accepted_during_the_first_sync() {
+    let Stalled { source: _source, node, faults, revoked } =
+        Stalled::start(|builder| builder.keys(keys())).await;
+    check_problem(&ask_with(&node, &revoked, "GET", "/api/v1/keys/k00").await, 503, "not-ready", "syncing");
+    for path in ["/api/v1/status", "/metrics"] {
+        assert_eq!(ask_with(&node, &token(Role::Read), "GET", path).await.status, 200, "{path}");
+    }
+    faults.heal();
+    let status = support::until("the gate to open", async || {
+        Some(ask_with(&node, &revoked, "GET", "/api/v1/keys/k00").await.status)
+            .filter(|status| *status != 503)
+    });
+    assert_eq!(status.await, 401);
+    assert_eq!(ask_with(&node, &token(Role::Read), "GET", "/api/v1/keys/k00").await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_on_a_syncing_node_does_not_double_a_counter() {
+    let Stalled { source, node, faults, .. } = Stalled::start(|builder| builder.keys(keys())).await;
+    let (backup, url) = (write_file("counter", COUNTER_BACKUP), node.url());
+    block_in_place(|| {
+        fails(&["restore", &backup, "--url", &url], 1, &["cannot restore: the node is syncing"])
+    });
+    faults.heal();
+    node.synced().await.expect("the node runs");
+    block_in_place(|| succeeds(&["restore", &backup, "--url", &url]));
+    support::all_equal(&[source.clone(), node]).await;
+    assert_eq!(source.get("z-counter").await, Ok(Some(json!(100))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced() {
+    let configure = |builder: NodeBuilder| builder.keys(keys()).sync_timeout(Duration::from_secs(1));
+    let Stalled { source: _source, node, .. } = Stalled::start(configure).await;
+    support::until("the timeout", async || (state(&node).await == SyncState::Incomplete).then_some(())).await;
+    assert_eq!(ask(&node, "GET", "/readyz", &[], "").await.status, 200);
+    check_problem(&ask(&node, "GET", "/readyz?complete", &[], "").await, 503, "not-ready", "incomplete");
+    let (backup, url) = (write_file("forced", COUNTER_BACKUP), node.url());
+    block_in_place(|| {
+        assert!(succeeds(&["status", "--url", &url]).contains("DATA IS MISSING"));
+        fails(&["backup", "--url", &url], 1, &["the node is incomplete", "--force"]);
+        fails(&["restore", &backup, "--url", &url], 1, &["the node is incomplete", "--force"]);
+        assert!((1..KEYS).contains(&succeeds(&["backup", "--force", "--url", &url]).lines().count()));
+        assert!(succeeds(&["restore", &backup, "--force", "--url", &url]).starts_with("1 keys written"));
+        assert_eq!(succeeds(&["accept-loss", "--url", &url]), "the node is synced\n");
+    });
+    assert_eq!(ask(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
+}
+
+#[test]
+fn revocations_are_exported_on_request_and_restored_by_an_admin() {
+    let (old, revoked) = (Process::start("old", "127.0.0.1:0", &[]), token(Role::Write));
+    old.ask(&["set", "k", "v"]);
+    old.ask(&["revoke", &revoked]);
+    let plain = output(&["backup", "--url", &old.url]);
+    assert_eq!(text(&plain.stdout), "{\"key\":\"k\",\"kind\":\"register\",\"value\":\"v\"}\n");
+    assert!(plain.status.success() && text(&plain.stderr).contains("--revocations"), "{plain:?}");
+    let backup = write_file("revocations", &succeeds(&["backup", "--revocations", "--url", &old.url]));
+
+    let new = Process::start("new", "127.0.0.1:0", &[]);
+    fails(
+        &["restore", &backup, "--url", &new.url, "--token", &token(Role::Write)],
+        1,
+        &["admin", "0 of 2 keys"],
+    );
+    assert_eq!(new.ask(&["restore", &backup, "--token", &token(Role::Admin)])["written"], 2);
+    assert_eq!(new.ask(&["restore", &backup])["kept"], 2);
+    fails(&["get", "k", "--url", &new.url, "--token", &revoked], 1, &["revoked"]);
+}
+
+/// Follows the manual's update procedure on three nodes without data directories. Both peers are frozen during
+/// each sync; the first stall outlasts the ten seconds for which a starting node waits for a peer.
+#[test]
+fn rolling_update_with_stalled_syncs_loses_nothing() {
+    let limiter = r#"{"bucket":{"capacity":8,"refill_per_s":30,"reserve":2}}"#;
+    let start = |name: &str, peers: &[Process]| {
+        let mut arguments = vec!["--limiter", limiter, "--drain-ms", "0"];
+        arguments.extend(peers.iter().flat_map(|peer| ["--join", &peer.url]));
+        Process::start_by(rumormill(&[]), name, "127.0.0.1:0", &arguments)
+    };
+    let is_synced = |node: &Process| code(&node.url, "GET", "/readyz?complete", "") == Some(200);
+    let count = |node: &Process| node.ask(&["status"])["store"]["keys"].as_u64().expect("a number") as usize;
+    let line = |number| json!({ "key": format!("k{number}"), "kind": "register", "value": large_value() });
+    let lines: String = (0..3 * KEYS).map(|number| format!("{}\n", line(number))).collect();
+    let mut nodes = vec![start("a", &[])];
+    nodes[0].ask(&["restore", &write_file("rolling", &lines)]);
+    for name in ["b", "c"] {
+        nodes.push(start(name, &nodes));
+    }
+    until("the cluster to be synced", || nodes.iter().all(is_synced).then_some(()));
+
+    for (name, stall_s) in [("a", 11), ("b", 3), ("c", 3)] {
+        let mut old = nodes.remove(0);
+        terminate(&old.running.0);
+        old.running.0.wait().expect("the node exits");
+        let new = start(name, &nodes);
+        until("the transfer to begin", || (count(&new) > 0).then_some(()));
+        nodes.iter().for_each(|peer| signal("-STOP", peer.running.0.id()));
+        let resume_at = Instant::now() + Duration::from_secs(stall_s);
+        while Instant::now() < resume_at {
+            assert!(!is_synced(&new) || count(&new) == 3 * KEYS, "{name} reports a partial store as synced");
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        nodes.iter().for_each(|peer| signal("-CONT", peer.running.0.id()));
+        until("the sync to end", || is_synced(&new).then_some(()));
+        assert_eq!(count(&new), 3 * KEYS, "{name}");
+        nodes.push(new);
+    }
+}

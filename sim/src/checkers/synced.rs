@@ -1,0 +1,147 @@
+//! Checks the first sync.
+//!
+//! - A node that reports `synced` has seen every write that its source had seen when the transfer began.
+//! - A rolling restart loses no write that all nodes had. A restart counts as rolling if the node leaves
+//!   gracefully while every other node is up and has synced with a peer, as the manual prescribes.
+//!
+//! [`Property`] is released and cannot gain a variant, so violations are reported as [`Property::Survived`].
+
+use super::bits::Bits;
+use super::{Checker, Property, View};
+use crate::scenario::Act;
+use crate::sim::NodeView;
+use rumormill_core::engine::SyncState;
+use rumormill_core::event::{Event, TraceEvent, TraceRecord};
+use rumormill_core::{Generation, MessageKind, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Default)]
+pub(super) struct Synced {
+    /// The writes that each node had seen before the records that are being processed.
+    seen: BTreeMap<NodeId, Bits>,
+    /// The writes that a sender had seen before it sent its first batch, by receiver and sender.
+    offered: BTreeMap<(NodeId, NodeId), Bits>,
+    /// The source of each node's first sync, as last observed.
+    sources: BTreeMap<NodeId, NodeId>,
+    /// Nodes that have been checked since they started.
+    checked: BTreeSet<NodeId>,
+    /// The writes that all nodes had seen when a rolling restart stopped one of them.
+    replicated: Bits,
+    /// The node that is being restarted, and its generation before the restart.
+    restarting: Option<(u32, Generation)>,
+    /// Set once a node has stopped in any other way.
+    is_disorderly: bool,
+}
+
+/// Returns `true` if a rolling restart may continue with another node.
+fn has_synced(node: &NodeView<'_>) -> bool {
+    node.engine.is_some_and(|engine| {
+        let status = engine.sync_status();
+        // A restarted node that found no peer reports `synced` too, because it may be the first of its cluster.
+        let has_source = status.source.is_some() || engine.config().generation == Generation(1);
+        status.state == SyncState::Synced && has_source
+    })
+}
+
+/// Returns the first of `writes` that the node's store has not seen.
+fn first_missing(writes: &Bits, node: &NodeView<'_>, view: &View<'_>) -> Option<usize> {
+    let store = node.engine?.state();
+    let mut ops = view.ledger.ops().iter().enumerate();
+    ops.position(|(at, op)| {
+        writes.contains(at) && !store.has_seen(&op.dot.writer, op.dot.sequence, &op.place)
+    })
+}
+
+impl Checker for Synced {
+    fn property(&self) -> Property {
+        Property::Survived
+    }
+
+    fn on_act(&mut self, act: &Act, view: &View<'_>) {
+        let Act::Leave { node } = act else { return };
+        if !view.sim.node(*node).up {
+            return;
+        }
+        let mut others = view.sim.iter().filter(|other| other.index != *node);
+        let is_previous_done = self.restarting.is_none();
+        if view.sim.nodes() > 1 && is_previous_done && others.all(|other| has_synced(&other)) {
+            let is_everywhere =
+                |at: &usize| (0..view.sim.nodes()).all(|node| view.ledger.holds(node).contains(*at));
+            self.replicated.extend(&(0..view.ledger.ops().len()).filter(is_everywhere).collect());
+            self.restarting = view.sim.node(*node).engine.map(|engine| (*node, engine.config().generation));
+        } else {
+            self.is_disorderly = true;
+        }
+    }
+
+    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+        let Some(node) = &record.node else { return Ok(()) };
+        match &record.event {
+            TraceEvent::Node(Event::Sent { to: Some(to), kind: MessageKind::Delta, .. })
+                if !self.checked.contains(to) =>
+            {
+                let seen = || self.seen.get(node).cloned().unwrap_or_default();
+                self.offered.entry((to.clone(), node.clone())).or_insert_with(seen);
+            }
+            TraceEvent::Started { .. } | TraceEvent::Recovered { .. } => {
+                self.seen.remove(node);
+                self.sources.remove(node);
+                self.checked.remove(node);
+                self.offered.retain(|(to, _), _| to != node);
+                // The batches that this node sent before its restart may never have arrived.
+                for ((to, from), writes) in &mut self.offered {
+                    if from == node && self.sources.get(to) != Some(node) {
+                        *writes = Bits::default();
+                    }
+                }
+            }
+            TraceEvent::Crashed => self.is_disorderly = true,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn on_records_end(&mut self, view: &View<'_>) -> Result<(), String> {
+        for node in view.sim.iter() {
+            let Some(engine) = node.engine else { continue };
+            let status = engine.sync_status();
+            let holds = view.ledger.holds(node.index);
+            if self.seen.get(node.id) != Some(holds) {
+                self.seen.insert(node.id.clone(), holds.clone());
+            }
+            let Some(source) = status.source.as_ref().filter(|_| !self.checked.contains(node.id)) else {
+                continue;
+            };
+            self.sources.insert(node.id.clone(), source.clone());
+            if status.state != SyncState::Synced {
+                continue;
+            }
+            self.checked.insert(node.id.clone());
+            let offered = self.offered.get(&(node.id.clone(), source.clone()));
+            if let Some(missing) = offered.and_then(|writes| first_missing(writes, &node, view)) {
+                let missing = view.ledger.say(missing, view.sim);
+                return Err(format!(
+                    "{} reports synced without {missing}, which its source {source} had",
+                    node.id
+                ));
+            }
+            self.restarting.take_if(|(index, old)| *index == node.index && *old < engine.config().generation);
+        }
+        Ok(())
+    }
+
+    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+        if self.is_disorderly {
+            return Ok(());
+        }
+        let mut remaining = Bits::default();
+        view.sim
+            .iter()
+            .filter(|node| node.up)
+            .for_each(|node| remaining.extend(view.ledger.holds(node.index)));
+        match self.replicated.first_beyond(&remaining) {
+            Some(lost) => Err(format!("a rolling restart lost {}", view.ledger.say(lost, view.sim))),
+            None => Ok(()),
+        }
+    }
+}

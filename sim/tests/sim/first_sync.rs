@@ -1,0 +1,44 @@
+//! The rolling restarts of the swarm, and the checker of the first sync.
+
+use crate::support::start;
+use rumormill_core::engine::SyncState;
+use rumormill_core::{Duration, Instant};
+use rumormill_sim::{Act, Scenario, check_until_settled, swarm};
+
+fn rolling_scenarios() -> impl Iterator<Item = Scenario> {
+    let is_rolling = |act: &Act| matches!(act, Act::Set { key, .. } if key == "many/00");
+    (0..)
+        .map(swarm::scenario)
+        .filter(move |scenario| scenario.acts.iter().any(|timed| is_rolling(&timed.act)))
+}
+
+#[test]
+fn rolling_restarts_over_slow_links_restart_every_node_and_keep_every_key() {
+    let mut longest_sync_s = 0;
+    for scenario in rolling_scenarios().take(20) {
+        let count =
+            |is_wanted: fn(&Act) -> bool| scenario.acts.iter().filter(|it| is_wanted(&it.act)).count();
+        assert_eq!(
+            count(|act| matches!(act, Act::Restart { .. })),
+            scenario.nodes as usize,
+            "{}",
+            scenario.name
+        );
+        let checked = check_until_settled(&scenario).expect("a valid scenario");
+        assert_eq!((checked.violation, checked.settled), (None, true), "{}", scenario.name);
+
+        let (mut sim, mut syncing_s) = (start(scenario.clone()), 0);
+        while sim.now().since(Instant::ZERO) < scenario.acts.last().expect("there are actions").at_us {
+            sim.run_until(sim.now() + Duration::from_secs(1), u32::MAX);
+            let mut engines = sim.iter().filter_map(|node| node.engine);
+            let is_syncing = engines.any(|engine| engine.sync_status().state == SyncState::Syncing);
+            syncing_s = if is_syncing { syncing_s + 1 } else { 0 };
+            longest_sync_s = longest_sync_s.max(syncing_s);
+        }
+        for node in sim.iter() {
+            let keys = node.engine.expect("the node is up").state().len();
+            assert!(keys >= count(|act| matches!(act, Act::Set { .. })), "{}: {}", scenario.name, node.id);
+        }
+    }
+    assert!(longest_sync_s > 10, "some syncs must outlast the wait for a first peer");
+}
