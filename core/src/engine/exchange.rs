@@ -189,7 +189,8 @@ impl<S: State> Engine<S> {
 
     /// A peer's state has another hash.
     fn on_difference(&mut self, from: &NodeId, hash: StateHash, mode: Mode, now: Instant) {
-        if !self.may_repair(from, now) {
+        let is_leaving = self.membership.list().status(from) == Some(Status::Leaving);
+        if !is_leaving && (!self.repairs.may_begin(from, now) || self.repairs.awaits_batch(from, now)) {
             self.repairs.put_off(from, Some(hash));
             return self.send_control(from, Message::Deferred, Cause::Answer);
         }
@@ -278,7 +279,10 @@ impl<S: State> Engine<S> {
                 if pulls { Mode::PushPull } else { Mode::Push },
                 now,
             ),
-            None if asks_more => self.outbox(from).digest = Some(Mode::Push),
+            None if asks_more => {
+                self.repairs.begin(from, now);
+                self.outbox(from).digest = Some(Mode::Push);
+            }
             None => {}
         }
         Ok(is_new)

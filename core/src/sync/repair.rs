@@ -13,12 +13,20 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(250);
 /// Time for which other peers are deferred while a later batch is awaited: two rounds at the default interval.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Upper bound on the time for which a batch is awaited. A batch of 64 KiB takes this long at 32 kbit/s.
+const BATCH_WAIT_MAX: Duration = Duration::from_secs(16);
+
 /// The repair in progress, and the peers that wait for their turn.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Repairs {
     under_way: Option<Repair>,
     /// Deferred peers, each with the hash of its state if that is known.
     put_off: BTreeMap<NodeId, Option<StateHash>>,
+    /// When the latest batch of an unfinished pass arrived.
+    last_batch_at: Option<Instant>,
+    /// Twice the time between the last two batches. A request is not repeated within this time: each repetition
+    /// queues another copy of the batch, which would congest a slow link further and further.
+    batch_wait: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -28,6 +36,8 @@ struct Repair {
     progress: Option<Progress>,
     /// When another peer may take over.
     until: Instant,
+    /// When the request may be sent to the same peer again.
+    asked_until: Instant,
 }
 
 impl Repairs {
@@ -44,16 +54,27 @@ impl Repairs {
 
     /// Records that this node sends its digest to the peer.
     pub(crate) fn begin(&mut self, peer: &NodeId, now: Instant) {
-        if self.under_way.as_ref().is_none_or(|repair| now >= repair.until) {
-            self.under_way = Some(Repair { peer: peer.clone(), progress: None, until: now + ANSWER_TIMEOUT });
+        match self.under_way.as_mut().filter(|repair| now < repair.until) {
+            Some(repair) if repair.peer == *peer && repair.progress.is_some() => {
+                repair.asked_until = repair.until.min(now + self.batch_wait);
+            }
+            Some(_) => {}
+            None => {
+                let until = now + ANSWER_TIMEOUT.max(self.batch_wait);
+                self.under_way =
+                    Some(Repair { peer: peer.clone(), progress: None, until, asked_until: until });
+            }
         }
     }
 
     /// Returns `true` if the peer has been sent this node's digest and has not responded yet.
     pub(crate) fn is_asked(&self, peer: &NodeId, now: Instant) -> bool {
-        let is_asked =
-            |repair: &Repair| repair.peer == *peer && repair.progress.is_none() && now < repair.until;
-        self.under_way.as_ref().is_some_and(is_asked)
+        self.under_way.as_ref().is_some_and(|repair| repair.peer == *peer && now < repair.asked_until)
+    }
+
+    /// Returns `true` if the next batch of an unfinished pass is on its way from this peer.
+    pub(crate) fn awaits_batch(&self, peer: &NodeId, now: Instant) -> bool {
+        self.last_batch_at.is_some() && self.is_asked(peer, now)
     }
 
     /// Defers the comparison with a peer until the current repair has ended.
@@ -74,8 +95,10 @@ impl Repairs {
     pub(crate) fn on_page(&mut self, peer: &NodeId, more: Option<Progress>, now: Instant) {
         match more {
             Some(_) => {
-                self.under_way =
-                    Some(Repair { peer: peer.clone(), progress: more, until: now + PAGE_TIMEOUT });
+                let interval = self.last_batch_at.replace(now).map_or(Duration::ZERO, |at| now.since(at));
+                self.batch_wait = (interval * 2).min(BATCH_WAIT_MAX);
+                let until = now + PAGE_TIMEOUT.max(self.batch_wait);
+                self.under_way = Some(Repair { peer: peer.clone(), progress: more, until, asked_until: now });
             }
             None => self.on_peer_lost(peer),
         }
@@ -89,6 +112,9 @@ impl Repairs {
     /// Ends the repair if this peer is its source.
     pub(crate) fn on_peer_lost(&mut self, peer: &NodeId) {
         self.under_way.take_if(|repair| repair.peer == *peer);
+        if self.under_way.is_none() {
+            (self.last_batch_at, self.batch_wait) = (None, Duration::ZERO);
+        }
     }
 
     /// Ends a repair that has timed out. The store keeps its cursor, so any peer can continue it.

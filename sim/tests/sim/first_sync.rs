@@ -1,9 +1,9 @@
 //! The rolling restarts of the swarm, and the checker of the first sync.
 
-use crate::support::start;
+use crate::support::{apply, run_for, set, start};
 use rumormill_core::engine::SyncState;
 use rumormill_core::{Duration, Instant};
-use rumormill_sim::{Act, Scenario, check_until_settled, swarm};
+use rumormill_sim::{Act, Network, Scenario, check_until_settled, swarm};
 
 fn rolling_scenarios() -> impl Iterator<Item = Scenario> {
     let is_rolling = |act: &Act| matches!(act, Act::Set { key, .. } if key == "many/00");
@@ -41,4 +41,24 @@ fn rolling_restarts_over_slow_links_restart_every_node_and_keep_every_key() {
         }
     }
     assert!(longest_sync_s > 10, "some syncs must outlast the wait for a first peer");
+}
+
+#[test]
+fn sync_over_a_slow_link_does_not_send_batches_repeatedly() {
+    const KEYS: u64 = 100;
+    const VALUE_BYTES: u64 = 60_000;
+    let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });
+    for key in 0..KEYS {
+        set(&mut sim, 1, &format!("k{key}"), &"x".repeat(VALUE_BYTES as usize));
+    }
+    run_for(&mut sim, 10_000);
+    // A batch takes three seconds, which is longer than a round.
+    apply(&mut sim, Act::Network(Network { bandwidth_bytes_per_s: 20_000, ..Network::default() }));
+    apply(&mut sim, Act::Crash { node: 0 });
+    apply(&mut sim, Act::Restart { node: 0, data: false, moved: false });
+    let before = sim.totals().bytes;
+    run_for(&mut sim, 600_000);
+    assert_eq!(sim.node(0).engine.expect("the node is up").sync_status().state, SyncState::Synced);
+    let bytes = sim.totals().bytes - before;
+    assert!(bytes < KEYS * VALUE_BYTES * 5 / 4, "{bytes} bytes");
 }
