@@ -19,7 +19,7 @@ fn cli_needs_no_client_certificate_and_reports_expiry() {
     assert_eq!(node.ask(&["get", "k"])["value"], json!("v"));
     let status = succeeds(&["status", "--url", &node.url]);
     assert!(status.contains("THE CERTIFICATE ENDS in 9 days; renew it"), "{status}");
-    until("an expiry warning", || node.logged("the node's certificate ends in 9 days"));
+    until("an expiry warning", || node.logged("the node's certificate expires in 9 days"));
 }
 
 #[test]
@@ -31,8 +31,8 @@ fn invalid_tls_options_are_rejected_at_startup() {
     let check = |flags: &[&str], parts: &[&str]| fails(&[&run, flags].concat(), 2, parts);
     check(&["--tls-cert", cert], &["--tls-cert: ", "'tls.key'", "name both"]);
     check(&["--tls-ca", authority], &["--tls-ca: ", "'tls.cert' and 'tls.key'"]);
-    check(&["--tls-cert", cert, "--tls-key", "none.pem"], &["none.pem: ", "name a PEM file"]);
-    check(&["--tls-cert", cert, "--tls-key", text(&other.key)], &[text(&other.key), cert, "does not fit"]);
+    check(&["--tls-cert", cert, "--tls-key", "none.pem"], &["none.pem: ", "specify a PEM file"]);
+    check(&["--tls-cert", cert, "--tls-key", text(&other.key)], &[text(&other.key), cert, "does not match"]);
     check(
         &["--tls-cert", cert, "--tls-key", key, "--tls-ca", authority, "--insecure"],
         &["rumormill keygen"],

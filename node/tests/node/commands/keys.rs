@@ -64,7 +64,7 @@ fn keygen_honours_key_file_option() {
     let path = folder("told").join("key");
     let path = path.to_str().expect("valid UTF-8");
     succeeds(&["keygen", "--key-file", path]);
-    fails(&["keygen", "--key-file", path], 1, &[path, "there already"]);
+    fails(&["keygen", "--key-file", path], 1, &[path, "already exists"]);
     fails(&["keygen", "--add", "--key-file", "/none/key"], 1, &["/none/key", "rumormill keygen"]);
 }
 

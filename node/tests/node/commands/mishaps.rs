@@ -202,7 +202,7 @@ fn watchers_cannot_exhaust_file_descriptors() {
     until("the key to reach the new node", || {
         (code(&late.url, "GET", "/api/v1/keys/k", "") == Some(200)).then_some(())
     });
-    assert_eq!(node.times_logged("cannot accept"), 0);
+    assert_eq!(node.times_logged("failed to accept"), 0);
     drop(watchers);
 }
 
@@ -222,7 +222,7 @@ fn descriptor_exhaustion_limits_warnings_and_recovers() {
             stream
         })
         .collect();
-    until("repeated accept failures", || (node.times_logged("cannot accept") > 5).then_some(()));
+    until("repeated accept failures", || (node.times_logged("failed to accept") > 5).then_some(()));
     until("a response", || (code(&node.url, "GET", "/healthz", "") == Some(200)).then_some(()));
     let warnings = node.times_logged("\"level\":\"WARN\"");
     assert!((1..5).contains(&warnings), "{warnings} warnings");
@@ -495,7 +495,7 @@ fn cli_reaches_node_started_before_keygen() {
     let refused = output(&["get", "color", "--url", &old.url]);
     assert!(text(&refused.stderr).contains("--insecure"), "{refused:?}");
     let new = Process::start_by(at_home(&[]), "new", "127.0.0.1:0", &["--join", &old.url]);
-    until("the join failure to be logged", || new.logged("was started without a key; start it again"));
+    until("the join failure to be logged", || new.logged("was started without a key; restart it"));
     assert_eq!(code(&old.url, "GET", "/api/v1/members/new", "").filter(|code| *code == 200), None);
 }
 
