@@ -20,9 +20,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// Names of the checks whose failures `cargo xtask fix` can correct.
+const FORMAT: &str = "format";
+const LINTS: &str = "lints";
+
 /// What the checks came to, in their order.
 #[derive(Default)]
-pub(crate) struct Checks(Vec<(&'static str, Duration, Result<()>)>);
+pub(crate) struct Checks(Vec<(String, Duration, Result<()>)>);
 
 /// Runs every check, prints how long each took, and fails when one did.
 pub(crate) fn run(project: &Project) -> Result<()> {
@@ -35,7 +39,7 @@ fn check(project: &Project, tally: &mut Tally) -> Result<()> {
     let before = status(project)?;
     let mut checks = Checks::default();
     // The quick ones first: whoever forgot to format learns it at once.
-    checks.run("format", || process::open(project.cargo().args(["fmt", "--all", "--check"])));
+    checks.run(FORMAT, || process::open(project.cargo().args(["fmt", "--all", "--check"])));
     checks.run("arrows", || arrows::check(&project.metadata()?));
     checks.run("stands alone", || standalone::check(project));
     checks.run("packages", || packages(project));
@@ -46,7 +50,7 @@ fn check(project: &Project, tally: &mut Tally) -> Result<()> {
         // What is compiled for the browser has folders of its own, so neither waits for the other.
         let page = scope.spawn(|| demo::build_page(project, &Need::ALL));
         checks.run("builds without std", || bare(project));
-        checks.run("lints", || lints(project));
+        checks.run(LINTS, || lints(project));
         checks.run("docs", || docs(project));
         checks.run("tests", || groups::run_beside(project, &Group::USUAL, tally, || tools::joined(page)));
     });
@@ -55,18 +59,18 @@ fn check(project: &Project, tally: &mut Tally) -> Result<()> {
     if status(project)? != before {
         bail!("the tree is not as it was before: run `git status`");
     }
-    outcome.context("`cargo xtask fix` mends formatting and simple lints")
+    outcome
 }
 
 impl Checks {
-    pub(crate) fn run(&mut self, name: &'static str, check: impl FnOnce() -> Result<()>) {
+    pub(crate) fn run(&mut self, name: &str, check: impl FnOnce() -> Result<()>) {
         eprintln!("\n== {name}");
         let started = Instant::now();
         let result = check();
         if let Err(error) = &result {
             eprintln!("{name} failed: {error:#}");
         }
-        self.0.push((name, started.elapsed(), result));
+        self.0.push((name.to_owned(), started.elapsed(), result));
     }
 
     /// Prints how long each took; the error names those that failed.
@@ -76,8 +80,11 @@ impl Checks {
             let outcome = if result.is_ok() { "ok" } else { "FAILED" };
             eprintln!("  {name:<20} {:>12}  {outcome}", duration(*time));
         }
-        let failed: Vec<&str> = self.0.iter().filter(|check| check.2.is_err()).map(|check| check.0).collect();
-        ensure!(failed.is_empty(), "failed: {}", failed.join(", "));
+        let failed = self.0.iter().filter(|check| check.2.is_err());
+        let failed: Vec<&str> = failed.map(|check| check.0.as_str()).collect();
+        let is_fixable = failed.iter().any(|name| [FORMAT, LINTS].contains(name));
+        let hint = if is_fixable { "; `cargo xtask fix` corrects formatting and simple lints" } else { "" };
+        ensure!(failed.is_empty(), "failed: {}{hint}", failed.join(", "));
         Ok(())
     }
 }
@@ -131,4 +138,24 @@ fn status(project: &Project) -> Result<Vec<u8>> {
         .output()
         .context("cannot run git")?;
     Ok(output.stdout)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn error_if_failing(failing: &str) -> String {
+        let mut checks = Checks::default();
+        for name in [FORMAT, LINTS, "tests"] {
+            checks.run(name, || if name == failing { bail!("expected failure") } else { Ok(()) });
+        }
+        checks.close().unwrap_err().to_string()
+    }
+
+    #[test]
+    fn fix_is_suggested_only_for_formatting_and_lints() {
+        assert!(error_if_failing(FORMAT).contains("cargo xtask fix"));
+        assert!(error_if_failing(LINTS).contains("cargo xtask fix"));
+        assert_eq!(error_if_failing("tests"), "failed: tests");
+    }
 }
