@@ -1,110 +1,233 @@
-//! What the last release promised, tried with the released program itself and with what was written for it. The history
-//! has its sources; they and all that is built of them lie below the target folder.
+//! `cargo xtask released`: checks the working tree for compatibility with every release.
+//!
+//! The sources of each release are extracted from the git history into `target/released/`. Three checks run against them:
+//! mixed-version clusters and commands, the release's examples, and cargo-semver-checks.
+//!
+//! All builds except those of cargo-semver-checks share the project's build directory, so third-party dependencies are
+//! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
+//! is built there must therefore have a version of its own.
 
-use crate::{board::Board, demo, process, project::Project, tools, verify::Checks};
+use crate::{board::Board, demo, finish, process, project::Project, tools, verify::Checks};
 use anyhow::{Context, Result, ensure};
 use std::{
     env::consts::EXE_SUFFIX,
     fs,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
-/// The commit of the last release.
-const RELEASED: &str = "f2e33f642d50828686f919f751f73778a20dfed1";
+/// A published version.
+struct Release {
+    version: &'static str,
+    commit: &'static str,
+    /// Lints of cargo-semver-checks that are disabled for the comparison with this release.
+    allowed_lints: &'static [&'static str],
+}
 
-/// The packages whose functions programs call.
+const RELEASES: [Release; 2] = [
+    // 0.1.1 added variants to enums of 0.1.0, as its changelog entry says.
+    Release {
+        version: "0.1.0",
+        commit: "f2e33f642d50828686f919f751f73778a20dfed1",
+        allowed_lints: &["enum_variant_added"],
+    },
+    Release { version: "0.1.1", commit: "06ad16b38b589ff7d7c349a2ea588b3a1bfb8c92", allowed_lints: &[] },
+];
+
+/// The workspace version of the working tree.
+const CURRENT: &str = env!("CARGO_PKG_VERSION");
+
+/// The packages that have a public Rust API.
 const LIBRARIES: [&str; 5] = ["core", "disk", "api", "sim", "node"];
 
-/// Builds both programs and tries everything, also where something before has failed.
+/// Runs every check against every release. A failed check does not prevent the others from running.
 pub(crate) fn run(project: &Project) -> Result<()> {
+    ensure!(
+        RELEASES.iter().all(|release| release.version != CURRENT),
+        "version {CURRENT} is already released; increase the workspace version in Cargo.toml"
+    );
     let board = Board::new();
-    let folder = project.target().join("released");
-    let source = folder.join("source");
-    board.run("sources", "taking the release out of the history, a second", |_| {
-        unpack(project, &source, &[])
-    })?;
-    let build = folder.join("build");
-    let program = build.join("release").join(format!("rumormill{EXE_SUFFIX}"));
-    board.run("released program", "some minutes the first time", |step| {
-        // Optimising it as a whole would take most of the time, and says nothing here.
-        let mut cargo = project.cargo();
-        cargo.env("CARGO_PROFILE_RELEASE_LTO", "off").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16");
-        cargo.current_dir(&source).args(["build", "--locked", "--release", "--package", "rumormill-node"]);
-        cargo.args(["--bin", "rumormill", "--target-dir"]).arg(&build);
-        process::quiet_cargo(step, &mut cargo)
-    })?;
     let mut checks = Checks::default();
-    checks.run("both versions", || versions(project, &program));
-    checks.run("released examples", || examples(project, &source, &folder.join("examples"), &build));
-    checks.run("functions and types", || functions(project, &board, &source, &folder.join("described")));
+    for release in &RELEASES {
+        let version = release.version;
+        let source = release.extract(project)?;
+        let copy = copy_project(project, release)?;
+        checks.run(&format!("{version} binary"), || {
+            mixed_versions(project, &release.build(project, &board, &source)?)
+        });
+        checks.run(&format!("{version} examples"), || examples(project, &source, &copy));
+        checks.run(&format!("{version} Rust API"), || rust_api(project, &board, &source, &copy));
+    }
     checks.close()
 }
 
-/// Writes the released files below these paths, or all of them, to a folder.
-fn unpack(project: &Project, to: &Path, paths: &[String]) -> Result<()> {
-    fs::create_dir_all(to)?;
-    let mut git = Command::new("git");
-    git.args(["archive", RELEASED]).args(paths).current_dir(project.root());
-    let mut git = git.stdout(Stdio::piped()).spawn().context("cannot start git")?;
-    let files = git.stdout.take().expect("stdout was piped just above");
-    let unpacked =
-        Command::new("tar").arg("-x").arg("-C").arg(to).stdin(files).status().context("cannot start tar")?;
-    let found = git.wait()?.success();
-    ensure!(found && unpacked.success(), "this clone lacks the release: run `git fetch --unshallow`");
+impl Release {
+    /// Extracts the sources of the release and returns their directory.
+    fn extract(&self, project: &Project) -> Result<PathBuf> {
+        let to = directory(project).join(self.version).join("source");
+        fs::create_dir_all(&to)?;
+        let mut git = Command::new("git");
+        git.args(["archive", self.commit]).current_dir(project.root());
+        let mut git = git.stdout(Stdio::piped()).spawn().context("failed to start git")?;
+        let files = git.stdout.take().expect("stdout is piped");
+        let mut tar = Command::new("tar");
+        let extracted = tar.arg("-xC").arg(&to).stdin(files).status().context("failed to start tar")?;
+        ensure!(
+            git.wait()?.success() && extracted.success(),
+            "failed to extract release {}; if this is a shallow clone, run `git fetch --unshallow`",
+            self.version
+        );
+        Ok(to)
+    }
+
+    /// Builds the release's `rumormill` binary without optimisation and returns its path.
+    fn build(&self, project: &Project, board: &Board, source: &Path) -> Result<PathBuf> {
+        let target = directory(project).join(self.version).join("target");
+        let settings = [
+            "debug=false",
+            "incremental=false",
+            "package.rumormill-core.opt-level=0",
+            "package.rumormill-sim.opt-level=0",
+            // Dependencies are reused only if their profile is the same as in the project's own builds.
+            "package.\"*\".debug=false",
+        ];
+        let mut cargo = sharing_dependencies(project, source, &target)?;
+        build_binary_and_example(&mut cargo, "shared_config");
+        for setting in settings {
+            cargo.args(["--config", &format!("profile.dev.{setting}")]);
+        }
+        board.run(&format!("rumormill {}", self.version), "compiling the released binary", |step| {
+            process::quiet_cargo(step, &mut cargo)
+        })?;
+        let binary = target.join("debug").join(format!("rumormill{EXE_SUFFIX}"));
+        let reported = process::answer(&binary, &["--version"]).unwrap_or_default();
+        ensure!(
+            reported.split_whitespace().nth(1) == Some(self.version),
+            "the binary built for {} reports `{reported}`; run `cargo clean` and retry",
+            self.version
+        );
+        Ok(binary)
+    }
+
+    /// Returns the root manifest for the copy of the project that is compared with this release.
+    ///
+    /// The copy gets a version of its own (see the module documentation). The allowed lints are added because
+    /// cargo-semver-checks reads lint levels only from the manifest.
+    fn manifest_of_copy(&self, manifest: &str) -> Result<String> {
+        let version = format!("\nversion = \"{CURRENT}");
+        ensure!(manifest.contains(&version), "Cargo.toml does not set the workspace version to {CURRENT}");
+        let mut manifest = manifest.replacen(&version, &format!("{version}+copy"), 1);
+        manifest.push_str("\n[workspace.metadata.cargo-semver-checks.lints]\n");
+        manifest.extend(self.allowed_lints.iter().map(|lint| format!("{lint} = \"allow\"\n")));
+        Ok(manifest)
+    }
+}
+
+fn directory(project: &Project) -> PathBuf {
+    project.target().join("released")
+}
+
+/// Returns a cargo command for the workspace in `root`. It keeps intermediate artifacts in the project's build directory and
+/// puts final artifacts in `target`, so that it never replaces the project's own binary.
+fn sharing_dependencies(project: &Project, root: &Path, target: &Path) -> Result<Command> {
+    let metadata = project.metadata()?;
+    let shared = metadata["build_directory"].as_str().context("cargo metadata has no build directory")?;
+    let mut cargo = project.cargo();
+    cargo.current_dir(root).env("CARGO_BUILD_BUILD_DIR", shared).env("CARGO_TARGET_DIR", target);
+    Ok(cargo)
+}
+
+/// Adds the arguments that build the binary and one example. With `--workspace` and an example, dependencies get the same
+/// features as in `cargo test --workspace`, whose artifacts are then reused.
+fn build_binary_and_example<'a>(cargo: &'a mut Command, example: &str) -> &'a mut Command {
+    cargo.args(["build", "--locked", "--workspace", "--bin", "rumormill", "--example", example])
+}
+
+/// Runs the `versions` example with the released binary and the current one.
+fn mixed_versions(project: &Project, released: &Path) -> Result<()> {
+    process::open(build_binary_and_example(&mut project.cargo(), "versions"))?;
+    let current = demo::node_program(project);
+    let versions = current.with_file_name("examples").join(format!("versions{EXE_SUFFIX}"));
+    process::open(Command::new(versions).arg(released).arg(current))
+}
+
+/// Copies the working tree for the comparison with `release` and returns the directory of the copy.
+fn copy_project(project: &Project, release: &Release) -> Result<PathBuf> {
+    let copy = directory(project).join("copy");
+    let list = ["ls-files", "--cached", "--others", "--exclude-standard"];
+    let root = project.root().to_str().context("the project's path is not valid UTF-8")?;
+    let files =
+        process::answer("git", &[&["-C", root][..], &list].concat()).context("git ls-files failed")?;
+    for file in files.lines() {
+        // Git also lists tracked files that have been deleted.
+        let Ok(mut bytes) = fs::read(project.root().join(file)) else { continue };
+        if file == "Cargo.toml" {
+            bytes = release.manifest_of_copy(str::from_utf8(&bytes)?)?.into_bytes();
+        }
+        write_if_changed(&copy.join(file), &bytes)?;
+    }
+    Ok(copy)
+}
+
+/// Writes a file unless it already has this content. Cargo recompiles a file whenever its modification time changes.
+fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<()> {
+    if fs::read(path).ok().as_deref() != Some(bytes) {
+        fs::create_dir_all(path.parent().context("the path has no parent directory")?)?;
+        fs::write(path, bytes).with_context(|| format!("failed to write {}", path.display()))?;
+    }
     Ok(())
 }
 
-/// Lets the released program and today's work together.
-fn versions(project: &Project, released: &Path) -> Result<()> {
-    let build =
-        ["build", "--locked", "--package", "rumormill-node", "--bin", "rumormill", "--example", "versions"];
-    process::open(project.cargo().args(build))?;
-    let today = demo::node_program(project);
-    let versions = today.with_file_name("examples").join(format!("versions{EXE_SUFFIX}"));
-    process::open(Command::new(versions).arg(released).arg(today))
-}
-
-/// Compiles the released examples with the libraries as they are: in a copy of the project that has them in place of its
-/// own.
-fn examples(project: &Project, source: &Path, copy: &Path, build: &Path) -> Result<()> {
-    let list = ["ls-files", "--cached", "--others", "--exclude-standard"];
-    let root = project.root().to_str().context("git's list of files needs a path in UTF-8")?;
-    let files = process::answer("git", &[&["-C", root][..], &list].concat()).context("git lists no files")?;
-    for file in files.lines() {
-        // What is listed may be removed already.
-        let Ok(bytes) = fs::read(project.root().join(file)) else { continue };
-        let to = copy.join(file);
-        // Cargo would compile again what is written again.
-        if fs::read(&to).ok().as_ref() != Some(&bytes) {
-            fs::create_dir_all(to.parent().context("it lies in a folder")?)?;
-            fs::write(to, bytes)?;
+/// Type-checks the release's examples against the current libraries, by writing them over those in `copy`.
+fn examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
+    let directories = LIBRARIES.map(|library| source.join(library).join("examples"));
+    for examples in directories.iter().filter(|examples| examples.is_dir()) {
+        for file in finish::all_files(examples)? {
+            write_if_changed(&copy.join(file.strip_prefix(source)?), &fs::read(&file)?)?;
         }
     }
-    let with_examples = LIBRARIES.iter().map(|library| format!("{library}/examples"));
-    let with_examples: Vec<String> = with_examples.filter(|path| source.join(path).is_dir()).collect();
-    unpack(project, copy, &with_examples)?;
-    let mut cargo = project.cargo();
-    // In the project's own target folder cargo would take the one's packages for the other's.
-    cargo.current_dir(copy).args(["check", "--locked", "--examples", "--target-dir"]).arg(build);
-    process::open(cargo.args(packages()))
+    let mut cargo = sharing_dependencies(project, copy, &directory(project).join("copy-target"))?;
+    // Not `--locked`: cargo has to record the version of the copy in the lock file.
+    process::open(cargo.args(["check", "--workspace", "--examples"]))
 }
 
-/// Compares what the libraries offer. The version is taken to be the same, or a new one would excuse everything; what may
-/// change all the same stands in `Cargo.toml`.
-fn functions(project: &Project, board: &Board, source: &Path, build: &Path) -> Result<()> {
+/// Compares the public API of the libraries in `copy` with that of the release in `source`.
+fn rust_api(project: &Project, board: &Board, source: &Path, copy: &Path) -> Result<()> {
     let mut tool = Command::new(tools::semver_checks(project, board)?);
-    tool.current_dir(project.root()).args(["semver-checks", "--release-type", "patch"]).args(packages());
-    // With all features the node would want a page that is built.
-    tool.args(["--default-features", "--baseline-root"]).arg(source);
-    // One folder for all: left to itself the tool compiles every dependency ten times. It begins empty, since an earlier
-    // run left descriptions there that cargo would take for the other version's.
-    if build.exists() {
-        fs::remove_dir_all(build)?;
+    // Without `--release-type`, a new minor version before 1.0 would be allowed to break anything.
+    tool.current_dir(copy).args(["semver-checks", "--release-type", "patch"]);
+    for library in LIBRARIES {
+        tool.args(["--package", &format!("rumormill-{library}")]);
     }
-    process::open(tool.env("CARGO_TARGET_DIR", build))
+    // With all features, the node would need a built dashboard.
+    tool.args(["--default-features", "--baseline-root"]).arg(source);
+    // By default the tool compiles all dependencies again for each library and version. In a shared directory, all versions
+    // of a library write their rustdoc JSON to the same file, so the files of earlier runs must not be reused.
+    let target = directory(project).join("semver");
+    if target.join("doc").exists() {
+        fs::remove_dir_all(target.join("doc"))?;
+    }
+    process::open(tool.env("CARGO_TARGET_DIR", target))
 }
 
-fn packages() -> impl Iterator<Item = String> {
-    LIBRARIES.iter().flat_map(|library| ["--package".to_owned(), format!("rumormill-{library}")])
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MANIFEST: &str = include_str!("../../Cargo.toml");
+
+    #[test]
+    fn new_enum_variants_are_allowed_only_against_the_first_release() {
+        let allows = |release: &Release| {
+            release.manifest_of_copy(MANIFEST).unwrap().contains("enum_variant_added = \"allow\"")
+        };
+        let allowing = RELEASES.iter().filter(|release| allows(release)).map(|release| release.version);
+        assert_eq!(allowing.collect::<Vec<_>>(), ["0.1.0"]);
+    }
+
+    #[test]
+    fn copy_has_its_own_version() {
+        let manifest = RELEASES[0].manifest_of_copy(MANIFEST).unwrap();
+        assert!(manifest.contains(&format!("[workspace.package]\nversion = \"{CURRENT}+copy\"\n")));
+    }
 }
