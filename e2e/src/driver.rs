@@ -1,6 +1,6 @@
 //! Starting a WebDriver server on a port of its own. What is asked of it is said elsewhere.
 
-use crate::{child::Guard, wait::until};
+use crate::{child::Guard, settings, wait::until};
 use std::{path::Path, process::Command, time::Duration};
 
 /// How often the driver may be started when the port that it picked is taken. Each start picks another, so that a few
@@ -23,7 +23,10 @@ pub(crate) async fn start(program: &Path, limit: Duration) -> (Guard, u16) {
 
 /// Nothing when the port that the driver picked is taken.
 async fn try_start(program: &Path, limit: Duration) -> Option<(Guard, u16)> {
-    let mut driver = Guard::start("chromedriver", Command::new(program).arg("--port=0"));
+    let mut command = Command::new(program);
+    // The browser inherits the driver's environment.
+    command.arg("--port=0").env("FONTCONFIG_FILE", settings::fonts());
+    let mut driver = Guard::start("chromedriver", &mut command);
     let port = until("chromedriver to say its port", limit, async || {
         let ended = driver.has_ended();
         let lines = driver.lines();

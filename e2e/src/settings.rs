@@ -43,6 +43,11 @@ pub(crate) fn browser() -> Option<PathBuf> {
     told("E2E_BROWSER")
 }
 
+/// Returns the fontconfig file that selects the browser's fonts.
+pub(crate) fn fonts() -> PathBuf {
+    root().join("e2e").join("fonts.conf")
+}
+
 fn told(name: &str) -> Option<PathBuf> {
     env::var_os(name).map(PathBuf::from)
 }

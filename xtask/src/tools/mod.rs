@@ -5,6 +5,7 @@ mod apt;
 mod archives;
 mod axe;
 mod browser;
+mod fonts;
 mod installed;
 mod optimizer;
 mod python;
@@ -113,6 +114,7 @@ fn packages(project: &Project, board: &Board, path: &OsStr, needs: &[Need]) -> R
     }
     if browser {
         wanted.extend(browser::missing(path));
+        wanted.extend(fonts::missing());
     }
     if needs.contains(&Need::Recipes) {
         // Not every PATH has that folder; the tests look there, too.
@@ -123,7 +125,7 @@ fn packages(project: &Project, board: &Board, path: &OsStr, needs: &[Need]) -> R
     let wasm_opt = if bundle { optimizer::ensure(project, board, path)? } else { None };
     let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, board, path)).transpose()?;
     let axe = browser.then(|| axe::ensure(project, board, path)).transpose()?;
-    let browser = browser.then(|| browser::find(path)).transpose()?;
+    let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
     Ok(Tools { path: path.to_owned(), wasm_opt, browser, axe, wasmtime })
 }
 
