@@ -1,6 +1,6 @@
-//! The command line, as text in and a `Command` or a message out. It never runs anything.
+//! Parses the command line.
 
-/// What `--help` prints, and what stands under every usage error.
+/// The text that is printed for `--help` and after a usage error.
 pub(crate) const USAGE: &str = "\
 Usage: cargo xtask COMMAND
 
@@ -28,7 +28,7 @@ Usage: cargo xtask COMMAND
                    the environment variable TOOLS_MIRROR names the address of a copy
   help             this text";
 
-/// One command with its arguments, already checked.
+/// A command with its validated arguments.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     Help,
@@ -49,25 +49,25 @@ pub(crate) enum Command {
     Released,
 }
 
-/// A part of the tests that can be run by itself.
+/// A group of tests that can be run separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Group {
-    /// Unit, integration and documentation tests on this machine.
+    /// Unit, integration and documentation tests on the host.
     Native,
-    /// The core's tests, and the simulator's determinism, as WebAssembly.
+    /// The tests of `core` and the simulator's determinism tests, compiled to WebAssembly.
     Wasm,
-    /// The real page in a real browser against the real binary.
+    /// Tests of the dashboard in a browser, against the node binary.
     Browser,
-    /// A hundred nodes over sockets, optimised, which takes a build of its own.
+    /// Tests with a hundred nodes over sockets. They need a release build.
     Hundred,
 }
 
 impl Group {
-    /// What runs where no group is named.
+    /// The groups that run by default.
     pub(crate) const USUAL: [Self; 3] = [Self::Native, Self::Wasm, Self::Browser];
 }
 
-/// Reads the arguments after the program's name. The error says what was wrong and what is allowed.
+/// Parses the arguments that follow the program name. The error describes the problem and the valid values.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = String>) -> Result<Command, String> {
     let mut arguments = arguments.into_iter();
     let Some(name) = arguments.next() else {
@@ -83,7 +83,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = String>) -> Result<Comma
         "pack-page" => without_arguments(Command::PackPage, &name, &rest),
         "dist" => without_arguments(Command::Dist, &name, &rest),
         "renew-page" => without_arguments(Command::RenewPage, &name, &rest),
-        // Trunk runs it, not people: it is not in the usage text.
+        // Only Trunk runs this command, so the usage text omits it.
         "finish-page" => without_arguments(Command::FinishPage, &name, &rest),
         "verify" => without_arguments(Command::Verify, &name, &rest),
         "released" => without_arguments(Command::Released, &name, &rest),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_and_their_arguments() {
+    fn valid_commands_are_parsed() {
         check("help", Ok(Command::Help));
         check("verify --help", Ok(Command::Help));
         check("released", Ok(Command::Released));
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_usage_says_what_is_allowed() {
+    fn usage_errors_list_valid_values() {
         check("", Err("no command given"));
         check("demmo", Err("there is no command `demmo`"));
         check("verify --fast", Err("`verify` takes no arguments, but got `--fast`"));

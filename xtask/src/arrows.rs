@@ -1,42 +1,42 @@
-//! Which of the workspace's packages may depend on which. The table is the architecture; cargo's own metadata says
-//! what is true. The tests hold the rooms of `core` against their drawing in ARCHITECTURE.md as well.
+//! Checks the dependencies between workspace packages against a table of allowed ones. The tests also compare
+//! the dependencies between the modules of `core` with the diagram in ARCHITECTURE.md.
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-/// Every package of the workspace and all of the siblings that it may depend on, in any way: normally, for tests, for
-/// its build, on any target. What is not listed is forbidden, and so is a package that is not listed.
+/// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
+/// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
 const ALLOWED: [(&str, &[&str]); 9] = [
-    // The engine stands alone, even in its tests.
+    // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
-    // `sim` only for tests: whole clusters on disks that lie.
+    // `sim` is used only by tests that run whole clusters on faulty disks.
     ("rumormill-disk", &["rumormill-core", "rumormill-sim"]),
     ("rumormill-api", &["rumormill-core"]),
     ("rumormill-sim", &["rumormill-core"]),
-    // Files, and nothing else.
+    // Contains only static files.
     ("rumormill-page", &[]),
-    // `sim` only for the command line's `sim` subcommand; never `web`.
+    // `sim` is used only by the `sim` subcommand. The node must not depend on `web`.
     (
         "rumormill-node",
         &["rumormill-core", "rumormill-disk", "rumormill-api", "rumormill-sim", "rumormill-page"],
     ),
-    // Never `node`.
+    // Must not depend on `node`.
     ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
-    // Drives node and web from outside, so it links neither.
+    // Tests the node and the dashboard as black boxes, so it links neither.
     ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
     ("xtask", &[]),
 ];
 
-/// Checks the output of `cargo metadata --no-deps`; the error names every arrow that is crossed.
+/// Checks the output of `cargo metadata --no-deps`. The error lists every forbidden dependency.
 pub(crate) fn check(metadata: &Value) -> Result<()> {
     let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
     let name = |value: &Value| value["name"].as_str().unwrap_or_default().to_owned();
     let siblings: Vec<String> = packages.iter().map(name).collect();
-    let mut crossed = Vec::new();
+    let mut violations = Vec::new();
     for package in packages {
         let from = name(package);
         let Some((_, allowed)) = ALLOWED.iter().find(|(listed, _)| *listed == from) else {
-            crossed.push(format!("{from} is in the workspace, but no arrow is drawn for it"));
+            violations.push(format!("{from} is in the workspace, but no arrow is drawn for it"));
             continue;
         };
         for dependency in package["dependencies"].as_array().into_iter().flatten() {
@@ -45,11 +45,11 @@ pub(crate) fn check(metadata: &Value) -> Result<()> {
                 continue;
             }
             let kind = dependency["kind"].as_str().unwrap_or("normal");
-            crossed.push(format!("{from} must not depend on {to} ({kind} dependency)"));
+            violations.push(format!("{from} must not depend on {to} ({kind} dependency)"));
         }
     }
-    if !crossed.is_empty() {
-        bail!("arrows are crossed; see ARCHITECTURE.md:\n  {}", crossed.join("\n  "));
+    if !violations.is_empty() {
+        bail!("arrows are violations; see ARCHITECTURE.md:\n  {}", violations.join("\n  "));
     }
     Ok(())
 }
@@ -70,52 +70,53 @@ mod tests {
     }
 
     #[track_caller]
-    fn check_crossed(packages: &[Value], expected: &str) {
+    fn assert_violation(packages: &[Value], expected: &str) {
         let error = check(&json!({ "packages": packages })).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 
     #[test]
-    fn the_workspace_as_it_is_crosses_nothing() {
+    fn workspace_has_only_allowed_dependencies() {
         check(&Project::find().unwrap().metadata().unwrap()).unwrap();
     }
 
     #[test]
-    fn a_crossed_arrow_is_named() {
+    fn forbidden_dependency_is_reported() {
         let core = package("rumormill-core", &[("serde", None)]);
         let node = package("rumormill-node", &[("rumormill-core", None)]);
         let web = package("rumormill-web", &[("rumormill-node", None)]);
-        check_crossed(
+        assert_violation(
             &[core, node, web],
             "rumormill-web must not depend on rumormill-node (normal dependency)",
         );
     }
 
     #[test]
-    fn an_arrow_for_tests_counts() {
+    fn forbidden_dev_dependency_is_reported() {
         let core = package("rumormill-core", &[("rumormill-sim", Some("dev"))]);
         let sim = package("rumormill-sim", &[("rumormill-core", None)]);
-        check_crossed(&[core, sim], "rumormill-core must not depend on rumormill-sim (dev dependency)");
+        assert_violation(&[core, sim], "rumormill-core must not depend on rumormill-sim (dev dependency)");
     }
 
     #[test]
-    fn a_new_package_needs_its_arrows_drawn() {
-        check_crossed(&[package("rumormill-extra", &[])], "no arrow is drawn for it");
+    fn unlisted_package_is_reported() {
+        assert_violation(&[package("rumormill-extra", &[])], "no arrow is drawn for it");
     }
 
-    type Arrows = BTreeMap<String, BTreeSet<String>>;
+    type Graph = BTreeMap<String, BTreeSet<String>>;
 
-    /// Which room of `core` uses which, by the `use` lines of its files. What `base` holds goes by names of its own.
-    fn rooms(src: &Path) -> Arrows {
-        let rooms: BTreeSet<String> = fs::read_dir(src)
+    /// Returns the dependencies between the top-level modules of `core`, from the `crate::` paths in their
+    /// files. Dependencies on `base` are omitted.
+    fn modules(src: &Path) -> Graph {
+        let modules: BTreeSet<String> = fs::read_dir(src)
             .unwrap()
             .map(|entry| entry.unwrap())
             .filter(|entry| entry.path().is_dir())
             .map(|entry| entry.file_name().into_string().unwrap())
             .collect();
-        let mut arrows = Arrows::new();
-        for room in &rooms {
-            let mut folders = vec![src.join(room)];
+        let mut arrows = Graph::new();
+        for module in &modules {
+            let mut folders = vec![src.join(module)];
             while let Some(folder) = folders.pop() {
                 for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
                     if path.is_dir() {
@@ -126,8 +127,9 @@ mod tests {
                     let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
                     let used = code.flat_map(|line| line.split("crate::").skip(1));
                     let used = used.filter_map(|rest| rest.split(|c: char| !c.is_alphanumeric()).next());
-                    let used = used.filter(|used| rooms.contains(*used) && used != room && *used != "base");
-                    arrows.entry(room.clone()).or_default().extend(used.map(str::to_owned));
+                    let used =
+                        used.filter(|used| modules.contains(*used) && used != module && *used != "base");
+                    arrows.entry(module.clone()).or_default().extend(used.map(str::to_owned));
                 }
             }
         }
@@ -135,16 +137,16 @@ mod tests {
         arrows
     }
 
-    /// The arrows of the drawing: lines like `a --> b & c`.
-    fn drawn(text: &str) -> Arrows {
+    /// Parses the edges of the diagram, which are lines such as `a --> b & c`.
+    fn drawn(text: &str) -> Graph {
         let lines = text.lines().filter_map(|line| line.trim().split_once(" --> "));
         lines.map(|(from, to)| (from.to_owned(), to.split(" & ").map(str::to_owned).collect())).collect()
     }
 
     #[test]
-    fn the_rooms_of_core_use_each_other_as_drawn_and_never_in_a_circle() {
+    fn core_modules_match_diagram_and_have_no_cycle() {
         let root = Project::find().unwrap().root().to_owned();
-        let arrows = rooms(&root.join("core/src"));
+        let arrows = modules(&root.join("core/src"));
         assert_eq!(arrows, drawn(&fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap()));
         let mut left = arrows;
         while !left.is_empty() {

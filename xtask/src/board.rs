@@ -1,6 +1,7 @@
-//! What a waiting person sees: one line when a step starts, one when it ends, and in between a ticking status line
-//! on a terminal or a plain line now and then elsewhere. There is one for the whole program, since steps run beside each
-//! other. It never decides what runs.
+//! Displays the progress of long-running steps.
+//!
+//! A line is printed when a step starts and when it ends. In between, a terminal shows a status line, and
+//! other outputs get a line at intervals. The state is global because steps run concurrently.
 
 use std::{
     env,
@@ -11,14 +12,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How often the status line of a terminal is painted: often enough to look alive.
+/// Interval at which the status line is redrawn on a terminal.
 const TICK_TERMINAL: Duration = Duration::from_millis(200);
-/// How often a log without a terminal gets a line, so that no one takes a long step for a hung one.
+/// Interval at which progress is logged without a terminal, so that a long step does not appear to hang.
 const TICK_PLAIN: Duration = Duration::from_secs(20);
-/// The status line is cut here, because a wrapped line could not be painted over.
+/// Maximum width of the status line. A wrapped line could not be redrawn.
 const LINE_COLUMNS: usize = 79;
 
-/// Shows the steps that run right now, whoever started them.
+/// A handle to the global progress display.
 pub(crate) struct Board(());
 
 static STATE: Mutex<State> = Mutex::new(State { terminal: false, rows: Vec::new(), next_id: 0 });
@@ -36,7 +37,7 @@ struct Row {
     started: Instant,
 }
 
-/// A running step's handle, to say how far it is.
+/// A handle with which a running step reports its progress.
 pub(crate) struct Step {
     id: u64,
 }
@@ -50,7 +51,7 @@ impl Board {
                 && env::var_os("TERM").is_none_or(|term| term != "dumb");
             state().terminal = terminal;
             let tick = if terminal { TICK_TERMINAL } else { TICK_PLAIN };
-            // It ends with the program: where nothing runs it prints nothing.
+            // The thread runs until the program exits. It prints nothing while no step is running.
             thread::spawn(move || {
                 loop {
                     thread::sleep(tick);
@@ -61,7 +62,7 @@ impl Board {
         Self(())
     }
 
-    /// Runs `work` on this thread as the step `name`; `about` says what it does and about how long that takes.
+    /// Runs `work` on this thread as the step `name`. `about` describes the step and its expected duration.
     pub(crate) fn run<T>(
         &self,
         name: &str,
@@ -85,14 +86,14 @@ impl Board {
         result
     }
 
-    /// Prints one line, above the status line.
+    /// Prints a line above the status line.
     pub(crate) fn say(&self, line: &str) {
         state().say(line);
     }
 }
 
 impl Step {
-    /// Replaces what the status line says about this step.
+    /// Sets the progress text of this step.
     pub(crate) fn note(&self, text: &str) {
         let mut state = state();
         if let Some(row) = state.rows.iter_mut().find(|row| row.id == self.id) {
@@ -110,7 +111,7 @@ impl State {
     fn wipe(&self) {
         if self.terminal {
             eprint!("\r\x1b[2K");
-            // A terminal that has gone is no reason to stop the work.
+            // A closed terminal must not stop the work.
             let _ = stderr().flush();
         }
     }
@@ -145,7 +146,7 @@ fn status_line(rows: &[Row], columns: usize) -> String {
     line
 }
 
-/// Seconds while they say something, then minutes and seconds.
+/// Formats a duration in seconds, or in minutes and seconds from one minute on.
 pub(crate) fn duration(time: Duration) -> String {
     let seconds = time.as_secs();
     if seconds >= 60 {
@@ -157,7 +158,7 @@ pub(crate) fn duration(time: Duration) -> String {
     }
 }
 
-/// A step that panicked leaves the board readable for the others.
+/// Locks the state. Poisoning is ignored, so that other steps continue after one has panicked.
 fn state() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -167,14 +168,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_read_well() {
+    fn durations_are_formatted_by_magnitude() {
         assert_eq!(duration(Duration::from_millis(1_240)), "1.2 s");
         assert_eq!(duration(Duration::from_secs(42)), "42 s");
         assert_eq!(duration(Duration::from_secs(125)), "2 min 05 s");
     }
 
     #[test]
-    fn the_status_line_shares_its_width() {
+    fn status_line_divides_width_between_steps() {
         let row =
             |name: &str| Row { id: 0, name: name.to_owned(), note: "x".repeat(100), started: Instant::now() };
         let line = status_line(&[row("trunk"), row("node")], LINE_COLUMNS);

@@ -1,4 +1,4 @@
-//! The web bundle: `trunk build` into `dist/`, skipped when nothing that goes into it has changed.
+//! Builds the web bundle into `dist/` with Trunk, unless its inputs are unchanged.
 
 use crate::{
     board::Board,
@@ -16,7 +16,7 @@ use std::{
     process::Command,
 };
 
-/// Everything in the project that the bundle is made from.
+/// The files and directories that the bundle is built from.
 const INPUTS: [&str; 9] = [
     "Cargo.toml",
     "Cargo.lock",
@@ -29,19 +29,21 @@ const INPUTS: [&str; 9] = [
     "xtask/src/finish.rs",
 ];
 
-/// Folders inside the inputs whose content never reaches the bundle.
+/// Directories within the inputs that do not affect the bundle.
 const NOT_INPUTS: [&str; 3] = ["tests", "benches", "examples"];
 
-/// The most that all files of the page may take together, in bytes with brotli. Much of it is code that the compiler writes
-/// anew for each type. That is why core has a sort and small maps of its own (`base::sort`, `base::ordered`), why its
-/// readable wire format is a feature that the page does not ask for, and why the simulator's presets are code and not files.
+/// Maximum total size of the dashboard's files, in bytes after Brotli compression.
+///
+/// Much of the size is monomorphised code. To save space, `core` has its own sort and small maps
+/// (`base::sort`, `base::ordered`), the JSON wire format is a feature that the dashboard does not enable, and
+/// the simulator's presets are code instead of files.
 const BYTES_MAX: u64 = 800_000;
 
-/// The cargo profile of all binaries.
+/// The cargo profile of the WebAssembly binaries.
 const PROFILE: &str = "wasm";
 
-/// Compiles the programs ahead of `trunk build`, which then finds everything done. It needs no tool, so it
-/// can run while the tools are being installed.
+/// Compiles the WebAssembly binaries before `trunk build` needs them. This requires only cargo, so it can run
+/// while the other tools are being installed.
 pub(crate) fn compile_ahead(project: &Project, board: &Board) -> Result<()> {
     if is_there(project) {
         return Ok(());
@@ -50,13 +52,12 @@ pub(crate) fn compile_ahead(project: &Project, board: &Board) -> Result<()> {
         let mut command = project.cargo();
         command.args(["build", "--locked", "--package", "rumormill-web", "--bins"]);
         command.args(["--target", "wasm32-unknown-unknown", "--profile", PROFILE]);
-        name_no_machine(project, &mut command);
+        remap_source_paths(project, &mut command);
         process::quiet_cargo(step, &mut command)
     })
 }
 
-/// Builds the bundle into `dist/`, or says that it is there already. Of two commands that want it at once, one waits for
-/// the other.
+/// Builds the bundle into `dist/` unless it is up to date. Concurrent commands are serialised by a file lock.
 pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     let with = tools.wasm_opt.as_deref().unwrap_or("no wasm-opt");
     let board = Board::new();
@@ -66,13 +67,13 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
         board.say("  bundle: another command makes it, waiting");
         lock.lock().context("cannot wait for the command that makes the bundle")?;
     }
-    // Before it is built: what changes meanwhile may or may not be in it.
+    // Hashed before the build, so that a file that changes during the build causes another one.
     let inputs = inputs(project)?;
     if !is_fresh(project, &inputs, with) {
         board.run("bundle", "trunk build, some seconds once the page is compiled", |step| {
             let mut command = trunk(project, tools);
             command.args(["build", "--locked", "--release"]);
-            name_no_machine(project, &mut command);
+            remap_source_paths(project, &mut command);
             process::quiet_cargo(step, &mut command)
         })?;
         fs::write(stamp(project), stamped(project, &inputs, with)?)
@@ -82,37 +83,38 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     Ok(())
 }
 
-/// Panics say where in the sources they happened: by the names of files within their package, not within this machine.
-fn name_no_machine(project: &Project, command: &mut Command) {
+/// Strips machine-specific directories from the source paths that panic messages embed.
+fn remap_source_paths(project: &Project, command: &mut Command) {
     let home = env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| Some(env::home_dir()?.join(".cargo")));
-    // One folder for each registry, named after its host.
+    // There is one directory for each registry, named after its host.
     let registries = home.and_then(|home| fs::read_dir(home.join("registry/src")).ok());
     let registries = registries.into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
     let folders =
         registries.chain([project.root().to_owned()]).map(|folder| format!("{}/", folder.display()));
-    // The variable separates flags by blanks, and knows no other way to write one.
+    // The variable separates flags with spaces and has no way to escape one.
     let flags =
         folders.filter(|folder| !folder.contains(' ')).map(|folder| format!("--remap-path-prefix={folder}="));
     let flags: Vec<String> = flags.collect();
     command.env("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS", flags.join(" "));
 }
 
-/// Trunk at the top of the project.
+/// Returns a Trunk command that runs in the workspace root.
 pub(crate) fn trunk(project: &Project, tools: &Tools) -> Command {
     let mut command = Command::new("trunk");
     tools.offer(&mut command);
-    // This Trunk takes NO_COLOR=1, which others set for good reasons, for a bad flag.
+    // This version of Trunk rejects the conventional `NO_COLOR=1` as an invalid flag value.
     command.current_dir(project.root()).env_remove("NO_COLOR");
     command
 }
 
-/// Is there a page in `dist/` that was built from the sources as they are?
+/// Returns `true` if `dist/` was built from the current sources.
 pub(crate) fn is_there(project: &Project) -> bool {
     inputs(project).is_ok_and(|inputs| is_fresh(project, &inputs, ""))
 }
 
-/// Whether `dist/` is what these inputs make. An empty `with` asks whatever the optimiser was.
+/// Returns `true` if `dist/` was built from `inputs` with the optimiser `with`. An empty `with` matches any
+/// optimiser.
 fn is_fresh(project: &Project, inputs: &str, with: &str) -> bool {
     let Ok(noted) = fs::read_to_string(stamp(project)) else {
         return false;
@@ -125,15 +127,15 @@ fn stamp(project: &Project) -> PathBuf {
     project.tools().join("bundle.stamp")
 }
 
-/// What the bundle is made from now.
+/// Returns a fingerprint of the current inputs and compiler.
 fn inputs(project: &Project) -> Result<String> {
     let compiler = process::answer("rustc", &["--version"]).unwrap_or_default();
     let inputs = digest(INPUTS.map(|input| project.root().join(input)))?;
     Ok(format!("{inputs:016x} {compiler}"))
 }
 
-/// What the bundle was made from, and what came out: a changed source shows in the first line, a `dist/` that
-/// something else has written since in the second.
+/// Returns the content of the stamp file. The first line changes with the sources, and the second if another
+/// program has modified `dist/`.
 fn stamped(project: &Project, inputs: &str, with: &str) -> Result<String> {
     let outputs = digest([project.dist()])?;
     Ok(format!("{inputs}\n{outputs:016x}\n{with}"))
@@ -160,7 +162,7 @@ fn add(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
     entries.iter().filter(|path| !skipped(path)).try_for_each(|path| add(path, hasher))
 }
 
-/// Fails if the page takes more than it may, and prints what it takes.
+/// Prints the size of each file, and fails if the total exceeds the limit.
 pub(crate) fn check_size(project: &Project) -> Result<()> {
     for path in finish::files(&project.dist())? {
         eprintln!("  {:>9} bytes with brotli  {}", sent_bytes(&path)?, path.display());
@@ -170,7 +172,7 @@ pub(crate) fn check_size(project: &Project) -> Result<()> {
     Ok(())
 }
 
-/// How many bytes a server with brotli sends for the whole page.
+/// Returns the number of bytes that a server with Brotli support sends for the whole dashboard.
 fn compressed_bytes(dist: &Path) -> Result<u64> {
     finish::files(dist)?.iter().map(|path| sent_bytes(path)).sum()
 }
@@ -185,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_changed_file_changes_the_digest_and_a_test_does_not() {
+    fn digest_covers_sources_but_not_tests() {
         let folder = env::temp_dir().join(format!("rumormill-xtask-{}", std::process::id()));
         fs::create_dir_all(folder.join("src")).unwrap();
         fs::create_dir_all(folder.join("tests")).unwrap();

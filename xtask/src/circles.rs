@@ -1,21 +1,21 @@
-//! Files that use each other in a circle can only be read, moved and tested all at once. So those of a node use each other
-//! one way only: this test finds the circle, by the `use` lines and whatever else is named from the top.
+//! Tests that the modules of the node have no dependency cycles. Modules in a cycle cannot be read, moved or
+//! tested separately. Dependencies are found from `use` declarations and `crate::` paths.
 
 use crate::project::Project;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-/// A module by its names from the top.
+/// The path of a module from the crate root.
 type Module = Vec<String>;
 
-/// The code of every file below a folder but its top one, without tests and comments.
+/// Collects the code of every module in a directory, without tests, comments and crate roots.
 fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>) {
     for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         let module = match name.as_str() {
             "mod" => within.to_vec(),
-            // Another program's.
+            // Crate roots, other crates and tests.
             "lib" | "main" | "bin" | "tests" => continue,
             _ => [within, &[name]].concat(),
         };
@@ -30,7 +30,7 @@ fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>)
     }
 }
 
-/// The paths that a `use` stands for: `a::{b, c::d}` is two.
+/// Expands a use tree: `a::{b, c::d}` becomes `a::b` and `a::c::d`.
 fn paths(tree: &str) -> Vec<String> {
     let Some((before, group)) = tree.split_once('{') else { return vec![tree.trim().to_owned()] };
     let (mut depth, mut parts) = (0, vec![String::new()]);
@@ -47,7 +47,7 @@ fn paths(tree: &str) -> Vec<String> {
     parts.flat_map(|part| paths(part)).map(|path| format!("{}{path}", before.trim())).collect()
 }
 
-/// The modules that a file names, itself left out.
+/// Returns the other modules that a module refers to.
 fn used(module: &Module, code: &str, all: &BTreeMap<Module, String>) -> BTreeSet<Module> {
     let is_statement = |at: usize| {
         let before = code[..at].rsplit('\n').next().unwrap_or_default().trim();
@@ -89,13 +89,13 @@ fn check(src: &Path) {
 }
 
 #[test]
-fn no_files_of_a_node_use_each_other_in_a_circle() {
+fn node_modules_have_no_dependency_cycle() {
     let node = Project::find().unwrap().root().join("node/src");
     check(&node);
     check(&node.join("bin/rumormill"));
 }
 
 #[test]
-fn a_group_is_taken_apart() {
+fn use_tree_is_expanded() {
     assert_eq!(paths("crate::{a, b::{self, C}}"), ["crate::a", "crate::b::self", "crate::b::C"]);
 }

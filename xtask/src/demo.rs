@@ -1,4 +1,4 @@
-//! From a clone to a running cluster: the program, and then its own `demo`.
+//! Builds the binary and the dashboard, and runs `rumormill demo`.
 
 use crate::{
     board::Board,
@@ -9,10 +9,11 @@ use crate::{
 use anyhow::{Context, Result};
 use std::{path::PathBuf, process::Command};
 
-/// Tells the node where the page is that it serves.
+/// The environment variable that sets the directory from which the node serves the dashboard.
 pub(crate) const PAGE: &str = "RUMORMILL_PAGE";
 
-/// Compiles the program and becomes `rumormill demo`. The dashboard is in it, unless a newer one was built.
+/// Compiles the binary and executes `rumormill demo`. It serves the embedded dashboard unless `dist/` is up
+/// to date.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     let board = Board::new();
     if !node_program(project).exists() {
@@ -29,23 +30,23 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     if !arguments.iter().any(|argument| argument == "--nodes" || argument.starts_with("--nodes=")) {
         command.args(["--nodes", "5"]);
     }
-    become_it(command.args(arguments))
+    exec(command.args(arguments))
 }
 
-/// Only the page.
+/// Builds only the dashboard.
 pub(crate) fn bundle(project: &Project) -> Result<()> {
     build_page(project, &[Need::Bundle]).map(drop)
 }
 
-/// Installs what `needs` asks for, and compiles the page beside it.
+/// Installs the tools for `needs` and concurrently builds the dashboard.
 pub(crate) fn build_page(project: &Project, needs: &[Need]) -> Result<Tools> {
     let tools = tools::ensure_beside(project, needs, |board| bundle::compile_ahead(project, board))?;
     bundle::ensure(project, &tools)?;
     Ok(tools)
 }
 
-/// Compiles the `rumormill` program as the tests run it: quickly. With the features that all packages together ask for,
-/// most of what it is made of serves the tests too.
+/// Compiles the `rumormill` binary with the dev profile. Selecting the whole workspace lets the tests reuse
+/// most of the dependencies.
 pub(crate) fn compile_node(project: &Project, board: &Board) -> Result<()> {
     let about = "compiling the rumormill program";
     board.run("node", about, |step| {
@@ -55,20 +56,20 @@ pub(crate) fn compile_node(project: &Project, board: &Board) -> Result<()> {
     })
 }
 
-/// Where cargo puts the `rumormill` program.
+/// Returns the path of the debug build of `rumormill`.
 pub(crate) fn node_program(project: &Project) -> PathBuf {
     project.target().join("debug").join(format!("rumormill{}", std::env::consts::EXE_SUFFIX))
 }
 
-/// The program takes this one's place, so that signals and the terminal are its own.
+/// Replaces this process with the command, so that the command receives signals and controls the terminal.
 #[cfg(unix)]
-fn become_it(command: &mut Command) -> Result<()> {
+fn exec(command: &mut Command) -> Result<()> {
     use std::os::unix::process::CommandExt;
     let error = command.exec();
     Err(error).with_context(|| format!("cannot start {}", command.get_program().display()))
 }
 
 #[cfg(not(unix))]
-fn become_it(command: &mut Command) -> Result<()> {
+fn exec(command: &mut Command) -> Result<()> {
     process::open(command).with_context(|| "the demo ended")
 }

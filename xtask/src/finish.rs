@@ -1,6 +1,6 @@
-//! What Trunk runs after each build of the page (`Trunk.toml`). It writes the script that starts the page's program as a
-//! Web Worker. In a release it also joins the style sheets, and lays compressed copies beside each file, for servers that
-//! send those.
+//! Trunk's post-build hook (see `Trunk.toml`). It writes the script that starts the dashboard's WebAssembly
+//! module as a Web Worker. In release builds it also concatenates the style sheets and writes precompressed
+//! copies of all files.
 
 use anyhow::{Context, Result, ensure};
 use flate2::{Compression, write::GzEncoder};
@@ -13,13 +13,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// How `index.html` names the worker's script before it has a name of its own.
+/// The placeholder for the worker script's name in `index.html`.
 const WORKER: &str = "./worker.js";
 
-/// The endings of the compressed copies: brotli's and gzip's.
+/// The extensions of the Brotli and gzip copies.
 pub(crate) const COMPRESSED: [&str; 2] = ["br", "gz"];
 
-/// Finishes the folder that Trunk names in its variables.
+/// Processes Trunk's staging directory.
 pub(crate) fn run() -> Result<()> {
     let variable =
         |name| env::var_os(name).with_context(|| format!("{name} is not set: Trunk runs this command"));
@@ -32,8 +32,8 @@ pub(crate) fn run() -> Result<()> {
     Ok(())
 }
 
-/// The script's name has the hash of the program. So browsers may keep it for ever, and a page that stays open over a new
-/// build never gets a worker of another.
+/// Writes the worker script. Its name contains the hash of the WebAssembly module, so browsers can cache it
+/// indefinitely, and a page that stays open during a deployment never loads the worker of another build.
 fn write_worker(folder: &Path) -> Result<()> {
     let files = files(folder)?;
     let hash = files
@@ -51,8 +51,8 @@ fn write_worker(folder: &Path) -> Result<()> {
     Ok(fs::write(page, text.replace(WORKER, &name))?)
 }
 
-/// One style sheet without comments takes one request, and a third fewer bytes than the several. Each of those is linked on
-/// a line of its own.
+/// Concatenates the style sheets and removes their comments, which saves requests and a third of the bytes.
+/// Each link must be on a line of its own in `index.html`.
 fn join_styles(folder: &Path) -> Result<()> {
     let page = folder.join("index.html");
     let text = fs::read_to_string(&page)?;
@@ -78,7 +78,7 @@ fn join_styles(folder: &Path) -> Result<()> {
     Ok(fs::write(page, lines.join("\n"))?)
 }
 
-/// Lays compressed copies beside every file that gets smaller by it.
+/// Writes compressed copies of every file for which compression saves space.
 fn compress_all(folder: &Path) -> Result<()> {
     files(folder)?.iter().try_for_each(|path| compress(path))
 }
@@ -98,7 +98,7 @@ fn compress(path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The name of a file's compressed copy.
+/// Returns the path of a file's compressed copy.
 pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".");
@@ -106,7 +106,7 @@ pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
     name.into()
 }
 
-/// Every file below a folder but the compressed copies.
+/// Lists the files in a directory recursively, without the compressed copies.
 pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let is_copy =
         |path: &PathBuf| COMPRESSED.iter().any(|ending| path.extension() == Some(OsStr::new(ending)));
@@ -115,7 +115,7 @@ pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Every file below a folder.
+/// Lists the files in a directory recursively.
 pub(crate) fn all_files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))? {
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn the_workers_script_is_named_after_the_program_that_it_starts() {
+    fn worker_script_name_contains_module_hash() {
         let folder = built();
         write_worker(&folder).unwrap();
         let read = |name| fs::read_to_string(folder.join(name)).unwrap();
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn style_sheets_are_joined_in_their_order_and_without_comments() {
+    fn style_sheets_are_joined_in_order_without_comments() {
         let folder = built();
         let link = |name| format!("<link rel=\"stylesheet\" href=\"./{name}.css\"/>\n");
         fs::write(folder.join("index.html"), format!("<head>\n{}{}</head>", link("b"), link("a"))).unwrap();
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_gets_smaller_has_compressed_copies() {
+    fn only_compressible_files_get_compressed_copies() {
         let folder = built();
         fs::write(folder.join("short.txt"), "x").unwrap();
         compress_all(&folder).unwrap();

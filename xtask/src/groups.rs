@@ -1,5 +1,5 @@
-//! The tests, in groups: on this machine, as WebAssembly, in a browser, and a hundred nodes. A group that fails does not keep
-//! the next from running.
+//! Runs the test groups: native, WebAssembly, browser and hundred-node tests. A failed group does not prevent
+//! the others from running.
 
 use crate::{
     args::Group,
@@ -11,24 +11,24 @@ use crate::{
 use anyhow::{Result, bail};
 use std::{path::Path, process::Command, thread, time::Instant};
 
-/// Two browsers at once keep two cores busy; more only make each test slower than its limits.
+/// Number of concurrent browser tests. Two saturate two cores, and more would make tests time out.
 const BROWSERS_AT_ONCE: &str = "2";
 
-/// How many tests passed and failed, as the test programs themselves say.
+/// The numbers of passed and failed tests, as reported by the test binaries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
     passed: u64,
     failed: u64,
 }
 
-/// What has come of the groups so far.
+/// The results of the groups that have run.
 struct Results<'a> {
     tally: &'a mut Tally,
-    /// Each group that failed, with the lines that say why.
+    /// Each failed group, with the relevant lines of its output.
     failed: Vec<(&'static str, Vec<String>)>,
 }
 
-/// Runs the groups and prints the totals last. Fails when any test failed or any group could not run.
+/// Runs the groups and prints the totals last. Fails if a test failed or a group could not run.
 pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
     if groups.contains(&Group::Native) {
         tools::ensure(project, &[Need::Recipes])?;
@@ -53,8 +53,8 @@ pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
     tally.close(result)
 }
 
-/// Runs the groups while tools and page are still being made: `tools` waits for them, and is called when no group is left
-/// that can do without. The counts are added to `tally`.
+/// Runs the groups while the tools and the dashboard are still being built, and adds the counts to `tally`.
+/// `tools` blocks until they are ready. It is called after the groups that do not need them.
 pub(crate) fn run_beside(
     project: &Project,
     groups: &[Group],
@@ -85,7 +85,7 @@ pub(crate) fn run_beside(
 }
 
 impl Results<'_> {
-    /// Runs a command with tests in full view.
+    /// Runs a test command and shows its output.
     fn run(&mut self, group: &'static str, command: &mut Command) -> Result<()> {
         eprintln!("\n== {group} tests");
         let watched = process::watched(command, |line| self.tally.add(line))?;
@@ -95,7 +95,7 @@ impl Results<'_> {
         Ok(())
     }
 
-    /// Prints again why something failed: in a long log nobody finds it where it happened.
+    /// Prints the failures again, because they are hard to find in a long log.
     fn end(self) -> Result<()> {
         for (group, lines) in &self.failed {
             eprintln!("\n== what failed in {group}, again\n{}", lines.join("\n"));
@@ -108,23 +108,25 @@ impl Results<'_> {
     }
 }
 
-/// All tests but those in a browser, which their manifest leaves out. Always the whole workspace, because which packages
-/// are named decides the features of what they share: so everything is compiled once for all that runs on this machine.
+/// Returns the command that runs all tests except the browser tests, which set `test = false`. It always
+/// selects the whole workspace: the selection determines the features of shared dependencies, and another one
+/// would recompile them.
 fn test(project: &Project) -> Command {
     let mut command = project.cargo();
     command.args(["test", "--locked", "--no-fail-fast", "--workspace"]);
     command
 }
 
-/// Optimised, as the program is that people run.
+/// Returns the command for the hundred-node tests, which use the release profile like the shipped binary.
 fn hundred(project: &Project) -> Command {
     let mut command = test(project);
     command.args(["--release", "--test", "hundred"]);
     command
 }
 
-/// What the browser runs must be right there as well: the engine with all of its tests, because there it has smaller
-/// numbers and less memory; the simulator only has to do the very same there as here, where its other tests run.
+/// Returns the commands for the WebAssembly tests. All tests of the engine run, because wasm32 has a 32-bit
+/// `usize` and less memory. For the simulator it is enough to check that it behaves as it does natively,
+/// where its other tests run.
 fn wasm(project: &Project, tools: &Tools) -> [Command; 2] {
     let script = project.root().join("xtask").join("wasi.py");
     [&["--lib", "--test", "core"][..], &["--test", "sim", "determinism"][..]].map(|tests| {
@@ -140,18 +142,18 @@ fn wasm(project: &Project, tools: &Tools) -> [Command; 2] {
     })
 }
 
-/// Builds the program first, as cargo does for the node's own tests.
+/// Builds the node binary and returns the command for the browser tests.
 fn browser(project: &Project, tools: &Tools) -> Result<Command> {
     process::open(test(project).args(["--no-run", "--test", "node", "--test", "e2e"]))?;
     let mut command = test(project);
     command.args(["--test", "e2e"]).env("RUST_TEST_THREADS", BROWSERS_AT_ONCE);
-    tell_browser(project, tools, &mut command);
+    set_browser_environment(project, tools, &mut command);
     tools.offer(&mut command);
     Ok(command)
 }
 
-/// Tells a program that steers a browser where everything lies.
-pub(crate) fn tell_browser(project: &Project, tools: &Tools, command: &mut Command) {
+/// Passes the locations of the binary, the bundle and the tools to the browser tests.
+pub(crate) fn set_browser_environment(project: &Project, tools: &Tools, command: &mut Command) {
     let mut tell = |name: &str, path: &Path| {
         command.env(name, path);
     };
@@ -170,7 +172,7 @@ pub(crate) fn tell_browser(project: &Project, tools: &Tools, command: &mut Comma
 }
 
 impl Tally {
-    /// Makes the counts the last line that is printed, whatever came of the run.
+    /// Prints the counts as the last line of output, whether or not the run succeeded.
     pub(crate) fn close(self, result: Result<()>) -> Result<()> {
         let counts = format!("{} passed, {} failed", self.passed, self.failed);
         match result {
@@ -180,7 +182,7 @@ impl Tally {
         Ok(())
     }
 
-    /// Counts `test result: ok. 3 passed; 0 failed; ...`; any other line counts nothing.
+    /// Adds the counts from a line such as `test result: ok. 3 passed; 0 failed; ...`. Ignores other lines.
     fn add(&mut self, line: &str) {
         let Some((_, counts)) = line.split_once("test result: ") else {
             return;
@@ -207,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn result_lines_are_counted_and_others_are_not() {
+    fn only_result_lines_are_counted() {
         let mut tally = Tally::default();
         tally.add(
             "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 2 filtered out; finished in 0.01s",

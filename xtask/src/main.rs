@@ -1,5 +1,5 @@
-//! The developer's commands: set-up, demo, tests, verification. It drives other programs and never holds anything
-//! that the product itself needs at run time.
+//! Development commands, such as setup, demo, tests and verification. This crate only runs other programs;
+//! the product does not depend on it at run time.
 
 mod args;
 mod arrows;

@@ -1,5 +1,5 @@
-//! The page that travels with the sources (`page/files`): a copy of the built one, so that a program made with nothing
-//! but Rust has a dashboard. It is made anew when what it is made from has changed for good, not with each commit.
+//! Maintains the prebuilt dashboard in `page/files`, which lets a plain `cargo build` produce a binary with a
+//! dashboard. It is regenerated after a series of changes, not for every commit.
 
 use crate::{
     demo,
@@ -11,10 +11,10 @@ use crate::{
 use anyhow::{Context, Result, ensure};
 use std::{fs, path::PathBuf};
 
-/// What the page is made from. Tests are no part of it.
+/// The sources of the dashboard, without tests.
 const SOURCES: [&str; 6] = ["index.html", "api/src", "core/src", "sim/src", "web/src", "web/style"];
 
-/// Builds the page and puts it in the place of the copy.
+/// Builds the dashboard and replaces the prebuilt copy.
 pub(crate) fn renew(project: &Project) -> Result<()> {
     let changed = git(project, &[&["status", "--porcelain", "--"][..], &SOURCES].concat())?;
     ensure!(
@@ -40,7 +40,7 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
     Ok(())
 }
 
-/// Says so if the copy was made from other sources than those that are committed.
+/// Fails if the prebuilt copy was not built from the committed sources.
 pub(crate) fn check(project: &Project) -> Result<()> {
     let (noted, now) = (fs::read_to_string(noted(project))?, ids(project)?);
     let changed: Vec<&str> = now
@@ -52,7 +52,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
     Ok(())
 }
 
-/// Git's ids of the sources, one to a line.
+/// Returns the git object ID of each source, one per line.
 fn ids(project: &Project) -> Result<String> {
     let id = |source: &str| {
         let id = git(project, &["rev-parse", &format!("HEAD:{source}")])?;

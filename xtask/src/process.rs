@@ -1,4 +1,5 @@
-//! Running other programs: quietly under a step of the board, or in full view. It never retries.
+//! Runs child processes, either with their output captured as a progress step or with their output shown.
+//! Failed commands are not retried.
 
 use crate::board::Step;
 use anyhow::{Context, Result, bail};
@@ -16,14 +17,16 @@ use std::{
     thread,
 };
 
-/// How many of its last lines a failed program shows.
+/// Number of final output lines that are shown for a failed command.
 const TAIL_LINES_MAX: usize = 60;
-/// How many lines before an error are shown again at the end: a failed test's panic and what it printed.
+/// Number of lines before an error that are repeated in the summary. They contain a failed test's output and
+/// panic message.
 const EXCERPT_BEFORE: usize = 30;
-/// How many lines of the error itself: cargo's `Caused by` with the program and its signal.
+/// Number of lines of the error itself that are repeated. They contain cargo's `Caused by` with the program
+/// and its signal.
 const EXCERPT_AFTER: usize = 5;
 
-/// Runs a program whose output matters only as progress, or when it fails: then its last lines are in the error.
+/// Runs a command and shows its output only as progress. If it fails, the error contains its last lines.
 pub(crate) fn quiet(step: &Step, command: &mut Command) -> Result<()> {
     let shown = describe(command);
     let mut child = command
@@ -60,14 +63,14 @@ pub(crate) fn quiet(step: &Step, command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Runs a cargo command, or one that runs cargo, as a step of the board.
+/// Like [`quiet`], for a command that is or runs cargo. Enables cargo's progress output.
 pub(crate) fn quiet_cargo(step: &Step, command: &mut Command) -> Result<()> {
     command.env("CARGO_TERM_COLOR", "never");
     command.env("CARGO_TERM_PROGRESS_WHEN", "always").env("CARGO_TERM_PROGRESS_WIDTH", "100");
     quiet(step, command)
 }
 
-/// Runs a program in full view and fails when it fails.
+/// Runs a command with its output shown, and returns an error if it fails.
 pub(crate) fn open(command: &mut Command) -> Result<()> {
     let shown = describe(command);
     let status = command.status().with_context(|| format!("cannot start `{shown}`"))?;
@@ -77,20 +80,20 @@ pub(crate) fn open(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// How a program that was [`watched`] ended.
+/// The outcome of a [`watched`] command.
 #[derive(Debug)]
 pub(crate) struct Watched {
     pub(crate) succeeded: bool,
-    /// What stood around each error on its standard error, so that nobody has to look for it in a long log.
+    /// The output lines around each error that the command printed to standard error.
     pub(crate) why: Vec<String>,
 }
 
-/// Runs a cargo command in full view and hands each line of its standard output to `each` as well.
+/// Runs a cargo command with its output shown, and also passes each line of its standard output to `each`.
 pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Result<Watched> {
     let shown = describe(command);
     let is_free = |name| env::var_os(name).is_none();
     if stderr().is_terminal() && is_free("CARGO_TERM_COLOR") && is_free("NO_COLOR") {
-        // Cargo does not see the terminal behind the pipe.
+        // Cargo cannot detect the terminal through the pipe.
         command.env("CARGO_TERM_COLOR", "always");
     }
     let mut child = command
@@ -109,7 +112,7 @@ pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Resu
             }
         });
         for line in lines(out) {
-            // Before it is printed: what cargo says of it comes by the other pipe.
+            // Recorded before it is printed, because cargo's error about it arrives on the other pipe.
             locked(&excerpts).add(&line, false);
             writeln!(stdout(), "{line}").context("cannot print")?;
             each(&line);
@@ -121,18 +124,19 @@ pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Resu
     Ok(Watched { succeeded, why: if succeeded { Vec::new() } else { why } })
 }
 
-/// The lines around each error of a long output.
+/// Collects the lines around each error in a long output.
 #[derive(Debug, Default)]
 struct Excerpts {
-    /// The last lines, of either kind, that are in no excerpt yet.
+    /// The most recent lines of both streams that are not yet part of an excerpt.
     before: VecDeque<String>,
-    /// How many more lines belong to the error that came last.
+    /// Number of further lines that belong to the most recent error.
     after: usize,
     kept: Vec<String>,
 }
 
 impl Excerpts {
-    /// Takes in one line; cargo tells of a program that failed, or that died and how, in errors of its own.
+    /// Processes one line. An excerpt starts at each `error` line, with which cargo reports a failed or
+    /// killed program.
     fn add(&mut self, line: &str, is_error_stream: bool) {
         let plain = uncoloured(line);
         if is_error_stream && plain.starts_with("error") {
@@ -151,7 +155,7 @@ impl Excerpts {
     }
 }
 
-/// The text without a terminal's colours (ECMA-48, select graphic rendition).
+/// Removes colour escape sequences (ECMA-48, Select Graphic Rendition).
 fn uncoloured(line: &str) -> String {
     let mut parts = line.split("\x1b[");
     let mut plain = parts.next().unwrap_or_default().to_owned();
@@ -162,7 +166,7 @@ fn uncoloured(line: &str) -> String {
 }
 
 fn lines(from: impl Read) -> impl Iterator<Item = String> {
-    // A program that no longer can be read from has ended, and says so by its status.
+    // A read error means that the process has exited. Its exit status reports the failure.
     BufReader::new(from)
         .split(b'\n')
         .map_while(Result::ok)
@@ -173,14 +177,13 @@ fn locked(excerpts: &Mutex<Excerpts>) -> MutexGuard<'_, Excerpts> {
     excerpts.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What a program prints on its standard output, without the newline at its end; `None` when it is not there or
-/// fails.
+/// Returns the standard output of a program without trailing whitespace, or `None` if it is missing or fails.
 pub(crate) fn answer(program: impl AsRef<OsStr>, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).stderr(Stdio::null()).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
 }
 
-/// The program of that name in the folders of `path`, as a shell would find it.
+/// Searches the directories in `path` for an executable, as a shell does.
 pub(crate) fn find(name: &str, path: Option<&OsStr>) -> Option<PathBuf> {
     let file = format!("{name}{}", env::consts::EXE_SUFFIX);
     let folders = path.map(env::split_paths).into_iter().flatten();
@@ -204,7 +207,7 @@ fn describe(command: &Command) -> String {
     words.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(" ")
 }
 
-/// Splits at line feeds and at the carriage returns with which progress bars paint over themselves.
+/// Sends each line to `into`. Carriage returns, with which progress bars redraw themselves, also end a line.
 fn pump(from: impl Read, into: &Sender<String>) {
     let mut line = Vec::new();
     for byte in BufReader::new(from).bytes() {
@@ -221,12 +224,12 @@ fn pump(from: impl Read, into: &Sender<String>) {
     }
     let text = String::from_utf8_lossy(&line).trim().to_owned();
     if !text.is_empty() {
-        // The receiver only goes first when nobody cares any more.
+        // The receiver is dropped only when the output is no longer needed.
         let _ = into.send(text);
     }
 }
 
-/// Cargo's progress bar, without the bar: `45/310: syn, serde`.
+/// Extracts the text, such as `45/310: syn, serde`, from cargo's progress bar.
 fn progress(line: &str) -> Option<&str> {
     let bar = line.strip_prefix("Building [").or_else(|| line.strip_prefix("Fetch ["))?;
     bar.split_once("] ").map(|(_, rest)| rest)
@@ -237,13 +240,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cargo_progress_is_read_without_its_bar() {
+    fn progress_text_is_extracted_from_bar() {
         assert_eq!(progress("Building [====>    ] 45/310: syn"), Some("45/310: syn"));
         assert_eq!(progress("Compiling syn v2.0.0"), None);
     }
 
     #[test]
-    fn what_stands_around_an_error_is_kept_and_nothing_else() {
+    fn excerpts_keep_only_lines_around_errors() {
         let mut excerpts = Excerpts::default();
         for index in 0..100 {
             excerpts.add(&format!("test {index} ... ok"), false);
@@ -262,7 +265,7 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn a_program_that_dies_tells_of_what() {
+    fn failed_command_reports_its_error_lines() {
         let script = "echo one; echo two >&2; echo 'error: test failed' >&2; echo 'died of it' >&2; exit 3";
         let mut seen = Vec::new();
         let watched =
@@ -274,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_end_at_either_kind_of_return() {
+    fn lines_end_at_line_feed_or_carriage_return() {
         let (lines, received) = channel();
         pump(&b"one\rtwo\r\nthree"[..], &lines);
         drop(lines);

@@ -1,4 +1,4 @@
-//! Where things lie: the project's root, cargo's target folder, the tools that belong to this project alone.
+//! Locates the project root, cargo's target directory and the project's own tools.
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-/// The folders that the commands work in.
+/// The directories that the commands work in.
 #[derive(Clone, Debug)]
 pub(crate) struct Project {
     root: PathBuf,
@@ -16,7 +16,7 @@ pub(crate) struct Project {
 }
 
 impl Project {
-    /// Finds the project that this program was built from, and cargo's target folder for it.
+    /// Finds the project that this program was built from, and its target directory.
     pub(crate) fn find() -> Result<Self> {
         let manifest = env::var_os("CARGO_MANIFEST_DIR")
             .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")), PathBuf::from);
@@ -27,34 +27,35 @@ impl Project {
         Ok(Self { target: PathBuf::from(target), root })
     }
 
-    /// The project's top folder.
+    /// Returns the workspace root.
     pub(crate) fn root(&self) -> &Path {
         &self.root
     }
 
-    /// Cargo's target folder, wherever the user's settings put it.
+    /// Returns cargo's target directory, which the user's settings may have moved.
     pub(crate) fn target(&self) -> &Path {
         &self.target
     }
 
-    /// Tools that must not disturb the user's own: another version, or something that only this project needs.
+    /// Returns the directory for tools that only this project needs, or that conflict with a version that the
+    /// user installed.
     pub(crate) fn tools(&self) -> PathBuf {
         self.target.join("tools")
     }
 
-    /// The web bundle that the node embeds.
+    /// Returns the directory of the web bundle that the node embeds.
     pub(crate) fn dist(&self) -> PathBuf {
         self.root.join("dist")
     }
 
-    /// A cargo command at the top of the project, with the toolchain that runs this program.
+    /// Returns a cargo command that runs in the workspace root with the current toolchain.
     pub(crate) fn cargo(&self) -> Command {
         let mut command = Command::new(cargo());
         command.current_dir(&self.root);
         command
     }
 
-    /// What cargo knows about the workspace's own packages.
+    /// Returns the output of `cargo metadata --no-deps`.
     pub(crate) fn metadata(&self) -> Result<Value> {
         metadata(&self.root)
     }

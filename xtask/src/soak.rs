@@ -1,11 +1,12 @@
-//! Real nodes for as long as you like, while machines fail. What happens to them is the soak's business, in
+//! Builds and starts the soak test, which runs real nodes under injected faults. The test is in
 //! `node/examples/soak/`.
 
 use crate::{process, project::Project};
 use anyhow::{Context, Result};
 use std::fs;
 
-/// Builds the program as it is released, and once more as a later version might speak, and lets the soak run both.
+/// Runs the soak test with two release builds: the normal one, and one that imitates the protocol of a later
+/// version.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     let package = ["--locked", "--package", "rumormill-node"];
     let build = |features: &[&str]| {
@@ -17,7 +18,8 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     let program = project.target().join("release").join("rumormill");
     let next = program.with_file_name("rumormill-next");
     build(&["--features", "preview"])?;
-    // Both builds put their program into the same place, where nobody should find this one.
+    // Both builds write to the same path. The preview build is moved away so that it is never used by
+    // mistake.
     fs::rename(&program, &next).with_context(|| format!("{}", next.display()))?;
     build(&[])?;
     let mut soak = project.cargo();

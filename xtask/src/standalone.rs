@@ -1,12 +1,11 @@
-//! The project must stand alone: no tracked file names a place on somebody's machine, and every crate comes from
-//! the public registry.
+//! Checks that the repository is self-contained: no tracked file contains a machine-specific path, and every
+//! crate comes from crates.io.
 
 use crate::project::Project;
 use anyhow::{Context, Result, bail};
 use std::{fs, process::Command};
 
-/// Tops of folders that only exist on one machine or belong to one person. Written in two parts, so that this file
-/// passes its own check.
+/// Prefixes of machine-specific paths. Each is written in two parts so that this file passes the check.
 const PRIVATE_FOLDERS: [&str; 5] = [
     concat!("/wo", "rk/"),
     concat!("/ho", "me/"),
@@ -15,7 +14,7 @@ const PRIVATE_FOLDERS: [&str; 5] = [
     concat!("C:\\Us", "ers"),
 ];
 
-/// Where the lock file's crates come from.
+/// The only source that the lock file may contain.
 const REGISTRY: &str = "source = \"registry+https://github.com/rust-lang/crates.io-index\"";
 
 /// Checks every file that git tracks.
@@ -30,7 +29,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
     }
     let mut found = Vec::new();
     for name in String::from_utf8_lossy(&output.stdout).split_terminator('\0') {
-        // A file that is tracked but deleted, or that is not text, has nothing to say.
+        // Skips deleted and binary files.
         let Ok(text) = fs::read_to_string(project.root().join(name)) else {
             continue;
         };
@@ -49,14 +48,15 @@ pub(crate) fn check(project: &Project) -> Result<()> {
     Ok(())
 }
 
-/// Checks a built file that others get: it may hold the names of its sources, but not where they lay.
+/// Checks that a distributed file contains no directory of the build machine.
 pub(crate) fn check_built(content: &[u8]) -> Result<()> {
     let text = String::from_utf8_lossy(content);
     let found = PRIVATE_FOLDERS.into_iter().chain(["/registry/src/"]).find(|folder| text.contains(folder));
     found.map_or(Ok(()), |folder| bail!("it names {folder}"))
 }
 
-/// The private folder that a line names as the beginning of a path, not as a part of some other path.
+/// Returns the machine-specific prefix with which a path in `line` starts. Matches inside another path are
+/// ignored.
 fn private_folder(line: &str) -> Option<&'static str> {
     PRIVATE_FOLDERS.into_iter().find(|folder| {
         line.match_indices(folder).any(|(at, _)| {
@@ -70,14 +70,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_of_one_machine_is_found() {
+    fn machine_specific_path_is_detected() {
         let home = PRIVATE_FOLDERS[1];
         assert_eq!(private_folder(&format!("see `{home}me/notes`")), Some(home));
         assert_eq!(private_folder(&format!("path={home}me")), Some(home));
     }
 
     #[test]
-    fn a_part_of_another_path_is_not() {
+    fn match_inside_another_path_is_ignored() {
         let home = PRIVATE_FOLDERS[1];
         assert_eq!(private_folder(&format!("https://example.org{home}page")), None);
         assert_eq!(private_folder(&format!("/srv{home}page")), None);

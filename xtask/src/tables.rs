@@ -1,12 +1,12 @@
-//! The simulator's tables, measured again. What is measured is the simulator's business, in `sim/src/tables/`.
+//! Regenerates the tables of simulation results. The measurements are defined in `sim/src/tables/`.
 
 use crate::{process, project::Project};
 use anyhow::Result;
 
-/// Where the page of all tables lies.
+/// The document that contains all tables.
 const PAGE: &str = "docs/simulations.md";
 
-/// Writes the page with all tables, or prints the ones named.
+/// Writes the document with all tables, or prints only those in `names`.
 pub(crate) fn run(project: &Project, names: &[String]) -> Result<()> {
     let file = if names.is_empty() { PAGE } else { "-" };
     let mut command = project.cargo();

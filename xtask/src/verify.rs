@@ -1,6 +1,8 @@
-//! Everything that must hold before a change is good, each check once. It changes nothing; `fix` is the command that
-//! does. All packages are compiled in one profile, whose node the browser's tests and `demo` use as well. What takes a build
-//! or an hour of its own is a command of its own.
+//! `cargo xtask verify`, which runs every check that a change must pass, and `cargo xtask fix`.
+//!
+//! `verify` does not modify the working tree. It compiles all packages with one profile, and the browser
+//! tests and `demo` reuse the resulting binary. Checks that need a separate build or run for a long time have
+//! their own commands.
 
 use crate::{
     args::Group,
@@ -24,11 +26,11 @@ use std::{
 const FORMAT: &str = "format";
 const LINTS: &str = "lints";
 
-/// What the checks came to, in their order.
+/// The name, duration and result of each check, in the order in which they ran.
 #[derive(Default)]
 pub(crate) struct Checks(Vec<(String, Duration, Result<()>)>);
 
-/// Runs every check, prints how long each took, and fails when one did.
+/// Runs every check and prints its duration. Fails if any check failed.
 pub(crate) fn run(project: &Project) -> Result<()> {
     let mut tally = Tally::default();
     let result = check(project, &mut tally);
@@ -38,16 +40,16 @@ pub(crate) fn run(project: &Project) -> Result<()> {
 fn check(project: &Project, tally: &mut Tally) -> Result<()> {
     let before = status(project)?;
     let mut checks = Checks::default();
-    // The quick ones first: whoever forgot to format learns it at once.
+    // The fast checks run first, so that formatting errors are reported immediately.
     checks.run(FORMAT, || process::open(project.cargo().args(["fmt", "--all", "--check"])));
     checks.run("arrows", || arrows::check(&project.metadata()?));
     checks.run("stands alone", || standalone::check(project));
     checks.run("packages", || packages(project));
     targets::ensure(&Board::new(), &Need::ALL)?;
-    // The native tests do not wait for the other tools.
+    // Installed first, so that the native tests need not wait for the other tools.
     tools::ensure(project, &[Need::Recipes])?;
     thread::scope(|scope| {
-        // What is compiled for the browser has folders of its own, so neither waits for the other.
+        // WebAssembly builds use separate directories, so they do not block the native build.
         let page = scope.spawn(|| demo::build_page(project, &Need::ALL));
         checks.run("builds without std", || bare(project));
         checks.run(LINTS, || lints(project));
@@ -73,7 +75,7 @@ impl Checks {
         self.0.push((name.to_owned(), started.elapsed(), result));
     }
 
-    /// Prints how long each took; the error names those that failed.
+    /// Prints the result and duration of each check. Returns an error that lists the failed checks.
     pub(crate) fn close(self) -> Result<()> {
         eprintln!("\n== summary");
         for (name, time, result) in &self.0 {
@@ -89,20 +91,20 @@ impl Checks {
     }
 }
 
-/// Formats the code and applies the lints' own suggestions.
+/// Formats the code and applies Clippy's suggestions.
 pub(crate) fn fix(project: &Project) -> Result<()> {
     clippy(project, &["--fix", "--allow-dirty", "--allow-staged"], &[])?;
     process::open(project.cargo().args(["fmt", "--all"]))
 }
 
-/// Could the libraries and the program be published as they are? What they are made of is compiled by other checks.
+/// Checks that the packages can be published. Other checks compile them, so this one does not.
 fn packages(project: &Project) -> Result<()> {
     let mut command = project.cargo();
     command.args(["publish", "--workspace", "--dry-run", "--no-verify", "--allow-dirty", "--locked"]);
     process::open(&mut command)
 }
 
-/// Without code generation: what passes the compiler's checks there uses nothing of `std`.
+/// Type-checks `core` for a target that has no `std`.
 fn bare(project: &Project) -> Result<()> {
     let mut command = project.cargo();
     command.args(["check", "--locked", "--package", "rumormill-core", "--target", targets::BARE]);
@@ -113,9 +115,9 @@ fn lints(project: &Project) -> Result<()> {
     clippy(project, &["--locked"], &["--deny", "warnings"])
 }
 
-/// Clippy for all code, the page's as well, which is compiled for this machine in its tests too.
+/// Runs Clippy on all code. That includes the dashboard, whose tests are compiled for the host.
 fn clippy(project: &Project, options: &[&str], lints: &[&str]) -> Result<()> {
-    // The browser's tests are left out of `--all-targets`, as they are of a plain `cargo test`.
+    // `--all-targets` omits the browser tests, because their manifest sets `test = false`.
     for targets in [&["--all-targets"][..], &["--test", "e2e"][..]] {
         let mut command = project.cargo();
         command.args(["clippy", "--workspace"]).args(options).args(targets).arg("--").args(lints);
@@ -130,7 +132,7 @@ fn docs(project: &Project) -> Result<()> {
     process::open(command.env("RUSTDOCFLAGS", "--deny warnings"))
 }
 
-/// What git says about the tree, as text to compare.
+/// Returns the output of `git status`, which is used to detect changes to the working tree.
 fn status(project: &Project) -> Result<Vec<u8>> {
     let output = Command::new("git")
         .args(["status", "--porcelain"])

@@ -1,4 +1,4 @@
-//! Live reload for work on the page.
+//! Serves the dashboard with live reload for development.
 
 use crate::{
     bundle, process,
@@ -7,13 +7,13 @@ use crate::{
 };
 use anyhow::Result;
 
-/// Where the page stands while someone works on it.
+/// The port of the development server.
 const PORT: &str = "7780";
 
-/// What the page is made from.
+/// The sources whose changes trigger a rebuild.
 const WATCHED: [&str; 5] = ["index.html", "web", "api", "core", "sim"];
 
-/// Serves the page with live reload until it is interrupted. `node` only goes into the link to Live that is printed.
+/// Serves the dashboard until interrupted. `node` is used only in the printed link to the Live view.
 pub(crate) fn run(project: &Project, node: &str) -> Result<()> {
     let tools = tools::ensure(project, &[Need::Bundle])?;
     let page = format!("http://127.0.0.1:{PORT}");
@@ -22,7 +22,7 @@ pub(crate) fn run(project: &Project, node: &str) -> Result<()> {
     eprintln!("  start one with `cargo xtask demo --origins {page}`, or name another with `--node URL`");
     let mut command = bundle::trunk(project, &tools);
     command.args(["serve", "--offline", "--address", "127.0.0.1", "--port", PORT, "--dist"]);
-    // Its own folder: `dist/` is what nodes serve, and a development build does not belong there.
+    // Nodes serve `dist/`, so the development build goes to a separate directory.
     command.arg(project.tools().join("serve"));
     process::open(command.args(WATCHED.iter().flat_map(|path| ["--watch", path])))
 }

@@ -1,11 +1,11 @@
-//! Debian's package manager, only where it may be used without asking: as root. Elsewhere it does nothing, and the
-//! one who needs the program says what to install.
+//! Installs Debian packages when running as root on Debian. Elsewhere this does nothing, and the caller
+//! reports which program is missing.
 
 use crate::{board::Board, process};
 use anyhow::Result;
 use std::{ffi::OsStr, fs, process::Command};
 
-/// Installs Debian packages when this is Debian and the user is root.
+/// Installs `packages` if the system is Debian and the user is root.
 pub(super) fn install(board: &Board, path: &OsStr, packages: &[&str]) -> Result<()> {
     if packages.is_empty() || !is_debian() || !is_root() {
         return Ok(());
@@ -26,7 +26,7 @@ pub(super) fn install(board: &Board, path: &OsStr, packages: &[&str]) -> Result<
     })
 }
 
-/// Ubuntu does not count: its `chromium` package is a door to another store.
+/// Returns `true` on Debian itself. Ubuntu is excluded because its `chromium` package only installs a snap.
 fn is_debian() -> bool {
     fs::read_to_string("/etc/os-release").is_ok_and(|text| text.lines().any(|line| line == "ID=debian"))
 }

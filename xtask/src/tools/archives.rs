@@ -1,5 +1,5 @@
-//! Trunk and wasm-bindgen as their projects publish them, ready to run. Only a file with a checksum from
-//! `archives.sha256` is ever used. Nothing is built here: whoever gets an error builds the tool from source.
+//! Downloads the official binaries of Trunk and wasm-bindgen. An archive is used only if it matches its
+//! checksum in `archives.sha256`. On any error the caller builds the tool from source.
 
 use anyhow::{Context, Result, bail, ensure};
 use sha2::{Digest, Sha256};
@@ -9,10 +9,10 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// The checksum of each archive and its path on the server, as `sha256sum` prints them.
+/// The checksum and server path of each archive, in the format of `sha256sum`.
 const KNOWN: &str = include_str!("archives.sha256");
 
-/// An archive on a server.
+/// An archive to download.
 #[derive(Debug)]
 pub(super) struct Archive {
     pub(super) url: String,
@@ -20,23 +20,26 @@ pub(super) struct Archive {
     pub(super) limits: Limits,
 }
 
-/// How long a server may take, in seconds.
+/// Download timeouts, in seconds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     pub(super) connect: u32,
-    /// How long it may send less than [`SLOW`], or nothing.
+    /// Maximum time for which the transfer rate may stay below [`SLOW`].
     pub(super) slow: u32,
     pub(super) total: u32,
 }
 
-/// Guesses: a server that can be reached answers within a second, and building Trunk takes more than two minutes.
+/// A reachable server normally responds within a second. The total stays below the time needed to build Trunk
+/// from source.
 const LIMITS: Limits = Limits { connect: 5, slow: 8, total: 120 };
 
-/// Bytes per second. At less than this, an archive of 10 MB takes longer than building the tool.
+/// Minimum transfer rate in bytes per second. Below this, downloading 10 MB takes longer than building the
+/// tool.
 const SLOW: u32 = 50_000;
 
 impl Archive {
-    /// The archive with `program` in `version` for this machine. `server` is `https://github.com` or a copy of it.
+    /// Returns the archive of `program` in `version` for the host platform. `server` is `https://github.com`
+    /// or a mirror.
     pub(super) fn find(program: &str, version: &str, server: &str) -> Result<Self> {
         let system = match env::consts::OS {
             "linux" => "unknown-linux",
@@ -56,8 +59,8 @@ impl Archive {
         Ok(Self { url, sha256: sha256.to_owned(), limits: LIMITS })
     }
 
-    /// Fetches the archive into `folder`, which is this call's own, and returns where `program` lies then. The error
-    /// is one line.
+    /// Downloads, verifies and unpacks the archive in `folder`, and returns the path of `program`. The
+    /// directory must not be shared with other calls. The error message is a single line.
     pub(super) fn fetch(&self, program: &str, folder: &Path) -> Result<PathBuf> {
         let name = self.url.rsplit('/').next().context("an address has a last part")?;
         let file = folder.join(name);
@@ -68,7 +71,8 @@ impl Archive {
         run(Command::new("tar").arg("-xf").arg(&file).arg("-C").arg(folder))
             .with_context(|| format!("{name} cannot be unpacked"))?;
         let program = format!("{program}{}", env::consts::EXE_SUFFIX);
-        // Trunk's archives hold the program alone, those of wasm-bindgen a folder with their own name.
+        // Trunk's archives contain only the program. Those of wasm-bindgen contain a directory that is named
+        // after the archive.
         let inner = folder.join(name.trim_end_matches(".tar.gz"));
         let mut places = [folder.join(&program), inner.join(&program)].into_iter();
         places.find(|place| place.is_file()).with_context(|| format!("{name} does not contain {program}"))
@@ -90,7 +94,7 @@ impl Archive {
     }
 }
 
-/// Runs a program of the system; the error is the last line that it printed.
+/// Runs a system command. On failure, the error is the last line of its standard error.
 fn run(command: &mut Command) -> Result<()> {
     let name = command.get_program().display().to_string();
     let output =

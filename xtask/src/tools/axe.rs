@@ -1,5 +1,8 @@
-//! axe-core, the checker of accessibility, from npm: the browser tests put it into the page. It is not part of the
-//! bundle. It has a folder of its own, because npm removes whatever else it installed there without a manifest.
+//! Installs the accessibility checker axe-core from npm. The browser tests inject it into the page; it is not
+//! part of the bundle.
+//!
+//! It has its own directory because npm, without a manifest, removes the other packages in the directory that
+//! it installs to.
 
 use crate::{board::Board, process, project::Project};
 use anyhow::{Context, Result};
@@ -8,7 +11,7 @@ use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
 
 const VERSION: &str = "4.14.1";
 
-/// The script, if that version is in the project's own folder.
+/// Returns the path of the script if the required version is installed.
 pub(super) fn installed(project: &Project) -> Option<PathBuf> {
     let folder = folder(project).join("node_modules").join("axe-core");
     let manifest: Value = serde_json::from_slice(&fs::read(folder.join("package.json")).ok()?).ok()?;
@@ -19,7 +22,7 @@ fn folder(project: &Project) -> PathBuf {
     project.tools().join("axe")
 }
 
-/// Installs it.
+/// Installs axe-core if necessary and returns the path of the script.
 pub(super) fn ensure(project: &Project, board: &Board, path: &OsStr) -> Result<PathBuf> {
     if let Some(script) = installed(project) {
         return Ok(script);

@@ -1,4 +1,4 @@
-//! The browser for the tests and the driver that steers it. Both belong to the system; neither is downloaded here.
+//! Locates the system's browser and WebDriver server. Neither is downloaded.
 
 use crate::process;
 use anyhow::{Context, Result};
@@ -8,19 +8,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A browser with the driver of its own version.
+/// A browser and the WebDriver server of the same version.
 #[derive(Debug)]
 pub(crate) struct Browser {
-    /// The WebDriver server.
+    /// The path of the WebDriver server.
     pub(crate) driver: PathBuf,
-    /// The browser; `None` leaves the search to the driver, which knows the usual places of its platform.
+    /// The path of the browser. With `None`, the driver searches the platform's standard locations.
     pub(crate) program: Option<PathBuf>,
 }
 
-/// Debian's `chromium` comes first where its driver is there, because the two are always of one version.
+/// Browsers in order of preference. Debian's `chromium` is first because its version always matches Debian's
+/// driver.
 const PROGRAMS: [&str; 4] = ["chromium", "google-chrome", "google-chrome-stable", "chromium-browser"];
 
-/// The Debian packages that would bring what is not there.
+/// Returns the Debian packages that provide the missing programs.
 pub(super) fn missing(path: &OsStr) -> Vec<&'static str> {
     let mut packages = Vec::new();
     if driver(path).is_none() {
@@ -32,7 +33,7 @@ pub(super) fn missing(path: &OsStr) -> Vec<&'static str> {
     packages
 }
 
-/// The browser, or what to install.
+/// Locates the browser. The error says what to install.
 pub(super) fn find(path: &OsStr) -> Result<Browser> {
     let driver = driver(path).context(
         "the browser tests need Chromium or Chrome and its driver: install them so that `chromedriver` is on PATH \
@@ -43,7 +44,7 @@ pub(super) fn find(path: &OsStr) -> Result<Browser> {
 
 fn driver(path: &OsStr) -> Option<PathBuf> {
     process::find("chromedriver", Some(path)).or_else(|| {
-        // The hosted runners of GitHub name the folder of the driver in this variable.
+        // GitHub's hosted runners set this variable to the driver's directory.
         process::find("chromedriver", env::var_os("CHROMEWEBDRIVER").as_deref())
     })
 }

@@ -1,5 +1,7 @@
-//! Trunk and wasm-bindgen. A version on PATH that fits is used as it is; else their official archive is fetched, and
-//! where that cannot be had, `cargo install` builds them from source.
+//! Installs Trunk, wasm-bindgen and cargo-semver-checks.
+//!
+//! A suitable version of Trunk or wasm-bindgen on `PATH` is reused. Otherwise the official archive is
+//! downloaded, and if that fails, `cargo install` builds the tool from source.
 
 use super::{archives::Archive, cargo_home};
 use crate::{
@@ -15,29 +17,29 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The newest Trunk that the workspace's `rust-version` can build; 0.22 wants a newer compiler.
+/// The newest Trunk that builds with the workspace's `rust-version`. Trunk 0.22 needs a newer compiler.
 const TRUNK_VERSION: &str = "0.21.14";
 
-/// It reads what the toolchain's rustdoc writes, so a later Rust may want a later one.
+/// This tool reads rustdoc's JSON output, so a newer Rust toolchain may need a newer version.
 const SEMVER_CHECKS_VERSION: &str = "0.51.0";
 
-/// Any Trunk of this line understands `Trunk.toml` and `index.html`.
+/// The version prefix of Trunk releases that support `Trunk.toml` and `index.html`.
 const TRUNK_LINE: &str = "trunk 0.21.";
 
-/// The environment variable with the address of a copy of GitHub, in whose place it is asked for archives.
+/// The environment variable that holds the URL of a GitHub mirror to download archives from.
 const MIRROR: &str = "TOOLS_MIRROR";
 
-/// A tool that is not there yet.
+/// A tool to install.
 struct Tool<'a> {
     program: &'static str,
     version: &'a str,
-    /// What `cargo install` is told.
+    /// Arguments for `cargo install`.
     package: &'a [&'a str],
-    /// Where to install it: `bin` in there.
+    /// The installation root. The program is placed in its `bin` directory.
     root: &'a Path,
 }
 
-/// Installs Trunk unless one that will do is there.
+/// Installs Trunk unless a suitable version is on `path`.
 pub(super) fn trunk(project: &Project, board: &Board, path: &OsStr) -> Result<()> {
     let found = version(path, "trunk");
     if found.as_deref().is_some_and(|version| version.starts_with(TRUNK_LINE)) {
@@ -52,7 +54,7 @@ pub(super) fn trunk(project: &Project, board: &Board, path: &OsStr) -> Result<()
     tool.install(project, board)
 }
 
-/// Installs wasm-bindgen unless the very version is there that the lock file names.
+/// Installs wasm-bindgen unless the exact version in the lock file is on `path`.
 pub(super) fn bindgen(project: &Project, board: &Board, path: &OsStr) -> Result<()> {
     let wanted = bindgen_version(&project.root().join("Cargo.lock"))?;
     let found = version(path, "wasm-bindgen");
@@ -62,14 +64,14 @@ pub(super) fn bindgen(project: &Project, board: &Board, path: &OsStr) -> Result<
     let tool = Tool {
         program: "wasm-bindgen",
         version: &wanted,
-        // Not --locked: one of the versions in the lock file that it ships has left the index.
+        // Without `--locked`, because the tool's lock file lists a version that was removed from the index.
         package: &["wasm-bindgen-cli", "--version", &wanted, "--no-default-features"],
         root: &root(project, found.is_some())?,
     };
     tool.install(project, board)
 }
 
-/// The tool that compares a library with what it was; nobody but `cargo xtask released` needs it.
+/// Installs cargo-semver-checks if necessary and returns its path. Only `cargo xtask released` needs it.
 pub(crate) fn semver_checks(project: &Project, board: &Board) -> Result<PathBuf> {
     let (program, version) = ("cargo-semver-checks", SEMVER_CHECKS_VERSION);
     let root = project.tools();
@@ -83,8 +85,8 @@ pub(crate) fn semver_checks(project: &Project, board: &Board) -> Result<PathBuf>
     Ok(installed)
 }
 
-/// The user's cargo home, so that other checkouts find the tool; but where another version is in use, the project's own
-/// folder.
+/// Returns the installation root. That is the user's cargo home, which other checkouts share, unless the user
+/// has another version of the tool. In that case it is the project's tools directory.
 fn root(project: &Project, other_version_in_use: bool) -> Result<PathBuf> {
     if other_version_in_use { Ok(project.tools()) } else { cargo_home() }
 }
@@ -97,7 +99,7 @@ impl Tool<'_> {
             let folder = project.tools().join(format!("archive-{}", self.program));
             let fetched = Archive::find(self.program, self.version, &server)
                 .and_then(|archive| self.take(&archive, &folder));
-            // What cannot be removed only takes space.
+            // A failed cleanup only wastes disk space.
             let _ = fs::remove_dir_all(&folder);
             let Err(why) = fetched else { return Ok(()) };
             board.say(&format!("  {name}: building it from source, because {why:#}"));
@@ -105,7 +107,7 @@ impl Tool<'_> {
         })
     }
 
-    /// Installs the program from an archive; `folder` is for what is fetched.
+    /// Installs the program from an archive, which is downloaded to `folder`.
     fn take(&self, archive: &Archive, folder: &Path) -> Result<()> {
         fs::create_dir_all(folder)?;
         let program = archive.fetch(self.program, folder)?;
@@ -115,23 +117,25 @@ impl Tool<'_> {
         let bin = self.root.join("bin");
         fs::create_dir_all(&bin)?;
         let file = program.file_name().context("a program has a name")?;
-        // Copied beside its place first: the folder may be on another disk, and nobody may find half a program.
+        // Copy and then rename: the source may be on another file system, and a partial copy must never be
+        // visible.
         let partial = bin.join(format!("{}.partial", file.display()));
         fs::copy(&program, &partial).and_then(|_| fs::rename(&partial, bin.join(file)))?;
         Ok(())
     }
 
-    /// A `cargo install` as cheap as it gets.
+    /// Builds the tool with `cargo install`, without optimisation or debug information.
     fn build(&self, project: &Project, step: &Step) -> Result<()> {
         let build = project.tools().join(format!("build-{}", self.program));
         let mut command = project.cargo();
         command.args(["install", "--debug", "--force", "--target-dir"]).arg(&build);
         command.arg("--root").arg(self.root).args(self.package);
         command.env("CARGO_PROFILE_DEV_DEBUG", "0").env("CARGO_PROFILE_DEV_STRIP", "true");
-        // Flags that are meant for the project would only make the tool slower to build.
+        // The project's flags would only slow down this build.
         command.env_remove("RUSTFLAGS");
         process::quiet_cargo(step, &mut command)?;
-        // A gigabyte that nobody needs again. What cannot be removed only takes space.
+        // The build directory takes about a gigabyte and is not used again. A failed cleanup only wastes disk
+        // space.
         let _ = fs::remove_dir_all(&build);
         Ok(())
     }
@@ -141,7 +145,8 @@ fn version(path: &OsStr, name: &str) -> Option<String> {
     process::answer(process::find(name, Some(path))?, &["--version"])
 }
 
-/// The generated code and the tool must be of one version to the last digit.
+/// Returns the locked version of the wasm-bindgen crate. The command-line tool must have exactly that
+/// version.
 fn bindgen_version(lock: &Path) -> Result<String> {
     let text = fs::read_to_string(lock).with_context(|| format!("cannot read {}", lock.display()))?;
     let Some(version) = locked_version(&text, "wasm-bindgen") else {

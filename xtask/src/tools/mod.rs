@@ -1,5 +1,7 @@
-//! The set-up: everything that a machine with nothing but rustup's Rust lacks. What is there already is used as it
-//! is; a second run only looks. It never replaces another version of a tool that the user installed.
+//! Installs the tools that the commands need, on a machine that has only rustup and a Rust toolchain.
+//!
+//! Suitable tools that are already installed are reused. A different version that the user installed is never
+//! replaced.
 
 mod apt;
 mod archives;
@@ -25,55 +27,54 @@ use std::{
     thread,
 };
 
-/// What a command is about to do, and therefore what must be there.
+/// A task that requires tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Need {
-    /// Build the web bundle.
+    /// Building the web bundle.
     Bundle,
-    /// Run unit tests as WebAssembly.
+    /// Running unit tests as WebAssembly.
     WasmTests,
-    /// Steer a browser.
+    /// Running browser tests.
     Browser,
-    /// Build the core where there is no standard library.
+    /// Building `core` for a target without `std`.
     Bare,
-    /// Run the recipes of the documentation, as the native tests do.
+    /// Running the documentation's recipes, which the native tests do.
     Recipes,
 }
 
 impl Need {
-    /// Whatever any command needs.
     pub(crate) const ALL: [Self; 5] =
         [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::Recipes];
 }
 
-/// The tools, once they are all there.
+/// The locations of the installed tools.
 #[derive(Debug)]
 pub(crate) struct Tools {
     path: OsString,
-    /// The optimiser's version, or `None` where it could not be had.
+    /// The version of wasm-opt, or `None` if it could not be installed.
     pub(crate) wasm_opt: Option<String>,
-    /// The browser and its driver; only with [`Need::Browser`].
+    /// The browser and its WebDriver server. Set only for [`Need::Browser`].
     pub(crate) browser: Option<Browser>,
-    /// The checker of accessibility, a script; only with [`Need::Browser`].
+    /// The path of the axe-core script. Set only for [`Need::Browser`].
     pub(crate) axe: Option<PathBuf>,
-    /// The folder with Wasmtime's Python package; only with [`Need::WasmTests`].
+    /// The directory of Wasmtime's Python package. Set only for [`Need::WasmTests`].
     pub(crate) wasmtime: Option<PathBuf>,
 }
 
 impl Tools {
-    /// Lets `command` find these tools first, whatever else is on the user's PATH.
+    /// Sets the `PATH` of `command` so that these tools take precedence over the user's.
     pub(crate) fn offer(&self, command: &mut Command) {
         command.env("PATH", &self.path);
     }
 }
 
-/// Installs what is missing. Fails with a message that says what to install by hand.
+/// Installs missing tools. If that is not possible, the error says what to install manually.
 pub(crate) fn ensure(project: &Project, needs: &[Need]) -> Result<Tools> {
     ensure_beside(project, needs, |_| Ok(()))
 }
 
-/// Installs what is missing, and does `meanwhile` beside it: work for which the targets are enough, such as
-/// compiling.
+/// Installs missing tools and runs `meanwhile` concurrently. `meanwhile` may rely only on the Rust targets
+/// being installed.
 pub(crate) fn ensure_beside(
     project: &Project,
     needs: &[Need],
@@ -117,7 +118,7 @@ fn packages(project: &Project, board: &Board, path: &OsStr, needs: &[Need]) -> R
         wanted.extend(fonts::missing());
     }
     if needs.contains(&Need::Recipes) {
-        // Not every PATH has that folder; the tests look there, too.
+        // `/usr/sbin` is not on every `PATH`. The tests search it as well.
         let has_daemon = |name| process::find(name, Some(OsStr::new("/usr/sbin"))).is_some();
         wanted.extend(["nginx", "openssl"].into_iter().filter(|name| !has(name) && !has_daemon(name)));
     }
@@ -129,15 +130,15 @@ fn packages(project: &Project, board: &Board, path: &OsStr, needs: &[Need]) -> R
     Ok(Tools { path: path.to_owned(), wasm_opt, browser, axe, wasmtime })
 }
 
-/// The folder with maturin, and the PATH to run it with.
+/// Installs maturin, and returns its directory and the `PATH` to run it with.
 pub(crate) fn maturin(project: &Project, board: &Board) -> Result<(PathBuf, OsString)> {
     let path = search_path(project)?;
     apt::install(board, &path, MATURIN.missing(project))?;
     Ok((MATURIN.ensure(project, board, &path)?, path))
 }
 
-/// The project's own tools first, then the user's PATH, then cargo's folder of installed programs, which is not on
-/// every PATH.
+/// Returns the search path for tools: the project's tools, the user's `PATH`, and then cargo's `bin`
+/// directory, which is not on every `PATH`.
 fn search_path(project: &Project) -> Result<OsString> {
     let tools = project.tools();
     let mut folders = vec![tools.join("bin"), tools.join("node_modules").join(".bin")];
@@ -153,7 +154,7 @@ fn cargo_home() -> Result<PathBuf> {
         .context("neither CARGO_HOME nor a home folder is set")
 }
 
-/// What a thread came to; where it panicked, so does this one.
+/// Returns the result of a thread, and propagates its panic.
 pub(crate) fn joined<T>(handle: thread::ScopedJoinHandle<'_, Result<T>>) -> Result<T> {
     handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }

@@ -1,21 +1,22 @@
-//! wasm-opt, from the npm package `binaryen`. The build goes on without it where there is no npm, and says so.
+//! Installs wasm-opt from the npm package `binaryen`. Without npm, the build prints a notice and continues
+//! without it.
 
 use crate::{board::Board, process, project::Project};
 use anyhow::Result;
 use serde_json::Value;
 use std::{ffi::OsStr, fs, process::Command};
 
-/// Older ones, such as Debian's 108, do not understand what rustc writes today.
+/// Older versions, such as Debian's 108, cannot read the output of current Rust compilers.
 const VERSION: &str = "132.0.0";
 
-/// The version in the project's own folder, if it is there.
+/// Returns the version of wasm-opt if the required one is installed.
 pub(super) fn installed(project: &Project) -> Option<String> {
     let manifest = project.tools().join("node_modules").join("binaryen").join("package.json");
     let manifest: Value = serde_json::from_slice(&fs::read(manifest).ok()?).ok()?;
     manifest["version"].as_str().filter(|version| *version == VERSION).map(str::to_owned)
 }
 
-/// Installs the optimiser where npm can; `None` where it cannot.
+/// Installs wasm-opt if necessary and returns its version, or `None` if npm is not available.
 pub(super) fn ensure(project: &Project, board: &Board, path: &OsStr) -> Result<Option<String>> {
     if let Some(version) = installed(project) {
         return Ok(Some(version));

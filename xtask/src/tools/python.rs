@@ -1,21 +1,21 @@
-//! Tools that come as Python packages: nothing has to be compiled for them, and they are the same on every system. Each has a
-//! folder of its own.
+//! Installs tools that are distributed as Python packages, each in its own directory. They need no
+//! compilation and are available on every platform.
 
 use crate::{board::Board, process, project::Project};
 use anyhow::{Context, Result};
 use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
 
-/// A package, and those that it needs.
+/// A Python package and the packages that it needs.
 pub(super) struct Package {
     name: &'static str,
     version: &'static str,
     with: &'static [&'static str],
-    /// What to do where it cannot be installed.
+    /// Instructions that are shown if the installation fails.
     how: &'static str,
 }
 
-/// Runs the tests that were compiled to WebAssembly. A later one may change its interface: each month's does. (Node 20 ran
-/// these tests before, and died now and then though they had passed.)
+/// Runs the tests that are compiled to WebAssembly. The version is pinned because each monthly release may
+/// change the API. Node 20 is not used because it sometimes crashes after the tests have passed.
 pub(super) const WASMTIME: Package = Package {
     name: "wasmtime",
     version: "50.0.1",
@@ -24,8 +24,8 @@ pub(super) const WASMTIME: Package = Package {
           `python3 -m pip` runs",
 };
 
-/// Makes a program that runs on every Linux, and a Python package of it. Zig compiles and links the little C in it, for any
-/// processor.
+/// Builds a portable Linux binary and packages it as a Python wheel. Zig cross-compiles the C dependencies
+/// and links the binary.
 pub(super) const MATURIN: Package = Package {
     name: "maturin",
     version: "1.16.0",
@@ -35,7 +35,7 @@ pub(super) const MATURIN: Package = Package {
 };
 
 impl Package {
-    /// The folder that Python is to look for it in, if that version is there.
+    /// Returns the directory for `PYTHONPATH` if the required version is installed.
     fn installed(&self, project: &Project) -> Option<PathBuf> {
         let folder = self.folder(project);
         folder.join(format!("{}-{}.dist-info", self.name, self.version)).is_dir().then_some(folder)
@@ -45,7 +45,7 @@ impl Package {
         project.tools().join(self.name)
     }
 
-    /// The Debian packages to install first.
+    /// Returns the Debian packages that must be installed first.
     pub(super) fn missing(&self, project: &Project) -> &'static [&'static str] {
         let has_pip = || process::answer("python3", &["-m", "pip", "--version"]).is_some();
         let has_python = || process::answer("python3", &["--version"]).is_some();
@@ -55,7 +55,7 @@ impl Package {
         &["python3", "python3-pip"]
     }
 
-    /// Installs it.
+    /// Installs the package if necessary and returns its directory.
     pub(super) fn ensure(&self, project: &Project, board: &Board, path: &OsStr) -> Result<PathBuf> {
         let python = process::find("python3", Some(path)).context(self.how)?;
         if let Some(folder) = self.installed(project) {
@@ -63,7 +63,7 @@ impl Package {
         }
         board.run(self.name, "the Python package, a few seconds", |step| {
             let folder = self.folder(project);
-            // pip leaves what stands there already as it is, another version too.
+            // pip does not replace existing files, even those of another version.
             if folder.exists() {
                 fs::remove_dir_all(&folder)?;
             }

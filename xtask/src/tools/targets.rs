@@ -1,18 +1,18 @@
-//! The standard libraries of the targets that are not this machine.
+//! Installs the standard libraries of cross-compilation targets.
 
 use super::Need;
 use crate::{board::Board, process};
 use anyhow::{Context, Result};
 use std::{path::Path, process::Command};
 
-/// The page and its worker.
+/// The target of the dashboard and its worker.
 pub(crate) const BROWSER: &str = "wasm32-unknown-unknown";
-/// The unit tests as WebAssembly: the standard test harness needs a standard library that can print.
+/// The target of the WebAssembly tests. The test harness needs WASI to print.
 pub(crate) const TESTS: &str = "wasm32-wasip1";
-/// A processor without an operating system and without 64-bit atomics: what builds here builds without `std`.
+/// A target without an operating system or 64-bit atomics, used to check `no_std` builds.
 pub(crate) const BARE: &str = "thumbv7em-none-eabi";
 
-/// Adds the targets that the toolchain in use lacks.
+/// Installs the targets that `needs` require.
 pub(crate) fn ensure(board: &Board, needs: &[Need]) -> Result<()> {
     let wanted = needs.iter().filter_map(|need| match need {
         Need::Bundle => Some(BROWSER),
@@ -23,7 +23,7 @@ pub(crate) fn ensure(board: &Board, needs: &[Need]) -> Result<()> {
     add(board, &wanted.collect::<Vec<_>>())
 }
 
-/// Adds those that are not there.
+/// Installs those of `wanted` that the active toolchain does not have.
 pub(crate) fn add(board: &Board, wanted: &[&str]) -> Result<()> {
     let missing: Vec<&str> = wanted.iter().copied().filter(|target| !is_there(target)).collect();
     if missing.is_empty() {

@@ -1,4 +1,4 @@
-//! What becomes of an archive, good or bad, that a server on loopback sends.
+//! Tests of installation from valid and invalid archives, which a loopback server provides.
 
 use super::*;
 use crate::tools::archives::Limits;
@@ -11,17 +11,17 @@ use std::{
     thread,
 };
 
-/// Folders of this test, removed at its end.
-struct Place(PathBuf);
+/// A temporary directory that is removed on drop.
+struct TempDir(PathBuf);
 
-impl Place {
+impl TempDir {
     fn new(name: &str) -> Self {
         let folder = env::temp_dir().join(format!("rumormill-archives-{}-{name}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
         Self(folder)
     }
 
-    /// An archive with a program that prints its version, packed as Trunk's are.
+    /// Returns an archive in Trunk's layout, with a program that prints `version`.
     fn pack(&self, version: &str) -> Vec<u8> {
         let program = self.0.join("trunk");
         fs::write(&program, format!("#!/bin/sh\necho trunk {version}\n")).unwrap();
@@ -31,16 +31,16 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for TempDir {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }
 }
 
-/// Fetches `trunk 1.2.3` from a server that does with the connection what `answer` does. Returns the error and the
-/// installed program, which is a script.
+/// Installs `trunk 1.2.3` from a server that handles the connection with `answer`. Returns the error message
+/// and the content of the installed script.
 fn take(
-    place: &Place,
+    place: &TempDir,
     sha256: &str,
     answer: impl FnOnce(TcpStream) + Send + 'static,
 ) -> (String, Option<String>) {
@@ -79,64 +79,64 @@ fn check_refused(taken: (String, Option<String>), reason: &str) {
 }
 
 #[test]
-fn a_good_archive_is_installed() {
-    let place = Place::new("good");
+fn valid_archive_is_installed() {
+    let place = TempDir::new("good");
     let bytes = place.pack("1.2.3");
     let taken = take(&place, &sha256(&bytes), move |stream| send(stream, "200 OK", bytes.len(), &bytes));
     assert_eq!(taken, (String::new(), Some("#!/bin/sh\necho trunk 1.2.3\n".to_owned())));
 }
 
 #[test]
-fn one_with_another_checksum_is_not() {
-    let place = Place::new("checksum");
+fn archive_with_wrong_checksum_is_rejected() {
+    let place = TempDir::new("checksum");
     let (bytes, other) = (place.pack("1.2.3"), sha256(b"other"));
     let taken = take(&place, &other, move |stream| send(stream, "200 OK", bytes.len(), &bytes));
     check_refused(taken, &format!("instead of {other}"));
 }
 
 #[test]
-fn one_whose_program_is_another_version_is_not() {
-    let place = Place::new("version");
+fn archive_with_wrong_version_is_rejected() {
+    let place = TempDir::new("version");
     let bytes = place.pack("1.2.4");
     let taken = take(&place, &sha256(&bytes), move |stream| send(stream, "200 OK", bytes.len(), &bytes));
     check_refused(taken, "does not run here");
 }
 
 #[test]
-fn a_server_that_stays_silent_is_given_up() {
-    let place = Place::new("silent");
-    // It holds the connection until the other side hangs up.
+fn download_from_unresponsive_server_times_out() {
+    let place = TempDir::new("silent");
+    // The server keeps the connection open until the client closes it.
     let taken = take(&place, "", |stream| BufReader::new(stream).lines().for_each(drop));
     check_refused(taken, "cannot be fetched: curl: (28)");
 }
 
 #[test]
-fn a_missing_archive_is_said() {
-    let place = Place::new("missing");
+fn missing_archive_is_reported() {
+    let place = TempDir::new("missing");
     let taken = take(&place, "", |stream| send(stream, "404 Not Found", 0, b""));
     check_refused(taken, "404");
 }
 
 #[test]
-fn a_transfer_that_is_cut_off_is_not_used() {
-    let place = Place::new("cut");
+fn truncated_download_is_rejected() {
+    let place = TempDir::new("cut");
     let bytes = place.pack("1.2.3");
-    // Half of it has the right checksum: that it is half must be enough.
+    // The checksum matches the truncated body, so only the truncation can cause the failure.
     let half = bytes[..bytes.len() / 2].to_vec();
     let taken = take(&place, &sha256(&half), move |stream| send(stream, "200 OK", bytes.len(), &half));
     check_refused(taken, "cannot be fetched: curl: (18)");
 }
 
-/// Whoever moves to another version of Trunk or wasm-bindgen learns here that `archives.sha256` needs its checksums.
+/// Fails if Trunk or wasm-bindgen is updated without adding the new checksums to `archives.sha256`.
 #[test]
-fn checksums_are_known_of_the_versions_in_use() {
+fn versions_in_use_have_checksums() {
     let lock = Path::new(env!("CARGO_MANIFEST_DIR")).join("../Cargo.lock");
     Archive::find("trunk", TRUNK_VERSION, "").unwrap();
     Archive::find("wasm-bindgen", &bindgen_version(&lock).unwrap(), "").unwrap();
 }
 
 #[test]
-fn the_lock_file_names_the_version() {
+fn version_is_read_from_lock_file() {
     let lock = "[[package]]\nname = \"wasm-bindgen-futures\"\nversion = \"0.4.1\"\n\n\
                 [[package]]\nname = \"wasm-bindgen\"\nversion = \"0.2.130\"\n";
     assert_eq!(locked_version(lock, "wasm-bindgen"), Some("0.2.130"));
