@@ -1,4 +1,4 @@
-"""Runs a test program that was compiled to WebAssembly: the test harness prints and exits through WASI."""
+"""Runs a test binary that was compiled to WebAssembly. The test harness prints and exits through WASI."""
 
 import os
 import sys

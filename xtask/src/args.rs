@@ -4,29 +4,29 @@
 pub(crate) const USAGE: &str = "\
 Usage: cargo xtask COMMAND
 
-  demo [ARGS...]   build everything, then start five real nodes with the dashboard;
-                   ARGS go to `rumormill demo` (for example: --nodes 3 --no-open)
-  test [GROUP...]  run the tests, or only the groups named: native, wasm, browser; and only if named: hundred,
-                   which plays those with many nodes again with a hundred, optimised
-  verify           formatting, lints, docs, arrows, no_std build, then every test; changes nothing
-  fix              format the code and apply the lints' own suggestions
-  web [--node URL] Trunk's live-reload server for the page; prints a link that opens Live on a running node
+  demo [ARGS...]   build the binary and start a five-node cluster with the dashboard;
+                   ARGS are passed to `rumormill demo` (for example: --nodes 3 --no-open)
+  test [GROUP...]  run the test groups native, wasm and browser, or only those that are named;
+                   the group hundred repeats the large-cluster tests with 100 nodes in a release build
+  verify           check formatting, lints, docs, dependencies and the no_std build, then run the tests
+  fix              format the code and apply Clippy's suggestions
+  web [--node URL] serve the dashboard with live reload, and print a link that connects it to a running node
                    (default http://127.0.0.1:7700)
-  tables [NAME...] measure the simulator's tables again and write docs/simulations.md, a few minutes;
-                   with names only those tables, to stdout
-  bench [--quick]  measure hot paths, simulator and real nodes, and write docs/benchmarks.md, about ten minutes;
-                   with --quick a first look, to stdout
-  soak [ARGS...]   thirty real nodes under writes, while machines fail: kills, cut cables, full disks, wrong clocks;
+  tables [NAME...] run the simulations and write docs/simulations.md (a few minutes);
+                   with names, print only those tables
+  bench [--quick]  benchmark hot paths, the simulator and real nodes, and write docs/benchmarks.md (about ten minutes);
+                   with --quick, run a shorter set and print the results
+  soak [ARGS...]   run real nodes under write load with crashes, partitions, full disks and clock skew;
                    ARGS: --minutes N (10), --nodes N (30), --seed N (1), --power-cuts N, --writers N (100)
-  released         try what the last release promised with its own program: clusters and commands of both versions,
-                   its data, its examples, its functions; the first time it compiles for a quarter of an hour
-  bundle           only build the web page into dist/
-  renew-page       build the page and put it into page/, from where it travels with the program
-  pack-page        only pack the page, in target/dist: an archive for any web server, and an npm package
-  dist             make what a release gives away, in target/dist: programs for Linux, packages, the page, checksums
-  setup            only install the tools that the commands above need; where https://github.com cannot be reached,
-                   the environment variable TOOLS_MIRROR names the address of a copy
-  help             this text";
+  released         check compatibility with every release: mixed-version clusters and commands, stored data,
+                   examples and the Rust API; the first run builds the releases and cargo-semver-checks
+  bundle           build the dashboard into dist/
+  renew-page       rebuild the prebuilt dashboard in page/, which is embedded in the binary
+  pack-page        package the dashboard in target/dist, as an archive for static hosting and as an npm package
+  dist             build the release artifacts in target/dist: Linux binaries, packages, the dashboard and checksums
+  setup            install the tools that these commands need; if https://github.com is unreachable,
+                   set TOOLS_MIRROR to the URL of a mirror
+  help             print this text";
 
 /// A command with its validated arguments.
 #[derive(Debug, PartialEq, Eq)]
@@ -97,7 +97,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = String>) -> Result<Comma
         },
         "soak" => Ok(Command::Soak { arguments: rest }),
         "tables" => Ok(Command::Tables { names: rest }),
-        _ => Err(format!("there is no command `{name}`")),
+        _ => Err(format!("unknown command `{name}`")),
     }
 }
 
@@ -117,7 +117,9 @@ fn test(rest: &[String]) -> Result<Command, String> {
             "wasm" => Group::Wasm,
             "browser" => Group::Browser,
             other => {
-                return Err(format!("`{other}` is not a group of tests: native, wasm, browser, hundred"));
+                return Err(format!(
+                    "`{other}` is not a test group; use one of: native, wasm, browser, hundred"
+                ));
             }
         });
     }
@@ -176,7 +178,7 @@ mod tests {
     #[test]
     fn usage_errors_list_valid_values() {
         check("", Err("no command given"));
-        check("demmo", Err("there is no command `demmo`"));
+        check("demmo", Err("unknown command `demmo`"));
         check("verify --fast", Err("`verify` takes no arguments, but got `--fast`"));
         check("test core", Err("native, wasm, browser, hundred"));
         check("bench --slow", Err("`bench` takes only `--quick`, but got `--slow`"));

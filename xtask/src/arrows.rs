@@ -36,7 +36,9 @@ pub(crate) fn check(metadata: &Value) -> Result<()> {
     for package in packages {
         let from = name(package);
         let Some((_, allowed)) = ALLOWED.iter().find(|(listed, _)| *listed == from) else {
-            violations.push(format!("{from} is in the workspace, but no arrow is drawn for it"));
+            violations.push(format!(
+                "{from} has no entry in xtask/src/arrows.rs; list its allowed dependencies there"
+            ));
             continue;
         };
         for dependency in package["dependencies"].as_array().into_iter().flatten() {
@@ -49,7 +51,7 @@ pub(crate) fn check(metadata: &Value) -> Result<()> {
         }
     }
     if !violations.is_empty() {
-        bail!("arrows are violations; see ARCHITECTURE.md:\n  {}", violations.join("\n  "));
+        bail!("found forbidden dependencies; see ARCHITECTURE.md:\n  {}", violations.join("\n  "));
     }
     Ok(())
 }
@@ -100,7 +102,7 @@ mod tests {
 
     #[test]
     fn unlisted_package_is_reported() {
-        assert_violation(&[package("rumormill-extra", &[])], "no arrow is drawn for it");
+        assert_violation(&[package("rumormill-extra", &[])], "has no entry");
     }
 
     type Graph = BTreeMap<String, BTreeSet<String>>;
@@ -152,7 +154,7 @@ mod tests {
         while !left.is_empty() {
             let before = left.clone();
             left.retain(|_, used| used.iter().any(|used| before.contains_key(used)));
-            assert!(left.len() < before.len(), "a circle among {:?}", left.keys());
+            assert!(left.len() < before.len(), "dependency cycle among {:?}", left.keys());
         }
     }
 }

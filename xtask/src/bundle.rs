@@ -48,7 +48,7 @@ pub(crate) fn compile_ahead(project: &Project, board: &Board) -> Result<()> {
     if is_there(project) {
         return Ok(());
     }
-    board.run("page", "compiling it for the browser", |step| {
+    board.run("dashboard", "compiling to WebAssembly", |step| {
         let mut command = project.cargo();
         command.args(["build", "--locked", "--package", "rumormill-web", "--bins"]);
         command.args(["--target", "wasm32-unknown-unknown", "--profile", PROFILE]);
@@ -64,20 +64,20 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     fs::create_dir_all(project.tools())?;
     let lock = fs::File::create(project.tools().join("bundle.lock"))?;
     if lock.try_lock().is_err() {
-        board.say("  bundle: another command makes it, waiting");
-        lock.lock().context("cannot wait for the command that makes the bundle")?;
+        board.say("  bundle: waiting for another command that is building it");
+        lock.lock().context("failed to lock the bundle")?;
     }
     // Hashed before the build, so that a file that changes during the build causes another one.
     let inputs = inputs(project)?;
     if !is_fresh(project, &inputs, with) {
-        board.run("bundle", "trunk build, some seconds once the page is compiled", |step| {
+        board.run("bundle", "running trunk build", |step| {
             let mut command = trunk(project, tools);
             command.args(["build", "--locked", "--release"]);
             remap_source_paths(project, &mut command);
             process::quiet_cargo(step, &mut command)
         })?;
         fs::write(stamp(project), stamped(project, &inputs, with)?)
-            .context("cannot note what the bundle was built from")?;
+            .context("failed to write the bundle's stamp file")?;
     }
     board.say(&format!("  bundle: {} KB with brotli", compressed_bytes(&project.dist())? / 1_000));
     Ok(())
@@ -168,7 +168,7 @@ pub(crate) fn check_size(project: &Project) -> Result<()> {
         eprintln!("  {:>9} bytes with brotli  {}", sent_bytes(&path)?, path.display());
     }
     let bytes = compressed_bytes(&project.dist())?;
-    ensure!(bytes <= BYTES_MAX, "the page takes {bytes} bytes with brotli: {BYTES_MAX} are allowed");
+    ensure!(bytes <= BYTES_MAX, "the dashboard is {bytes} bytes with brotli; the limit is {BYTES_MAX}");
     Ok(())
 }
 

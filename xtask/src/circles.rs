@@ -78,13 +78,16 @@ fn used(module: &Module, code: &str, all: &BTreeMap<Module, String>) -> BTreeSet
 fn check(src: &Path) {
     let mut all = BTreeMap::new();
     files(src, &[], &mut all);
-    assert!(all.len() > 20, "the files are elsewhere");
+    assert!(all.len() > 20, "too few modules were found");
     let mut left: BTreeMap<&Module, BTreeSet<Module>> =
         all.iter().map(|(module, code)| (module, used(module, code, &all))).collect();
     while !left.is_empty() {
         let before: BTreeSet<Module> = left.keys().map(|module| (*module).clone()).collect();
         left.retain(|_, used| !used.is_disjoint(&before));
-        assert!(left.len() < before.len(), "these use each other in a circle, or those that do: {left:#?}");
+        assert!(
+            left.len() < before.len(),
+            "these modules are in a dependency cycle or depend on one: {left:#?}"
+        );
     }
 }
 

@@ -17,7 +17,7 @@ pub(crate) const PAGE: &str = "RUMORMILL_PAGE";
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     let board = Board::new();
     if !node_program(project).exists() {
-        board.say("The first start compiles the program: 3 minutes on two cores. Later ones take a second.");
+        board.say("The first run compiles the binary, which takes about 3 minutes on two cores.");
     }
     compile_node(project, &board)?;
     let mut command = Command::new(node_program(project));
@@ -25,7 +25,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     if bundle::is_there(project) {
         command.env(PAGE, project.dist());
     } else if let Err(why) = page::check(project) {
-        board.say(&format!("  {why:#}; `cargo xtask bundle` builds today's"));
+        board.say(&format!("  {why:#}; run `cargo xtask bundle` to build the current one"));
     }
     if !arguments.iter().any(|argument| argument == "--nodes" || argument.starts_with("--nodes=")) {
         command.args(["--nodes", "5"]);
@@ -48,7 +48,7 @@ pub(crate) fn build_page(project: &Project, needs: &[Need]) -> Result<Tools> {
 /// Compiles the `rumormill` binary with the dev profile. Selecting the whole workspace lets the tests reuse
 /// most of the dependencies.
 pub(crate) fn compile_node(project: &Project, board: &Board) -> Result<()> {
-    let about = "compiling the rumormill program";
+    let about = "compiling the rumormill binary";
     board.run("node", about, |step| {
         let mut command = project.cargo();
         command.args(["build", "--locked", "--workspace", "--bin", "rumormill"]);
@@ -71,5 +71,5 @@ fn exec(command: &mut Command) -> Result<()> {
 
 #[cfg(not(unix))]
 fn exec(command: &mut Command) -> Result<()> {
-    process::open(command).with_context(|| "the demo ended")
+    process::open(command).with_context(|| "the demo failed")
 }

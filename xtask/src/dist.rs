@@ -29,8 +29,7 @@ type File = (String, Vec<u8>, bool);
 
 /// Rebuilds all artifacts.
 pub(crate) fn run(project: &Project) -> Result<()> {
-    page::check(project)
-        .context("`cargo xtask renew-page` makes the copy anew; commit it, and release that")?;
+    page::check(project).context("run `cargo xtask renew-page` and commit the result before releasing")?;
     demo::bundle(project)?;
     let board = Board::new();
     let (maturin, path) = tools::maturin(project, &board)?;
@@ -44,7 +43,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     for (processor, debian) in PROCESSORS {
         let target = format!("{processor}-unknown-linux-musl");
         tools::targets::add(&board, &[&target])?;
-        board.run(processor, "compiling the program as released, some minutes", |step| {
+        board.run(processor, "compiling the release binary, a few minutes", |step| {
             let mut command = Command::new(maturin.join("bin").join("maturin"));
             command.args([
                 "build",
@@ -123,7 +122,8 @@ fn extras(project: &Project) -> Result<Vec<File>> {
     demo::compile_node(project, &Board::new())?;
     let ask = |arguments: &[&str]| {
         let said = process::answer(demo::node_program(project), arguments);
-        said.map(|text| (text + "\n").into_bytes()).with_context(|| format!("no answer to {arguments:?}"))
+        said.map(|text| (text + "\n").into_bytes())
+            .with_context(|| format!("failed to run rumormill with {arguments:?}"))
     };
     let deploy = |name| fs::read_to_string(project.root().join("deploy").join(name));
     let service = deploy("rumormill.service")?.replace("/usr/local/bin/", "/usr/bin/");
@@ -145,8 +145,8 @@ fn package(project: &Project, architecture: &str, program: Vec<u8>, extras: &[Fi
     let control = format!(
         "Package: rumormill\nVersion: {VERSION}\nArchitecture: {architecture}\nMaintainer: Rumormill\n\
          Installed-Size: {size}\nSection: net\nPriority: optional\n\
-         Description: keys, counters and sets that are the same on all nodes of a cluster\n \
-         Every node takes writes, and there is no leader. The program holds the dashboard.\n"
+         Description: eventually consistent key-value store with service discovery\n \
+         Every node accepts writes, and there is no leader. Includes a web dashboard.\n"
     );
     let about: [File; 2] = [
         ("control".to_owned(), control.into(), false),
@@ -174,7 +174,7 @@ fn package(project: &Project, architecture: &str, program: Vec<u8>, extras: &[Fi
 fn page_files(project: &Project, folder: &str, files: Vec<PathBuf>) -> Result<Vec<File>> {
     let dist = project.dist();
     let read = |path: PathBuf| {
-        let name = path.strip_prefix(&dist).expect("it lies there").display().to_string();
+        let name = path.strip_prefix(&dist).expect("the file is in dist/").display().to_string();
         Ok((format!("{folder}/{name}"), fs::read(path)?, false))
     };
     files.into_iter().map(read).collect()

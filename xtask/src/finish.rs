@@ -21,8 +21,9 @@ pub(crate) const COMPRESSED: [&str; 2] = ["br", "gz"];
 
 /// Processes Trunk's staging directory.
 pub(crate) fn run() -> Result<()> {
-    let variable =
-        |name| env::var_os(name).with_context(|| format!("{name} is not set: Trunk runs this command"));
+    let variable = |name| {
+        env::var_os(name).with_context(|| format!("{name} is not set; this command must be run by Trunk"))
+    };
     let folder = PathBuf::from(variable("TRUNK_STAGING_DIR")?);
     write_worker(&folder)?;
     if variable("TRUNK_PROFILE")? == "release" {
@@ -39,7 +40,7 @@ fn write_worker(folder: &Path) -> Result<()> {
     let hash = files
         .iter()
         .find_map(|path| path.file_name()?.to_str()?.strip_prefix("page-")?.strip_suffix("_bg.wasm"));
-    let hash = hash.context("Trunk has made no program")?;
+    let hash = hash.context("Trunk produced no WebAssembly module")?;
     let name = format!("./worker-{hash}.js");
     let script = format!(
         "import init from './page-{hash}.js';\nawait init({{ module_or_path: './page-{hash}_bg.wasm' }});\n"
@@ -47,7 +48,7 @@ fn write_worker(folder: &Path) -> Result<()> {
     fs::write(folder.join(&name), script)?;
     let page = folder.join("index.html");
     let text = fs::read_to_string(&page)?;
-    ensure!(text.contains(WORKER), "index.html names no {WORKER}");
+    ensure!(text.contains(WORKER), "index.html does not refer to {WORKER}");
     Ok(fs::write(page, text.replace(WORKER, &name))?)
 }
 
@@ -60,8 +61,10 @@ fn join_styles(folder: &Path) -> Result<()> {
         text.lines().partition(|line| line.contains("stylesheet"));
     let mut joined = String::new();
     for link in links {
-        let name =
-            link.split('"').find(|part| part.ends_with(".css")).context("a link names no style sheet")?;
+        let name = link
+            .split('"')
+            .find(|part| part.ends_with(".css"))
+            .context("a stylesheet link has no .css file")?;
         let style = fs::read_to_string(folder.join(name))?;
         joined.extend(style.split("/*").map(|part| part.split_once("*/").map_or(part, |(_, after)| after)));
         fs::remove_file(folder.join(name))?;
@@ -72,7 +75,9 @@ fn join_styles(folder: &Path) -> Result<()> {
     fs::write(folder.join(&name), joined)?;
     let link = format!(r#"    <link rel="stylesheet" href="{name}" />"#);
     lines.insert(
-        text.lines().position(|line| line.contains("stylesheet")).context("the page has no style")?,
+        text.lines()
+            .position(|line| line.contains("stylesheet"))
+            .context("index.html links no style sheet")?,
         &link,
     );
     Ok(fs::write(page, lines.join("\n"))?)

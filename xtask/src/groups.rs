@@ -49,7 +49,7 @@ pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
         });
         run_beside(project, groups, &mut tally, || tools::joined(tools))
     });
-    eprintln!("\nAll of it took {}.", duration(started.elapsed()));
+    eprintln!("\nTotal time: {}.", duration(started.elapsed()));
     tally.close(result)
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn run_beside(
                 results.run("browser", &mut browser(project, &tools)?)?;
             }
         }
-        Err(error) => results.failed.push(("tools and page", vec![format!("{error:#}")])),
+        Err(error) => results.failed.push(("tools and dashboard", vec![format!("{error:#}")])),
     }
     results.end()
 }
@@ -98,7 +98,7 @@ impl Results<'_> {
     /// Prints the failures again, because they are hard to find in a long log.
     fn end(self) -> Result<()> {
         for (group, lines) in &self.failed {
-            eprintln!("\n== what failed in {group}, again\n{}", lines.join("\n"));
+            eprintln!("\n== failures in {group}\n{}", lines.join("\n"));
         }
         if !self.failed.is_empty() {
             let groups: Vec<&str> = self.failed.iter().map(|(group, _)| *group).collect();

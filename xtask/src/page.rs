@@ -19,7 +19,7 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
     let changed = git(project, &[&["status", "--porcelain", "--"][..], &SOURCES].concat())?;
     ensure!(
         changed.is_empty(),
-        "the copy is noted with the commit it was made from: commit these first:\n{changed}"
+        "the prebuilt dashboard records the git IDs of its sources; commit these files first:\n{changed}"
     );
     demo::bundle(project)?;
     let (from, to) = (project.dist(), folder(project).join("files"));
@@ -29,11 +29,11 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
     for plain in finish::files(&from)? {
         let content = fs::read(&plain)?;
         standalone::check_built(&content)
-            .with_context(|| format!("{} is not to be given away", plain.display()))?;
+            .with_context(|| format!("{} cannot be distributed", plain.display()))?;
         let packed = finish::with_ending(&plain, COMPRESSED[0]);
         let path = if packed.is_file() { packed } else { plain };
-        let copy = to.join(path.strip_prefix(&from).expect("it lies there"));
-        fs::create_dir_all(copy.parent().expect("it lies in a folder"))?;
+        let copy = to.join(path.strip_prefix(&from).expect("the file is in dist/"));
+        fs::create_dir_all(copy.parent().expect("the path has a parent"))?;
         fs::copy(path, copy)?;
     }
     fs::write(noted(project), ids(project)?)?;
@@ -48,7 +48,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
         .filter(|line| !noted.lines().any(|noted| noted == *line))
         .filter_map(|line| line.split(' ').next())
         .collect();
-    ensure!(changed.is_empty(), "the page that travels is of an earlier state of {}", changed.join(", "));
+    ensure!(changed.is_empty(), "the prebuilt dashboard is older than {}", changed.join(", "));
     Ok(())
 }
 
@@ -64,7 +64,7 @@ fn ids(project: &Project) -> Result<String> {
 fn git(project: &Project, arguments: &[&str]) -> Result<String> {
     let root = project.root().display().to_string();
     process::answer("git", &[&["-C", &root][..], arguments].concat())
-        .context("git cannot say what the sources are")
+        .context("failed to query git for the dashboard's sources")
 }
 
 fn folder(project: &Project) -> PathBuf {

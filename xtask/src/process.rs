@@ -36,8 +36,8 @@ pub(crate) fn quiet(step: &Step, command: &mut Command) -> Result<()> {
         .spawn()
         .with_context(|| format!("cannot start `{shown}`"))?;
     let (lines, received) = channel();
-    let out = child.stdout.take().expect("stdout was piped just above");
-    let err = child.stderr.take().expect("stderr was piped just above");
+    let out = child.stdout.take().expect("stdout is piped");
+    let err = child.stderr.take().expect("stderr is piped");
     let tail = thread::scope(|scope| {
         let more = lines.clone();
         scope.spawn(move || pump(out, &more));
@@ -56,7 +56,7 @@ pub(crate) fn quiet(step: &Step, command: &mut Command) -> Result<()> {
         }
         tail
     });
-    let status = child.wait().with_context(|| format!("`{shown}` got lost"))?;
+    let status = child.wait().with_context(|| format!("failed to wait for `{shown}`"))?;
     if !status.success() {
         bail!("`{shown}` failed ({status}):\n{}", Vec::from(tail).join("\n"));
     }
@@ -101,8 +101,8 @@ pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Resu
         .stderr(Stdio::piped())
         .spawn()
         .with_context(|| format!("cannot start `{shown}`"))?;
-    let out = child.stdout.take().expect("stdout was piped just above");
-    let err = child.stderr.take().expect("stderr was piped just above");
+    let out = child.stdout.take().expect("stdout is piped");
+    let err = child.stderr.take().expect("stderr is piped");
     let excerpts = Mutex::new(Excerpts::default());
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -119,7 +119,7 @@ pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Resu
         }
         anyhow::Ok(())
     })?;
-    let succeeded = child.wait().with_context(|| format!("`{shown}` got lost"))?.success();
+    let succeeded = child.wait().with_context(|| format!("failed to wait for `{shown}`"))?.success();
     let why = excerpts.into_inner().unwrap_or_else(PoisonError::into_inner).kept;
     Ok(Watched { succeeded, why: if succeeded { Vec::new() } else { why } })
 }

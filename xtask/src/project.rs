@@ -20,10 +20,10 @@ impl Project {
     pub(crate) fn find() -> Result<Self> {
         let manifest = env::var_os("CARGO_MANIFEST_DIR")
             .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")), PathBuf::from);
-        let root = manifest.parent().context("xtask lies in a folder of the project")?.to_owned();
+        let root = manifest.parent().context("the xtask directory has no parent")?.to_owned();
         let metadata = metadata(&root)?;
         let target =
-            metadata["target_directory"].as_str().context("cargo metadata names no target folder")?;
+            metadata["target_directory"].as_str().context("cargo metadata has no target directory")?;
         Ok(Self { target: PathBuf::from(target), root })
     }
 

@@ -35,7 +35,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
         };
         for (number, line) in text.lines().enumerate() {
             if let Some(folder) = private_folder(line) {
-                found.push(format!("{name}:{}: names {folder}", number + 1));
+                found.push(format!("{name}:{}: contains {folder}", number + 1));
             }
             if name == "Cargo.lock" && line.starts_with("source = ") && line != REGISTRY {
                 found.push(format!("{name}:{}: not from the public registry: {line}", number + 1));
@@ -43,7 +43,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
         }
     }
     if !found.is_empty() {
-        bail!("files depend on one machine:\n  {}", found.join("\n  "));
+        bail!("found machine-specific paths or registries:\n  {}", found.join("\n  "));
     }
     Ok(())
 }
@@ -52,7 +52,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
 pub(crate) fn check_built(content: &[u8]) -> Result<()> {
     let text = String::from_utf8_lossy(content);
     let found = PRIVATE_FOLDERS.into_iter().chain(["/registry/src/"]).find(|folder| text.contains(folder));
-    found.map_or(Ok(()), |folder| bail!("it names {folder}"))
+    found.map_or(Ok(()), |folder| bail!("it contains the path {folder}"))
 }
 
 /// Returns the machine-specific prefix with which a path in `line` starts. Matches inside another path are

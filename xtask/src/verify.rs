@@ -42,8 +42,8 @@ fn check(project: &Project, tally: &mut Tally) -> Result<()> {
     let mut checks = Checks::default();
     // The fast checks run first, so that formatting errors are reported immediately.
     checks.run(FORMAT, || process::open(project.cargo().args(["fmt", "--all", "--check"])));
-    checks.run("arrows", || arrows::check(&project.metadata()?));
-    checks.run("stands alone", || standalone::check(project));
+    checks.run("dependencies", || arrows::check(&project.metadata()?));
+    checks.run("self-contained", || standalone::check(project));
     checks.run("packages", || packages(project));
     targets::ensure(&Board::new(), &Need::ALL)?;
     // Installed first, so that the native tests need not wait for the other tools.
@@ -56,10 +56,10 @@ fn check(project: &Project, tally: &mut Tally) -> Result<()> {
         checks.run("docs", || docs(project));
         checks.run("tests", || groups::run_beside(project, &Group::USUAL, tally, || tools::joined(page)));
     });
-    checks.run("size of the page", || bundle::check_size(project));
+    checks.run("dashboard size", || bundle::check_size(project));
     let outcome = checks.close();
     if status(project)? != before {
-        bail!("the tree is not as it was before: run `git status`");
+        bail!("the checks modified the working tree; see `git status`");
     }
     outcome
 }

@@ -54,7 +54,7 @@ impl Archive {
         let mut known = KNOWN.lines().filter_map(|line| line.split_once("  "));
         let (sha256, path) = known
             .find(|(_, path)| is_it(path))
-            .with_context(|| format!("no checksum is known of {program} {version} for {platform}"))?;
+            .with_context(|| format!("no checksum is listed for {program} {version} for {platform}"))?;
         let url = format!("{}/{path}", server.trim_end_matches('/'));
         Ok(Self { url, sha256: sha256.to_owned(), limits: LIMITS })
     }
@@ -62,7 +62,7 @@ impl Archive {
     /// Downloads, verifies and unpacks the archive in `folder`, and returns the path of `program`. The
     /// directory must not be shared with other calls. The error message is a single line.
     pub(super) fn fetch(&self, program: &str, folder: &Path) -> Result<PathBuf> {
-        let name = self.url.rsplit('/').next().context("an address has a last part")?;
+        let name = self.url.rsplit('/').next().context("the URL has no file name")?;
         let file = folder.join(name);
         self.download(&file).with_context(|| format!("{} cannot be fetched", self.url))?;
         let bytes = fs::read(&file).with_context(|| format!("{name} cannot be read"))?;

@@ -27,8 +27,8 @@ pub(super) fn ensure(project: &Project, board: &Board, path: &OsStr) -> Result<P
     if let Some(script) = installed(project) {
         return Ok(script);
     }
-    let npm = process::find("npm", Some(path)).context("the browser tests need npm: install it")?;
-    board.run("axe-core", "the npm package, a few seconds", |step| {
+    let npm = process::find("npm", Some(path)).context("the browser tests need npm; install it")?;
+    board.run("axe-core", "installing the npm package, a few seconds", |step| {
         let folder = folder(project);
         fs::create_dir_all(&folder)?;
         let mut command = Command::new(npm);
@@ -36,5 +36,5 @@ pub(super) fn ensure(project: &Project, board: &Board, path: &OsStr) -> Result<P
         command.arg(&folder).arg(format!("axe-core@{VERSION}")).env("PATH", path);
         process::quiet(step, &mut command)
     })?;
-    installed(project).with_context(|| format!("npm did not bring axe-core {VERSION}"))
+    installed(project).with_context(|| format!("npm did not install axe-core {VERSION}"))
 }

@@ -79,7 +79,7 @@ pub(crate) fn semver_checks(project: &Project, board: &Board) -> Result<PathBuf>
     if process::answer(&installed, &["semver-checks", "--version"]) != Some(format!("{program} {version}")) {
         let package = &[program, "--version", version, "--locked"];
         let tool = Tool { program, version, package, root: &root };
-        let about = "building it from source, some minutes";
+        let about = "building it from source, a few minutes";
         board.run(&format!("{program} {version}"), about, |step| tool.build(project, step))?;
     }
     Ok(installed)
@@ -113,7 +113,7 @@ impl Tool<'_> {
         let program = archive.fetch(self.program, folder)?;
         let expected = format!("{} {}", self.program, self.version);
         let said = process::answer(&program, &["--version"]);
-        ensure!(said == Some(expected), "the program in the archive does not run here");
+        ensure!(said == Some(expected), "the program in the archive does not run or has the wrong version");
         let bin = self.root.join("bin");
         fs::create_dir_all(&bin)?;
         let file = program.file_name().context("a program has a name")?;

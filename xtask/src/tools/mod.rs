@@ -144,14 +144,14 @@ fn search_path(project: &Project) -> Result<OsString> {
     let mut folders = vec![tools.join("bin"), tools.join("node_modules").join(".bin")];
     folders.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
     folders.push(cargo_home()?.join("bin"));
-    env::join_paths(folders).context("a folder on PATH has a name that PATH cannot hold")
+    env::join_paths(folders).context("a tool directory's name is not valid in PATH")
 }
 
 fn cargo_home() -> Result<PathBuf> {
     env::var_os("CARGO_HOME")
         .map(PathBuf::from)
         .or_else(|| env::home_dir().map(|home| home.join(".cargo")))
-        .context("neither CARGO_HOME nor a home folder is set")
+        .context("neither CARGO_HOME nor a home directory is set")
 }
 
 /// Returns the result of a thread, and propagates its panic.

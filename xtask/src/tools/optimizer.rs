@@ -23,11 +23,11 @@ pub(super) fn ensure(project: &Project, board: &Board, path: &OsStr) -> Result<O
     }
     let Some(npm) = process::find("npm", Some(path)) else {
         board.say(
-            "  wasm-opt: not installed, because there is no npm; the page works and is about 1.6 times as large",
+            "  wasm-opt: skipped because npm is missing; the dashboard will be about 1.6 times as large",
         );
         return Ok(None);
     };
-    board.run("wasm-opt", "the npm package binaryen, a few seconds", |step| {
+    board.run("wasm-opt", "installing the npm package binaryen, a few seconds", |step| {
         let tools = project.tools();
         fs::create_dir_all(&tools)?;
         let mut command = Command::new(npm);

@@ -20,7 +20,7 @@ pub(super) const WASMTIME: Package = Package {
     name: "wasmtime",
     version: "50.0.1",
     with: &[],
-    how: "the WebAssembly tests run in Wasmtime, which comes by pip: install Python 3.9 or newer with pip, so that \
+    how: "the WebAssembly tests need Wasmtime from pip; install Python 3.9 or newer with pip, so that \
           `python3 -m pip` runs",
 };
 
@@ -30,7 +30,7 @@ pub(super) const MATURIN: Package = Package {
     name: "maturin",
     version: "1.16.0",
     with: &["ziglang==0.17.1"],
-    how: "releases are made with maturin and Zig, which come by pip: install Python 3.9 or newer with pip, so that \
+    how: "release builds need maturin and Zig from pip; install Python 3.9 or newer with pip, so that \
           `python3 -m pip` runs",
 };
 
@@ -61,7 +61,7 @@ impl Package {
         if let Some(folder) = self.installed(project) {
             return Ok(folder);
         }
-        board.run(self.name, "the Python package, a few seconds", |step| {
+        board.run(self.name, "installing the Python package, a few seconds", |step| {
             let folder = self.folder(project);
             // pip does not replace existing files, even those of another version.
             if folder.exists() {
@@ -73,6 +73,6 @@ impl Package {
             command.arg(format!("{}=={}", self.name, self.version)).args(self.with).env("PATH", path);
             process::quiet(step, &mut command).context(self.how)
         })?;
-        self.installed(project).with_context(|| format!("pip did not bring {} {}", self.name, self.version))
+        self.installed(project).with_context(|| format!("pip did not install {} {}", self.name, self.version))
     }
 }

@@ -33,8 +33,8 @@ pub(crate) fn add(board: &Board, wanted: &[&str]) -> Result<()> {
         process::quiet(step, Command::new("rustup").args(["target", "add"]).args(&missing)).with_context(
             || {
                 format!(
-                    "the toolchain lacks {0}. With rustup: `rustup target add {0}`; a distribution's Rust has \
-                     packages for it",
+                    "failed to install the Rust targets {0}; run `rustup target add {0}`, or install your \
+                     distribution's packages for them",
                     missing.join(" ")
                 )
             },

@@ -99,7 +99,7 @@ fn archive_with_wrong_version_is_rejected() {
     let place = TempDir::new("version");
     let bytes = place.pack("1.2.4");
     let taken = take(&place, &sha256(&bytes), move |stream| send(stream, "200 OK", bytes.len(), &bytes));
-    check_refused(taken, "does not run here");
+    check_refused(taken, "has the wrong version");
 }
 
 #[test]
