@@ -72,3 +72,21 @@ async fn what_one_test_leaves_behind_no_other_finds() {
     assert_eq!(browser.script(found, vec![]).await, json!([0, "", 1280]));
     browser.assert_quiet_console().await;
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn browser_uses_only_the_configured_fonts() {
+    let (browser, _server) = with_page().await;
+    let width = async |family: &str| {
+        let script = "const text = document.body.appendChild(document.createElement('span'));
+            Object.assign(text.style, { position: 'fixed', font: `2048px ${arguments[0]}` });
+            text.append('i');
+            return Math.round(text.getBoundingClientRect().width)";
+        browser.script(script, vec![json!(family)]).await
+    };
+    // The advance widths of "i" in DejaVu Sans and DejaVu Sans Mono, which have 2048 units per em.
+    assert_eq!(width("var(--font)").await, 569);
+    assert_eq!(width("var(--mono)").await, 1233);
+    // This font is in the same package, so it is installed but not selected.
+    assert_eq!(width("'DejaVu Serif', var(--font)").await, 569);
+}

@@ -17,13 +17,17 @@ const CHECK: &str = "const done = arguments[arguments.length - 1];
         ({ violations }) => done(violations.map(({ id, nodes }) => id + ': ' + nodes.map(n => n.target.join(' ')).join(', '))),
         error => done(['axe-core failed: ' + error]));";
 
-/// What sticks out to the right of the window.
-const OVERFLOW: &str = "const root = document.documentElement;
-    const wide = root.scrollWidth - root.clientWidth;
-    if (wide <= 0) return [];
-    return [...document.querySelectorAll('body *')]
-        .filter((e) => e.getBoundingClientRect().right > root.clientWidth + 1)
-        .map((e) => e.className || e.tagName).slice(0, 5).concat([`${wide} px`]);";
+/// Returns the containers and controls whose content is wider than they are, each with some of the elements that protrude.
+/// Tables and the list of branches are meant to scroll, and have scroll containers of their own.
+const OVERFLOW: &str = "const boxes = 'html, .topbar, .sourcebar, .timebar, .panel, .panel-body, .dialog, .button, .segmented label';
+    const name = (e) => e.dataset.testid || e.getAttribute('class') || e.tagName;
+    return [...document.querySelectorAll(boxes)]
+        .filter((box) => box.scrollWidth > box.clientWidth + (box.matches('html') ? 0 : 1))
+        .map((box) => {
+            const edge = box.getBoundingClientRect().left + box.clientWidth + 1;
+            const outside = [...box.querySelectorAll('*')].filter((e) => e.getBoundingClientRect().right > edge);
+            return `${name(box)} by ${box.scrollWidth - box.clientWidth} px: ${outside.slice(0, 5).map(name).join(', ')}`;
+        });";
 
 /// Controls in sight that are smaller than a finger needs. A radio button lies under its label, a checkbox in its own; a
 /// link within a sentence is as tall as that.
@@ -32,6 +36,15 @@ const SMALL: &str = "const side = 44;
         .filter((e) => e.offsetParent !== null && !e.closest('.sr-only'))
         .filter((e) => { const r = e.getBoundingClientRect(); return r.height < side - 0.5 || r.width < side - 0.5; })
         .map((e) => `${e.dataset.testid || e.className || e.textContent}: ${e.getBoundingClientRect().width} x ${e.getBoundingClientRect().height}`);";
+
+/// Letter spacings that simulate other fonts: the test font itself, a condensed font, and a very wide one. The last value is
+/// the spacing that a page must tolerate according to WCAG 2.2, 1.4.12.
+const LETTER_SPACINGS: [&str; 3] = ["normal", "-0.1em", "0.12em"];
+
+/// Sets the letter spacing of all text to `arguments[0]`.
+const SET_LETTER_SPACING: &str = "const sheet = new CSSStyleSheet();
+    sheet.replaceSync(`* { letter-spacing: ${arguments[0]} !important }`);
+    document.adoptedStyleSheets = [sheet];";
 
 /// Puts axe-core into the page; it stays until another page is loaded.
 pub(crate) async fn with_axe(browser: &Browser) {
@@ -64,8 +77,13 @@ pub(crate) async fn check(browser: &Browser, name: &str) {
 /// All fits the window, and in a hand each control in sight has 44 pixels for a finger (WCAG 2.2, 2.5.5). That a mouse has
 /// its 24 is checked by axe-core, which knows the exceptions (2.5.8).
 pub(crate) async fn check_size(browser: &Browser, look: Look, what: &str) {
-    assert_eq!(browser.script(OVERFLOW, vec![]).await, json!([]), "{what}: it sticks out");
-    if look.mobile {
-        assert_eq!(browser.script(SMALL, vec![]).await, json!([]), "{what}: too small for a finger");
+    for spacing in LETTER_SPACINGS {
+        let what = format!("{what}, letter spacing {spacing}");
+        browser.script(SET_LETTER_SPACING, vec![json!(spacing)]).await;
+        assert_eq!(browser.script(OVERFLOW, vec![]).await, json!([]), "{what}: horizontal overflow");
+        if look.mobile {
+            assert_eq!(browser.script(SMALL, vec![]).await, json!([]), "{what}: touch targets are too small");
+        }
     }
+    browser.script("document.adoptedStyleSheets = []", vec![]).await;
 }
