@@ -218,7 +218,8 @@ async fn a_page_that_came_over_https_says_why_it_does_not_reach_a_plain_node() {
     let browser = Browser::start().await;
     browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true })).await;
     browser.open(&format!("{}#/live", server.url())).await;
-    fill(&browser, "[data-testid=live-address]", "ws://192.0.2.7:7700").await;
+    // The browser resolves this name to loopback, but treats it as a remote host.
+    fill(&browser, "[data-testid=live-address]", &format!("ws://node.example:{}", fake.address().port())).await;
     choose(&browser, "[data-testid=live-connect]").await;
     browser.text("[data-testid=live]", |text| text.contains("This page came over https")).await;
     browser.screenshot("live-mixed-content").await;
