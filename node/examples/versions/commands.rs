@@ -32,6 +32,15 @@ const ASKED: [&str; 21] = [
     "forget other",
 ];
 
+/// Commands that were added in 0.1.1. They run first, while the node is alone.
+const SINCE_0_1_1: [&str; 5] = [
+    "set lease 1 --ttl-ms 3600000",
+    "service add shop --port 8080 --tag version=2",
+    "service list",
+    "owners color",
+    "service remove shop",
+];
+
 /// Fields whose values are the same each time.
 const SAME: [&str; 9] = ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
 
@@ -47,15 +56,16 @@ struct Answer {
     lines: Vec<Value>,
 }
 
-/// Asks everything of two new nodes.
-pub(crate) fn answers(client: &Program, nodes: &Program) -> anyhow::Result<Answers> {
+/// Starts two nodes with the binary `nodes`, and runs each command that exists in `released` with the binary `client`.
+pub(crate) fn answers(released: &Program, client: &Program, nodes: &Program) -> anyhow::Result<Answers> {
     let node = Node::start(nodes, "asked", &[])?;
     let other = Node::start(nodes, "other", &[])?;
     let token = client.ask("token --role write")?;
     let backup = client.home().join("asked.jsonl");
     std::fs::write(&backup, "{\"key\":\"color\",\"kind\":\"register\",\"value\":\"red\"}\n")?;
     let mut answers = vec![watch(client, &node)?];
-    for command in ASKED {
+    let added = if released.is_first_release()? { &[][..] } else { &SINCE_0_1_1 };
+    for &command in added.iter().chain(&ASKED) {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());
         let words = words.replace("BACKUP", &backup.display().to_string());
         let mut asked = client.command(words.split(' '));

@@ -24,11 +24,11 @@ fn main() -> anyhow::Result<()> {
 fn try_all(released: &Program, today: &Program) -> anyhow::Result<()> {
     released.ask("keygen").context("the key for both")?;
     check("a cluster of both: each learns all from the others", || learn_from_each_other(released, today))?;
-    let before = commands::answers(released, released).context("the released program with itself")?;
+    let before = commands::answers(released, released, released).context("the released program with itself")?;
     check("the released program's commands and a node of today", || {
-        before.compare(&commands::answers(released, today)?)
+        before.compare(&commands::answers(released, released, today)?)
     })?;
-    check("today's commands and a released node", || before.compare(&commands::answers(today, released)?))?;
+    check("today's commands and a released node", || before.compare(&commands::answers(released, today, released)?))?;
     check("today's program with what a released node stored", || {
         updates::open_what_is_stored(released, today)
     })?;

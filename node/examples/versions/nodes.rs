@@ -30,6 +30,11 @@ impl Program {
         Self { path, home: home.to_owned() }
     }
 
+    /// Returns `true` if this is version 0.1.0, which has fewer commands and needs an extra step to be upgraded.
+    pub(crate) fn is_first_release(&self) -> anyhow::Result<bool> {
+        Ok(self.ask("--version")?.split_whitespace().nth(1) == Some("0.1.0"))
+    }
+
     pub(crate) fn home(&self) -> &Path {
         &self.home
     }

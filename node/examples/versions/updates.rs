@@ -24,8 +24,9 @@ pub(crate) fn open_what_is_stored(released: &Program, today: &Program) -> anyhow
     Ok(format!("all {} keys of each", before.lines().count()))
 }
 
-/// Restarts each node with the next program, as soon as the one before is ready. The first has none to join in its own
-/// configuration, and is given another one for this once, as the changelog says.
+/// Performs a rolling update: restarts each node with the current binary as soon as the previous node is ready.
+///
+/// The first node has no `--join` address. As the changelog says, it needs one only when it is updated from 0.1.0.
 pub(crate) fn one_by_one(count: usize, released: &Program, today: &Program) -> anyhow::Result<String> {
     let mut nodes: Vec<Node> = Vec::new();
     for number in 0..count {
@@ -43,8 +44,10 @@ pub(crate) fn one_by_one(count: usize, released: &Program, today: &Program) -> a
     for number in 0..count {
         let other = nodes[usize::from(number == 0)].url().to_owned();
         let (name, url) = (nodes[number].name().to_owned(), nodes[number].url().to_owned());
+        let join = ["--join", &other];
+        let join = if number > 0 || released.is_first_release()? { &join[..] } else { &[] };
         nodes[number].stop()?;
-        nodes[number] = Node::start_at(today, &name, url.trim_start_matches("http://"), &["--join", &other])?;
+        nodes[number] = Node::start_at(today, &name, url.trim_start_matches("http://"), join)?;
     }
     ensure!(agree(&nodes, keys)? == before, "something reads differently");
     Ok(format!("all {keys} keys are at each"))
