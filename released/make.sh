@@ -1,6 +1,6 @@
 #!/bin/sh
-# Lets a released program store one of everything: sh released/make.sh PROGRAM FOLDER
-# The folder has the Lab's file already, scenario.yaml. It takes the ports 7790 and 7791, and ten seconds.
+# Generates the fixtures of a release with that release's binary: sh released/make.sh BINARY DIRECTORY
+# The directory must contain scenario.yaml and, since 0.1.1, node.yaml and template.j2. Uses the ports 7790 and 7791.
 set -eu
 program=$(realpath "$1")
 folder=$(realpath "$2")
@@ -12,7 +12,9 @@ export RUMORMILL_URL=http://127.0.0.1:7790
 run() {
     "$program" run --drain-ms 0 "$@" 2>>"$work/log" &
 }
-run --name keeper --listen 127.0.0.1:7790 --data-dir "$work/data"
+set --
+[ ! -f "$folder/node.yaml" ] || set -- --config "$folder/node.yaml"
+run --name keeper --listen 127.0.0.1:7790 --data-dir "$work/data" "$@"
 keeper=$!
 run --name helper --listen 127.0.0.1:7791 --join http://127.0.0.1:7790
 helper=$!
@@ -41,11 +43,27 @@ write POST sets/team '{"remove": "bob"}'
 write PUT keys/lease '{"value": 1, "ttl_ms": 31536000000}'
 write PUT keys/over '{"value": 1, "ttl_ms": 3000}'
 "$program" revoke "$token"
+if [ -f "$folder/node.yaml" ]; then
+    "$program" set app/big 12345678901234567890123 --value-json
+    "$program" set 'app/größe 1' 'two
+lines'
+    "$program" set app/limits '{"max": 10, "share": 0.25}' --value-json
+fi
 until [ "$("$program" get visits)" = 42 ]; do sleep 0.1; done
 "$program" backup >"$folder/backup.jsonl"
 
 kill $helper
 wait $helper
+if [ -f "$folder/node.yaml" ]; then
+    until "$program" render "$folder/template.j2" - | grep -q :8080; do sleep 0.1; done
+    "$program" render "$folder/template.j2" - >"$folder/template.out"
+    "$program" watch app/ --state "$work/watch-state" --exec true 2>>"$work/log" &
+    watcher=$!
+    until [ "$(grep -sc '"done":"' "$work/watch-state")" = 3 ]; do sleep 0.1; done
+    cp "$work/watch-state" "$folder/watch-state"
+    kill $watcher
+    wait $watcher
+fi
 sleep 4
 kill $keeper
 wait $keeper

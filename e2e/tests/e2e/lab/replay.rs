@@ -9,7 +9,7 @@ use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
 use serde_json::json;
-use std::{env, fs, path::PathBuf};
+use std::{env, fs, path::PathBuf, process::Command};
 
 /// A file that ends with the guard.
 struct Trace(PathBuf);
@@ -220,5 +220,18 @@ async fn a_trace_of_a_live_node_opens_and_says_what_it_cannot_tell() {
     browser.text(STATUS, |text| text.ends_with("of 3 known to have the latest")).await;
     click(&browser, "open-events").await;
     browser.text(&by_testid("event-list"), |text| text.contains("color")).await;
+    browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn released_recording_opens_without_gaps() {
+    let packed = concat!(env!("CARGO_MANIFEST_DIR"), "/../released/0.1.1/recording.jsonl.gz");
+    let unpacked = Command::new("gzip").args(["-dc", packed]).output().expect("failed to run gzip");
+    assert!(unpacked.status.success(), "{unpacked:?}");
+    let (browser, _server) = replay().await;
+    let trace = Trace::new("released.jsonl", &unpacked.stdout);
+    open(&browser, &trace).await;
+    browser.text(&by_testid("recording-facts"), |text| text.contains("6 nodes")).await;
+    assert_eq!(text(&browser, "recording-gaps").await, "");
     browser.assert_quiet_console().await;
 }

@@ -104,3 +104,27 @@ async fn a_run_opens_elsewhere_from_its_link_or_its_file_and_the_program_repeats
     is_the_same(&other, at, &hash).await;
     other.assert_quiet_console().await;
 }
+
+/// Returns the actions in a scenario file that the Lab saved.
+fn actions(scenario: &str) -> Vec<Value> {
+    let lines = scenario.lines().filter_map(|line| line.strip_prefix("  - ").filter(|it| it.starts_with('{')));
+    lines.map(|line| serde_json::from_str(line).expect("each action is a JSON object")).collect()
+}
+
+#[tokio::test]
+async fn released_link_with_zones_and_a_moved_node_opens_the_same_run() {
+    let released = include_str!("../../../../released/0.1.1/scenario.yaml");
+    let (_, query) = released.split_once("#/lab?").expect("the header contains the link");
+    let query = query.lines().next().expect("the link has a query");
+    let (browser, server) = lab().await;
+    let downloads = Downloads::of(&browser, "released").await;
+    browser.open(&format!("{}#/lab?{query}", server.url())).await;
+    browser.text(&by_testid("link-note"), |text| text.contains("A shared run")).await;
+    until("the shared time", LIMIT, async || (clock(&browser).await == 3.0).then_some(())).await;
+    click(&browser, "share-open").await;
+    click(&browser, "save-scenario").await;
+    let saved = fs::read_to_string(downloads.file(".yaml").await).expect("the file is UTF-8");
+    assert!(actions(released).len() >= 3, "the fixture has zones, a move and a write");
+    assert_eq!(actions(&saved), actions(released));
+    browser.assert_quiet_console().await;
+}

@@ -30,10 +30,6 @@ fn place(name: &str) -> PathBuf {
 #[track_caller]
 fn check_offer(list: &str, offered: &BTreeSet<String>) {
     let file = folder().join(list);
-    if std::env::var_os("RELEASE").is_some() {
-        let lines: String = offered.iter().map(|line| format!("{line}\n")).collect();
-        return std::fs::write(&file, lines).expect("the list can be written");
-    }
     let released = std::fs::read_to_string(&file).expect("the release had a list");
     let released: BTreeSet<&str> = released.lines().collect();
     assert!(released.len() > 30, "{list} holds only {released:?}");
@@ -46,4 +42,8 @@ fn check_offer(list: &str, offered: &BTreeSet<String>) {
     let new_needs: Vec<_> = offered.iter().filter(is_new_need).collect();
     assert!(gone.is_empty(), "what was released is gone or changed, and programs use it: {gone:#?}");
     assert!(new_needs.is_empty(), "programs written for the release do not give this: {new_needs:#?}");
+    if std::env::var_os("RELEASE").is_some() {
+        let lines: String = offered.iter().map(|line| format!("{line}\n")).collect();
+        std::fs::write(&file, lines).expect("failed to write the list");
+    }
 }
