@@ -14,7 +14,7 @@ jobs:
       contents: write
     steps:
       - uses: actions/checkout@v4
-      - name: The tag names the version
+      - name: Check that the tag matches the version
         run: grep -q "^version = \"${GITHUB_REF_NAME#v}\"$" Cargo.toml
       - name: Rust
         run: |

@@ -1,5 +1,4 @@
-//! A page in a browser, as a test sees it: nobody has been there before. It knows how to look at a page, never what the
-//! page should say.
+//! A browser page with a fresh profile, and generic operations on it.
 
 use crate::{
     settings,
@@ -21,77 +20,76 @@ use std::{
 use tokio::time::{Instant, sleep};
 use url::{ParseError, Url};
 
-/// How long an element may take to appear.
+/// Maximum time to wait for an element.
 const ELEMENT_LIMIT: Duration = Duration::from_secs(20);
 
-/// So many characters of a page's text are shown when a test fails.
+/// Maximum number of characters of the page's text that are printed when a test fails.
 const TEXT_MAX: usize = 4_000;
 
-/// A running browser with one page. Dropping it closes the page and all that it has stored.
+/// A browser with one page. Dropping it closes the page and discards its storage.
 #[derive(Debug)]
 pub struct Browser {
     client: Client,
-    /// `None` only while it is dropped.
+    /// `None` only during drop.
     instance: Option<Instance>,
-    /// Dropped after the browser was put there.
+    /// The pool to which the instance is returned on drop.
     idle: Arc<Idle>,
     context: Context,
 }
 
-/// The colour scheme that the user prefers.
+/// The user's preferred colour scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scheme {
-    /// Dark text on a light ground.
+    /// Dark text on a light background.
     Light,
-    /// Light text on a dark ground.
+    /// Light text on a dark background.
     Dark,
 }
 
-/// The window and the preferences with which a page is looked at.
+/// The emulated viewport and user preferences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Look {
-    /// Width of the page in CSS pixels.
+    /// Viewport width in CSS pixels.
     pub width: u32,
-    /// Height of the page in CSS pixels.
+    /// Viewport height in CSS pixels.
     pub height: u32,
-    /// What `prefers-color-scheme` says.
+    /// The value of `prefers-color-scheme`.
     pub scheme: Scheme,
-    /// What `prefers-reduced-motion` says.
+    /// The value of `prefers-reduced-motion`.
     pub reduced_motion: bool,
-    /// Whether the page is on a small device with touch.
+    /// Whether to emulate a mobile device with a touch screen.
     pub mobile: bool,
 }
 
 impl Look {
-    /// A desktop window of 1280 by 800, light.
+    /// A 1280 × 800 desktop window with the light scheme.
     pub const DESKTOP: Self =
         Self { width: 1280, height: 800, scheme: Scheme::Light, reduced_motion: false, mobile: false };
 
-    /// A phone of 390 by 844 with touch, light.
+    /// A 390 × 844 phone with a touch screen and the light scheme.
     pub const PHONE: Self = Self { width: 390, height: 844, mobile: true, ..Self::DESKTOP };
 
-    /// The same in dark.
+    /// Returns these settings with the dark scheme.
     #[must_use]
     pub const fn dark(self) -> Self {
         Self { scheme: Scheme::Dark, ..self }
     }
 }
 
-/// One line of the browser's console: from a script, or from the browser itself, for example about a request that
-/// failed.
+/// A console message, from a script or from the browser itself (for example, about a failed request).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// `SEVERE`, `WARNING`, `INFO` or `DEBUG`.
     pub level: String,
-    /// The text with its place.
+    /// The message with its source location.
     pub text: String,
 }
 
 impl Browser {
-    /// A browser with an empty page, looked at as [`Look::DESKTOP`].
+    /// Opens an empty page with the settings of [`Look::DESKTOP`].
     ///
     /// # Panics
-    /// When the driver or the browser cannot be started.
+    /// Panics if the driver or the browser cannot be started.
     pub async fn start() -> Self {
         took::count();
         let idle = shared::idle();
@@ -99,13 +97,13 @@ impl Browser {
         Self::open_in(instance, idle).await
     }
 
-    /// The same browser, as the next test gets it.
+    /// Closes the page and opens a new one in the same browser process, as the next test would.
     ///
     /// # Panics
-    /// When it has ended.
+    /// Panics if the browser has exited.
     #[must_use]
     pub async fn pass_on(mut self) -> Self {
-        let instance = self.instance.take().expect("only a dropped browser has none");
+        let instance = self.instance.take().expect("the instance is present until drop");
         let idle = Arc::clone(&self.idle);
         drop(self);
         Self::open_in(instance, idle).await
@@ -118,30 +116,31 @@ impl Browser {
         browser
     }
 
-    /// The WebDriver client, for everything that this harness has no shorter way for.
+    /// Returns the WebDriver client, for operations that this type does not provide.
     pub fn client(&self) -> &Client {
         &self.client
     }
 
-    /// Loads a page, and waits until it has started.
+    /// Loads a page and waits until it has started.
     ///
     /// # Panics
-    /// When it cannot be loaded at all.
+    /// Panics if the page cannot be loaded.
     pub async fn open(&self, url: &str) {
         self.client.goto(url).await.unwrap_or_else(|error| panic!("cannot open {url}: {error}"));
         self.started().await;
     }
 
-    /// The same for the page that is open.
+    /// Reloads the page and waits until it has started.
     ///
     /// # Panics
-    /// When it cannot be loaded at all.
+    /// Panics if the page cannot be loaded.
     pub async fn reload(&self) {
         self.client.refresh().await.unwrap_or_else(|error| panic!("cannot load the page again: {error}"));
         self.started().await;
     }
 
-    /// The dashboard's program may start after its page has loaded, and then replaces all that the body holds.
+    /// Waits for the dashboard's WebAssembly module, which may start after the load event and then replaces
+    /// the body.
     async fn started(&self) {
         let is_loading = "return document.querySelector('.boot')?.textContent === 'Loading…'";
         until("the page to start", ELEMENT_LIMIT, async || {
@@ -150,7 +149,7 @@ impl Browser {
         .await;
     }
 
-    /// Changes the window and the preferences; the page sees it at once.
+    /// Changes the viewport and preferences, with immediate effect.
     pub async fn look(&self, look: Look) {
         let metrics = json!({
             "width": look.width, "height": look.height, "deviceScaleFactor": 1, "mobile": look.mobile,
@@ -166,18 +165,18 @@ impl Browser {
         self.devtools("Emulation.setEmulatedMedia", json!({ "features": features })).await;
     }
 
-    /// Runs a script in the page and returns what it returns; `arguments[n]` are `values`.
+    /// Runs a script in the page and returns its result. The script receives `values` as `arguments`.
     ///
     /// # Panics
-    /// When the script throws.
+    /// Panics if the script throws.
     pub async fn script(&self, script: &str, values: Vec<Value>) -> Value {
         self.client.execute(script, values).await.unwrap_or_else(|error| panic!("{script}: {error}"))
     }
 
-    /// Waits for the text of the first element that `css` selects to be as `wanted` says, and returns it.
+    /// Waits until the text of the first element that matches `css` satisfies `wanted`, and returns the text.
     ///
     /// # Panics
-    /// When it does not become so in 20 seconds.
+    /// Panics after 20 seconds.
     pub async fn text(&self, css: &str, wanted: impl Fn(&str) -> bool) -> String {
         until(&format!("the text of `{css}`"), ELEMENT_LIMIT, async || {
             let element = self.client.find(Locator::Css(css)).await.ok()?;
@@ -186,15 +185,15 @@ impl Browser {
         .await
     }
 
-    /// Waits for the first element that `css` selects and clicks it, as a person would: it must be visible. What lies
-    /// under something that stays in place, such as a bar at the page's foot, is scrolled to the middle first.
+    /// Waits until the first element that matches `css` is visible, and clicks it. An element that is covered
+    /// by a fixed one, such as a bottom bar, is first scrolled to the centre.
     ///
     /// # Panics
-    /// When it is not there and clickable within 20 seconds; it says why.
+    /// Panics with the last error if the element cannot be clicked within 20 seconds.
     pub async fn click(&self, css: &str) {
         let deadline = Instant::now() + ELEMENT_LIMIT;
         while let Err(error) = self.try_click(css).await {
-            assert!(Instant::now() < deadline, "waited {ELEMENT_LIMIT:?} in vain to click `{css}`: {error}");
+            assert!(Instant::now() < deadline, "timed out after {ELEMENT_LIMIT:?} clicking `{css}`: {error}");
             sleep(LOOK_EVERY).await;
         }
     }
@@ -207,10 +206,10 @@ impl Browser {
         Err(error)
     }
 
-    /// What the console has said since the last call.
+    /// Returns the console messages since the last call.
     ///
     /// # Panics
-    /// When the driver does not tell.
+    /// Panics if the driver returns an error.
     pub async fn console(&self) -> Vec<Message> {
         let log = self.client.issue_cmd(Raw { path: "se/log", body: json!({ "type": "browser" }) }).await;
         let log = log.unwrap_or_else(|error| panic!("cannot read the console: {error}"));
@@ -222,41 +221,43 @@ impl Browser {
             .collect()
     }
 
+    /// Asserts that no warning or error was logged since the console was last read.
+    ///
     /// # Panics
-    /// When the console has said anything bad since it was last read, warnings included.
+    /// Panics if there was one.
     pub async fn assert_quiet_console(&self) {
         let mut messages = self.console().await;
         messages.retain(|message| matches!(message.level.as_str(), "SEVERE" | "WARNING"));
-        assert!(messages.is_empty(), "the console is not quiet: {messages:#?}");
+        assert!(messages.is_empty(), "the console has warnings or errors: {messages:#?}");
     }
 
-    /// Saves what the page looks like as `NAME.png` in the folder for screenshots, and returns where.
+    /// Saves a screenshot as `NAME.png` in the screenshot directory, and returns its path.
     ///
     /// # Panics
-    /// When the picture cannot be taken or written.
+    /// Panics if the screenshot cannot be taken or written.
     pub async fn screenshot(&self, name: &str) -> PathBuf {
         let folder = settings::screenshots();
-        fs::create_dir_all(&folder).expect("the folder for screenshots can be made");
+        fs::create_dir_all(&folder).expect("failed to create the screenshot directory");
         let file = folder.join(format!("{name}.png"));
-        let picture = self.client.screenshot().await.expect("the browser can take a picture");
-        fs::write(&file, picture).expect("the picture can be written");
+        let picture = self.client.screenshot().await.expect("failed to take a screenshot");
+        fs::write(&file, picture).expect("failed to write the screenshot");
         file
     }
 
-    /// Lets the page save files in `folder` without asking.
+    /// Saves downloads in `folder` without prompting.
     ///
     /// # Panics
-    /// When the browser refuses it.
+    /// Panics if the browser rejects the command.
     pub async fn save_in(&self, folder: &Path) {
         let allow =
             json!({ "behavior": "allow", "downloadPath": folder, "browserContextId": self.context.id });
         self.devtools("Browser.setDownloadBehavior", allow).await;
     }
 
-    /// A command of the browser's own protocol, such as `Network.emulateNetworkConditions`.
+    /// Sends a DevTools protocol command, such as `Network.emulateNetworkConditions`.
     ///
     /// # Panics
-    /// When the browser refuses it.
+    /// Panics if the browser rejects the command.
     pub async fn devtools(&self, command: &str, parameters: Value) -> Value {
         let body = json!({ "cmd": command, "params": parameters });
         let answer = self.client.issue_cmd(Raw { path: "goog/cdp/execute", body }).await;
@@ -268,25 +269,25 @@ impl Drop for Browser {
     fn drop(&mut self) {
         let Some(instance) = self.instance.take() else { return };
         if thread::panicking() {
-            // Nobody knows what state it is in, so it is closed.
-            last_words(&instance);
+            // The browser's state is unknown, so it is closed instead of reused.
+            print_diagnostics(&instance);
         } else {
             self.idle.put(instance);
         }
     }
 }
 
-/// What helps to understand a failed test: whether the machine kept up, the console, the page's text, and a picture under
-/// the test's name.
-fn last_words(browser: &Instance) {
-    eprintln!("--- longest time that the machine stood still in this run: {} ms", took::longest_stall_ms());
+/// Prints diagnostics for a failed test (the longest stall of the machine, the console and the page's text),
+/// and saves a screenshot under the test's name.
+fn print_diagnostics(browser: &Instance) {
+    eprintln!("--- longest stall of the machine in this run: {} ms", took::longest_stall_ms());
     if let Some(log) = browser.ask("POST", "/se/log", &json!({ "type": "browser" })) {
-        eprintln!("--- console of the browser: {log:#}");
+        eprintln!("--- browser console: {log:#}");
     }
     let text = json!({ "script": "return document.body.innerText", "args": [] });
     if let Some(Value::String(text)) = browser.ask("POST", "/execute/sync", &text) {
         let shown: String = text.chars().take(TEXT_MAX).collect();
-        eprintln!("--- what the page said:\n{shown}");
+        eprintln!("--- page text:\n{shown}");
     }
     let picture = browser.ask("GET", "/screenshot", &Value::Null);
     let Some(picture) = picture.as_ref().and_then(Value::as_str) else { return };
@@ -296,11 +297,11 @@ fn last_words(browser: &Instance) {
         .decode(picture)
         .map(|bytes| fs::create_dir_all(settings::screenshots()).and_then(|()| fs::write(&file, bytes)));
     if let Ok(Ok(())) = written {
-        eprintln!("--- what the page looked like: {}", file.display());
+        eprintln!("--- screenshot: {}", file.display());
     }
 }
 
-/// A command that only this driver knows.
+/// A ChromeDriver-specific command.
 #[derive(Debug)]
 struct Raw {
     path: &'static str,

@@ -1,4 +1,4 @@
-//! A child process that ends with its guard: exactly that one, by its handle, never by a name.
+//! A guard that kills its child process, by handle, when it is dropped.
 
 use std::{
     io::{BufRead, BufReader, Read},
@@ -7,10 +7,10 @@ use std::{
     thread,
 };
 
-/// How many lines of a child's output are kept.
+/// Maximum number of output lines that are kept.
 const LINES_MAX: usize = 10_000;
 
-/// A running program and the lines that it has printed so far.
+/// A running process and its output so far.
 #[derive(Debug)]
 pub(crate) struct Guard {
     name: String,
@@ -19,10 +19,10 @@ pub(crate) struct Guard {
 }
 
 impl Guard {
-    /// Starts a program.
+    /// Starts a process.
     ///
     /// # Panics
-    /// When it cannot be started.
+    /// Panics if it cannot be started.
     pub(crate) fn start(name: &str, command: &mut Command) -> Self {
         let mut child = command
             .stdin(Stdio::null())
@@ -31,39 +31,39 @@ impl Guard {
             .spawn()
             .unwrap_or_else(|error| panic!("cannot start {name} ({command:?}): {error}"));
         let lines = Arc::default();
-        collect(child.stdout.take().expect("stdout was piped just above"), Arc::clone(&lines));
-        collect(child.stderr.take().expect("stderr was piped just above"), Arc::clone(&lines));
+        collect(child.stdout.take().expect("stdout is piped"), Arc::clone(&lines));
+        collect(child.stderr.take().expect("stderr is piped"), Arc::clone(&lines));
         Self { name: name.to_owned(), child, lines }
     }
 
-    /// What the program has printed so far, on either stream.
+    /// Returns the lines of standard output and standard error so far.
     pub(crate) fn lines(&self) -> Vec<String> {
         locked(&self.lines).clone()
     }
 
-    /// The number by which the system knows the process.
+    /// Returns the process ID.
     pub(crate) fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// Whether the program has ended, and all that it printed is among its lines.
+    /// Returns `true` if the process has exited and all of its output has been collected.
     pub(crate) fn has_ended(&mut self) -> bool {
-        // Whoever collects lines holds them too, until there are no more.
+        // Each collector thread holds a reference until its stream ends.
         matches!(self.child.try_wait(), Ok(Some(_))) && Arc::strong_count(&self.lines) == 1
     }
 
     /// # Panics
-    /// When the program has ended by itself; the message holds what it printed.
+    /// Panics with the output of the process if it has exited.
     pub(crate) fn assert_running(&mut self) {
         if let Ok(Some(status)) = self.child.try_wait() {
-            panic!("{} ended ({status}):\n{}", self.name, self.lines().join("\n"));
+            panic!("{} exited ({status}):\n{}", self.name, self.lines().join("\n"));
         }
     }
 }
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        // Both only fail when the process is gone already.
+        // Both calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
         if thread::panicking() {

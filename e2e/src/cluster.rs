@@ -1,4 +1,4 @@
-//! Real nodes on loopback, started through the program's own `demo` command. It never links the node.
+//! Starts a cluster of real nodes on loopback with `rumormill demo`.
 
 use crate::{child::Guard, settings, took, wait::until};
 use serde_json::Value;
@@ -8,17 +8,17 @@ use std::{
     time::Duration,
 };
 
-/// How long a node may take until it answers. A guess, generous for a machine that compiles beside it.
+/// Maximum startup time of a node. It allows for a machine that is also compiling.
 const START_LIMIT: Duration = Duration::from_secs(30);
 
-/// Where nodes listen: so many ports from the first one on.
+/// The range of ports that nodes listen on, as its first port and its length.
 const PORT_LEAST: u16 = 12_000;
 const PORTS: u16 = 8_000;
 
-/// More than any test has nodes.
+/// The distance between the first ports of clusters. It exceeds the size of any test cluster.
 const PORTS_APART: u16 = 32;
 
-/// A running `rumormill demo`. Dropping it ends it.
+/// A running `rumormill demo`. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Cluster {
     guard: Guard,
@@ -28,19 +28,19 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts `rumormill demo --nodes N` with further arguments and waits until every node answers. The nodes have no key,
-    /// so that tests and pages from elsewhere can ask them without a token.
+    /// Starts `rumormill demo --nodes N` with `arguments` and waits until every node responds. The cluster
+    /// has no key, so tests and other origins need no token.
     ///
     /// # Panics
-    /// When the program cannot be started, ends, or does not answer in time.
+    /// Panics if the process cannot be started, exits, or does not respond in time.
     pub async fn demo(nodes: u16, arguments: &[&str]) -> Self {
         Self::with_key(nodes, &[arguments, &["--insecure"]].concat()).await
     }
 
-    /// The same as people start it, with a key.
+    /// Like [`Cluster::demo`], but with a cluster key, which is the default for users.
     ///
     /// # Panics
-    /// As [`Cluster::demo`].
+    /// See [`Cluster::demo`].
     pub async fn with_key(nodes: u16, arguments: &[&str]) -> Self {
         took::count();
         let first_port = consecutive_ports(nodes);
@@ -63,36 +63,37 @@ impl Cluster {
         cluster
     }
 
-    /// How many nodes were started.
+    /// Returns the number of nodes that were started.
     pub fn nodes(&self) -> u16 {
         self.nodes
     }
 
-    /// The address of a node's dashboard; nodes count from 0.
+    /// Returns the URL of a node's dashboard. Nodes are numbered from 0.
     pub fn url(&self, node: u16) -> String {
         format!("http://127.0.0.1:{}/", self.first_port + node)
     }
 
-    /// What the program has printed so far.
+    /// Returns the output of the process so far.
     pub fn output(&self) -> Vec<String> {
         self.guard.lines()
     }
 
-    /// The process that runs the cluster.
+    /// Returns the ID of the `demo` process.
     pub fn process_id(&self) -> u32 {
         self.guard.id()
     }
 
-    /// `GET /api/v1/{path}` of a node; `None` when it does not answer with a success.
+    /// Sends `GET /api/v1/{path}` to a node. Returns `None` unless the request succeeds.
     pub async fn get(&self, node: u16, path: &str) -> Option<Value> {
         let answer = self.http.get(self.api(node, path)).send().await.ok()?;
         answer.error_for_status().ok()?.json().await.ok()
     }
 
-    /// A request to `/api/v1/{path}` of a node, with a JSON body; the status and the answer.
+    /// Sends a request with a JSON body to `/api/v1/{path}` on a node, and returns the status and body of the
+    /// response.
     ///
     /// # Panics
-    /// When the node does not answer.
+    /// Panics if the node does not respond.
     pub async fn send(&self, node: u16, method: reqwest::Method, path: &str, body: &Value) -> (u16, String) {
         let request = self.http.request(method, self.api(node, path)).json(body);
         let answer = request.send().await.expect("the node answers");
@@ -105,11 +106,11 @@ impl Cluster {
     }
 }
 
-/// The first of as many free ports in a row. They lie below those from which systems take ports for connections that go
-/// out (Linux from 32768, others from 49152): one of those may be in use the moment after.
+/// Returns the first of `count` consecutive free ports. They are below the ephemeral range (from 32768 on
+/// Linux and 49152 elsewhere), where an outgoing connection could take a port at any time.
 fn consecutive_ports(count: u16) -> u16 {
     let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-    // Tests that run at once begin at different places.
+    // Concurrent tests start their search at different ports.
     static BEGUN: AtomicU16 = AtomicU16::new(0);
     let start = BEGUN.fetch_add(PORTS_APART, Ordering::Relaxed);
     let mut firsts = (0..PORTS).step_by(count.into()).map(|at| PORT_LEAST + start.wrapping_add(at) % PORTS);

@@ -1,55 +1,57 @@
-//! Starting a WebDriver server on a port of its own. What is asked of it is said elsewhere.
+//! Starts a WebDriver server on a free port.
 
 use crate::{child::Guard, settings, wait::until};
 use std::{path::Path, process::Command, time::Duration};
 
-/// How often the driver may be started when the port that it picked is taken. Each start picks another, so that a few
-/// in a row are taken is next to impossible.
+/// Maximum number of attempts to start the driver. Each attempt picks a different port, so several conflicts
+/// in a row are very unlikely.
 const STARTS_MAX: u32 = 5;
 
-/// A driver that listens, and its port. Left to choose a port, a driver picks one that is free for IPv6 and gives up if
-/// the same number is taken for IPv4; then another is started, and only then.
+/// Starts a driver and returns it with its port.
+///
+/// The driver picks a port that is free for IPv6, and exits if the same port is in use for IPv4. Only that
+/// failure is retried.
 ///
 /// # Panics
-/// When it does not start within `limit`, or ends for any other reason.
+/// Panics if the driver does not start within `limit`, or exits for another reason.
 pub(crate) async fn start(program: &Path, limit: Duration) -> (Guard, u16) {
     for _ in 0..STARTS_MAX {
         if let Some(started) = try_start(program, limit).await {
             return started;
         }
     }
-    panic!("{STARTS_MAX} drivers in a row picked a port that is taken")
+    panic!("{STARTS_MAX} drivers in a row picked a port that is in use")
 }
 
-/// Nothing when the port that the driver picked is taken.
+/// Starts a driver once. Returns `None` if the port that it picked is in use.
 async fn try_start(program: &Path, limit: Duration) -> Option<(Guard, u16)> {
     let mut command = Command::new(program);
     // The browser inherits the driver's environment.
     command.arg("--port=0").env("FONTCONFIG_FILE", settings::fonts());
     let mut driver = Guard::start("chromedriver", &mut command);
-    let port = until("chromedriver to say its port", limit, async || {
+    let port = until("chromedriver to report its port", limit, async || {
         let ended = driver.has_ended();
         let lines = driver.lines();
-        if let Some(port) = lines.iter().find_map(|line| port_said(line)) {
+        if let Some(port) = lines.iter().find_map(|line| reported_port(line)) {
             return Some(Some(port));
         }
         if ended && lines.iter().any(|line| port_taken(line)) {
             return Some(None);
         }
-        assert!(!ended, "chromedriver does not start:\n{}", lines.join("\n"));
+        assert!(!ended, "chromedriver failed to start:\n{}", lines.join("\n"));
         None
     })
     .await?;
     Some((driver, port))
 }
 
-/// `ChromeDriver was started successfully on port 41235.`
-fn port_said(line: &str) -> Option<u16> {
+/// Parses `ChromeDriver was started successfully on port 41235.`
+fn reported_port(line: &str) -> Option<u16> {
     let (_, port) = line.split_once("started successfully on port ")?;
     port.trim_end_matches('.').parse().ok()
 }
 
-/// `bind() failed: Address already in use (98)` or `IPv4 port not available. Exiting...`
+/// Matches `bind() failed: Address already in use (98)` and `IPv4 port not available. Exiting...`
 fn port_taken(line: &str) -> bool {
     line.contains("Address already in use") || line.contains("port not available")
 }
@@ -63,17 +65,17 @@ mod tests {
     use std::time::Duration;
     use std::{env, fs, process};
 
-    /// A program cannot be started while it is open for writing anywhere, and what another test starts at that moment
-    /// holds it open: they take turns.
+    /// Serialises the tests. A file cannot be executed while it is open for writing, and a process that
+    /// another test forks at that moment would inherit the open descriptor.
     static TURN: Mutex<()> = Mutex::new(());
 
-    /// A driver in name only, which goes with its guard.
+    /// A script that imitates a driver. It is deleted on drop.
     struct Script(PathBuf, #[expect(dead_code, reason = "it is held")] MutexGuard<'static, ()>);
 
     impl Script {
-        /// Fails with `words` until it was started `starts` times.
+        /// Creates a script that fails with the message `words` until its start number `starts`.
         fn new(name: &str, words: &str, starts: u32) -> Self {
-            // Some of these tests are meant to panic.
+            // Some of these tests panic on purpose, which poisons the lock.
             let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
             let folder = env::temp_dir().join(format!("rumormill-driver-{}-{name}", process::id()));
             fs::create_dir_all(&folder).expect("a folder for the test");
@@ -106,20 +108,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_driver_whose_port_is_taken_is_started_again() {
+    async fn driver_is_restarted_after_port_conflict() {
         let script = Script::new("taken", TAKEN, 3);
         assert_eq!((port(&script).await, script.starts()), (4123, 3));
     }
 
     #[tokio::test]
     #[should_panic(expected = "5 drivers in a row")]
-    async fn but_not_for_ever() {
+    async fn restarts_are_limited() {
         port(&Script::new("always", TAKEN, 99)).await;
     }
 
     #[tokio::test]
     #[should_panic(expected = "out of memory")]
-    async fn and_for_no_other_reason() {
+    async fn other_failures_are_not_retried() {
         port(&Script::new("other", "out of memory", 2)).await;
     }
 }

@@ -1,6 +1,7 @@
-//! A web server for plain files, as small as a static host can be: it shows that the bundle needs nothing from its
-//! server, wherever it is mounted. It never answers with anything but a file that is there. And a copy of the bundle
-//! for tests that damage it.
+//! A minimal static file server, and a disposable copy of the bundle for tests that damage it.
+//!
+//! The server has no fallback routes, so the tests show that the bundle works on any static host and under
+//! any path.
 
 use crate::settings;
 use rustls::{ServerConfig, ServerConnection, StreamOwned, pki_types::PrivatePkcs8KeyDer};
@@ -17,7 +18,7 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-/// Serves a folder on loopback until it is dropped.
+/// Serves a directory on loopback until it is dropped.
 #[derive(Debug)]
 pub struct FileServer {
     address: SocketAddr,
@@ -28,28 +29,29 @@ pub struct FileServer {
 }
 
 impl FileServer {
-    /// Serves `folder` under the path `mount`, which begins and ends with a slash.
+    /// Serves `folder` under the path `mount`, which must start and end with a slash.
     ///
     /// # Panics
-    /// When no port is free.
+    /// Panics if no port is free.
     pub fn start(folder: &Path, mount: &str) -> Self {
         Self::start_with(folder, mount, "", None)
     }
 
-    /// The same, with a content security policy on every answer: what the page asks of anyone else the browser refuses
-    /// and says so on its console.
+    /// Like [`FileServer::start`], with a content security policy on every response. The browser blocks
+    /// requests that violate the policy and logs them to the console.
     ///
     /// # Panics
-    /// When no port is free.
+    /// Panics if no port is free.
     pub fn start_with_policy(folder: &Path, mount: &str, policy: &str) -> Self {
         let policy = format!("content-security-policy: {policy}\r\n");
         Self::start_with(folder, mount, &policy, None)
     }
 
-    /// The same over TLS, with a certificate that it signed itself: a browser has to be told to let that pass.
+    /// Like [`FileServer::start`], but over TLS. The certificate is self-signed, so the browser must be set
+    /// to ignore certificate errors.
     ///
     /// # Panics
-    /// When no port is free.
+    /// Panics if no port is free.
     pub fn start_secure(folder: &Path, mount: &str) -> Self {
         Self::start_with(folder, mount, "", Some(certified()))
     }
@@ -68,7 +70,7 @@ impl FileServer {
                 }
                 let (root, prefix) = (root.clone(), prefix.clone());
                 let (headers, tls) = (headers.clone(), tls.clone());
-                // A browser that hangs up in the middle of an answer is its own business.
+                // Errors are ignored, because the browser may disconnect during a response.
                 thread::spawn(move || -> std::io::Result<()> {
                     let stream = stream?;
                     let Some(tls) = tls else { return answer(stream, &root, &prefix, &headers) };
@@ -83,16 +85,16 @@ impl FileServer {
         Self { address, mount: mount.to_owned(), scheme, stopped, thread: Some(thread) }
     }
 
-    /// The address of the folder itself.
+    /// Returns the URL of the served directory.
     pub fn url(&self) -> String {
         format!("{}://{}{}", self.scheme, self.address, self.mount)
     }
 }
 
-/// A new folder for temporary files; what it is for stands in its name.
+/// Creates a temporary directory whose name contains `what`.
 ///
 /// # Panics
-/// When it cannot be made.
+/// Panics if it cannot be created.
 pub fn new_folder(what: &str) -> PathBuf {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let number = COUNT.fetch_add(1, Ordering::Relaxed);
@@ -101,7 +103,7 @@ pub fn new_folder(what: &str) -> PathBuf {
     folder
 }
 
-/// A copy of the bundle that a test may damage; it ends with the guard.
+/// A copy of the bundle that a test may modify. It is deleted on drop.
 #[derive(Debug)]
 pub struct BundleCopy(PathBuf);
 
@@ -109,22 +111,22 @@ impl BundleCopy {
     /// Copies the bundle.
     ///
     /// # Panics
-    /// When that is not possible.
+    /// Panics if the copy fails.
     pub fn new() -> Self {
         let folder = new_folder("bundle");
         copy(&settings::dist(), &folder).expect("the bundle is there and can be copied");
         Self(folder)
     }
 
-    /// Where it lies.
+    /// Returns the directory of the copy.
     pub fn folder(&self) -> &Path {
         &self.0
     }
 
-    /// The file whose name begins and ends so.
+    /// Returns the path of the file whose name starts with `begin` and ends with `end`.
     ///
     /// # Panics
-    /// When there is none.
+    /// Panics if there is no such file.
     pub fn file(&self, begin: &str, end: &str) -> PathBuf {
         let entries = fs::read_dir(&self.0).expect("it can be listed").filter_map(Result::ok);
         let mut names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
@@ -158,7 +160,7 @@ impl Drop for BundleCopy {
 impl Drop for FileServer {
     fn drop(&mut self) {
         self.stopped.store(true, Ordering::Relaxed);
-        // Wakes the listener, so that it sees that it has been stopped.
+        // Wakes the listener so that it sees the stop flag.
         let _ = TcpStream::connect(self.address);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
@@ -166,7 +168,7 @@ impl Drop for FileServer {
     }
 }
 
-/// A certificate for loopback and the key to it, made for this once.
+/// Returns a TLS configuration with a new self-signed certificate for loopback.
 fn certified() -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a key can be made");
     let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());

@@ -1,11 +1,12 @@
-//! The harness of the end-to-end tests: a real browser, real nodes, and guards that end exactly what they started.
+//! The harness for end-to-end tests with a real browser and real nodes. Every process is owned by a guard
+//! that stops it on drop.
 //!
-//! It drives the product from outside, through the page and the HTTP API, so it links neither the node nor the page.
-//! A test reads top-down: start nodes, open the page, act, [`until()`] the world is as it should be, and at the end
+//! The tests use only the dashboard and the HTTP API, so this crate links neither the node nor the dashboard.
+//! A typical test starts nodes, opens the page, acts, waits for the result with [`until()`], and ends with
 //! [`Browser::assert_quiet_console`].
 //!
-//! `cargo xtask test browser` builds what is under test and tells where it lies ([`settings`]); run by itself, the
-//! harness looks in cargo's usual places.
+//! `cargo xtask test browser` builds the binary and the bundle and passes their locations (see [`settings`]).
+//! Without it, the harness uses cargo's default locations.
 
 mod browser;
 mod child;

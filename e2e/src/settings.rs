@@ -1,4 +1,4 @@
-//! Where the programs and folders under test lie: told by environment variables, or cargo's usual places.
+//! Locations of the programs and files that the tests use. Environment variables override the defaults.
 
 use std::{
     env,
@@ -6,41 +6,41 @@ use std::{
     process::Command,
 };
 
-/// The `rumormill` program: `E2E_BIN`, or the release build. The key that its demos make lies in cargo's target folder, and not
-/// where the person who runs the tests has one.
+/// Returns a command for the `rumormill` binary: `E2E_BIN`, or the release build. Keys that it generates are
+/// stored in cargo's target directory, not in the user's configuration.
 pub fn node_program() -> Command {
-    let program = told("E2E_BIN")
+    let program = from_env("E2E_BIN")
         .unwrap_or_else(|| target().join("release").join(format!("rumormill{}", env::consts::EXE_SUFFIX)));
     let mut command = Command::new(program);
     command.env("XDG_CONFIG_HOME", target().join("e2e-home"));
     command
 }
 
-/// The web bundle: `E2E_DIST`, or `dist/` at the top of the project.
+/// Returns the directory of the web bundle: `E2E_DIST`, or `dist/` in the workspace root.
 pub fn dist() -> PathBuf {
-    told("E2E_DIST").unwrap_or_else(|| root().join("dist"))
+    from_env("E2E_DIST").unwrap_or_else(|| root().join("dist"))
 }
 
-/// Where screenshots go: `E2E_SCREENSHOTS`, or `screenshots/` in cargo's target folder.
+/// Returns the directory for screenshots: `E2E_SCREENSHOTS`, or `screenshots/` in cargo's target directory.
 pub fn screenshots() -> PathBuf {
-    told("E2E_SCREENSHOTS").unwrap_or_else(|| target().join("screenshots"))
+    from_env("E2E_SCREENSHOTS").unwrap_or_else(|| target().join("screenshots"))
 }
 
-/// The checker of accessibility: `E2E_AXE`, or where `cargo xtask test browser` puts it.
+/// Returns the path of axe-core: `E2E_AXE`, or where `cargo xtask test browser` installs it.
 pub fn axe() -> PathBuf {
     let usual =
         || target().join("tools").join("axe").join("node_modules").join("axe-core").join("axe.min.js");
-    told("E2E_AXE").unwrap_or_else(usual)
+    from_env("E2E_AXE").unwrap_or_else(usual)
 }
 
-/// The WebDriver server: `E2E_DRIVER`, or `chromedriver` on PATH.
+/// Returns the WebDriver server: `E2E_DRIVER`, or `chromedriver` on `PATH`.
 pub(crate) fn driver() -> PathBuf {
-    told("E2E_DRIVER").unwrap_or_else(|| PathBuf::from("chromedriver"))
+    from_env("E2E_DRIVER").unwrap_or_else(|| PathBuf::from("chromedriver"))
 }
 
-/// The browser: `E2E_BROWSER`, or whichever the driver finds.
+/// Returns `E2E_BROWSER`. If it is not set, the driver locates the browser.
 pub(crate) fn browser() -> Option<PathBuf> {
-    told("E2E_BROWSER")
+    from_env("E2E_BROWSER")
 }
 
 /// Returns the fontconfig file that selects the browser's fonts.
@@ -48,17 +48,17 @@ pub(crate) fn fonts() -> PathBuf {
     root().join("e2e").join("fonts.conf")
 }
 
-fn told(name: &str) -> Option<PathBuf> {
+fn from_env(name: &str) -> Option<PathBuf> {
     env::var_os(name).map(PathBuf::from)
 }
 
 fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this crate lies in a folder of the project")
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is inside the workspace")
 }
 
-/// The test program itself lies in `target/PROFILE/deps`.
+/// Returns cargo's target directory. The test binary is in `target/PROFILE/deps`.
 fn target() -> PathBuf {
-    let program = env::current_exe().expect("a running program knows where it lies");
-    let target = program.ancestors().nth(3).expect("cargo puts test programs three folders deep");
+    let program = env::current_exe().expect("failed to locate the test binary");
+    let target = program.ancestors().nth(3).expect("cargo puts test binaries in target/PROFILE/deps");
     target.to_owned()
 }

@@ -1,5 +1,6 @@
-//! Running browsers that tests use one after another: starting one takes longer than many a test. A test has a browser
-//! for itself, and in it a context of its own, which shares no storage and no cache with those before it.
+//! A pool of browser processes. Starting a browser takes longer than many tests, so the tests reuse them.
+//! Each test has exclusive use of one, in a new browser context that shares no storage or cache with earlier
+//! tests.
 
 use crate::{child::Guard, driver, files::new_folder, settings, wait::until};
 use fantoccini::{Client, ClientBuilder, wd::Capabilities};
@@ -17,13 +18,13 @@ use std::{
 use tokio::net::TcpStream;
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
 
-/// How long the driver or the browser may take to start. A guess, generous for a machine that compiles beside it.
+/// Maximum startup time of the driver or the browser. It allows for a machine that is also compiling.
 const START_LIMIT: Duration = Duration::from_secs(60);
 
-/// How long the driver may take to close the browser before both are killed.
+/// Maximum time for the driver to close the browser before both are killed.
 const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 
-/// What keeps a browser without a screen quiet, alone, and able to run as root in a container.
+/// Flags for a headless browser that makes no background requests and can run as root in a container.
 const FLAGS: [&str; 10] = [
     "--headless",
     "--no-sandbox",
@@ -34,16 +35,16 @@ const FLAGS: [&str; 10] = [
     "--disable-component-update",
     "--disable-sync",
     "--disable-dev-shm-usage",
-    // Names that belong to nobody (RFC 2606) stand for this machine, as an attacker's may.
+    // Resolves the reserved `.example` names (RFC 2606) to loopback, which simulates DNS rebinding.
     "--host-resolver-rules=MAP *.example 127.0.0.1",
 ];
 
-/// Browsers that wait for their next test. They are closed when no test has one any more, because nothing tells when the
-/// last test has ended.
+/// The idle browsers. The test harness has no teardown hook, so they are closed when no test holds a
+/// reference to the pool.
 #[derive(Debug, Default)]
 pub(crate) struct Idle(Mutex<Vec<Instance>>);
 
-/// What the tests that run now share.
+/// Returns the pool that the running tests share.
 pub(crate) fn idle() -> Arc<Idle> {
     static IDLE: Mutex<Weak<Idle>> = Mutex::new(Weak::new());
     let mut idle = locked(&IDLE);
@@ -55,7 +56,7 @@ pub(crate) fn idle() -> Arc<Idle> {
 }
 
 impl Idle {
-    /// A browser that waits, or a new one.
+    /// Takes an idle browser or starts a new one.
     pub(crate) async fn take(&self) -> Instance {
         let waiting = locked(&self.0).pop();
         match waiting {
@@ -64,33 +65,33 @@ impl Idle {
         }
     }
 
-    /// Keeps a browser for the next test.
+    /// Returns a browser to the pool.
     pub(crate) fn put(&self, instance: Instance) {
         locked(&self.0).push(instance);
     }
 }
 
-/// A running browser with the driver that steers it. Dropping it closes both.
+/// A browser process and its driver. Dropping it closes both.
 #[derive(Debug)]
 pub(crate) struct Instance {
     _driver: Guard,
     port: u16,
     session: String,
-    /// The first window. It stays, because the browser ends with its last one.
+    /// The first window. It stays open because the browser exits when its last window closes.
     home: String,
-    /// Where the browser itself listens for commands.
+    /// The browser's DevTools address.
     address: String,
     profile: PathBuf,
 }
 
-/// What a browser keeps apart of all else: pages, and what they store. It ends with its guard.
+/// An isolated browser context with its own pages and storage. Dropping it disposes of the context.
 #[derive(Debug)]
 pub(crate) struct Context {
     pub(crate) id: String,
     _socket: Socket,
 }
 
-/// A connection to the browser itself.
+/// A DevTools connection to the browser.
 type Socket = WebSocketStream<TcpStream>;
 
 impl Instance {
@@ -103,17 +104,19 @@ impl Instance {
         let client = tokio::time::timeout(START_LIMIT, client)
             .await
             .expect("the browser starts in time")
-            .unwrap_or_else(|error| panic!("no browser: {error}\n{}", driver.lines().join("\n")));
+            .unwrap_or_else(|error| {
+                panic!("failed to start the browser: {error}\n{}", driver.lines().join("\n"))
+            });
         let session = client.session_id().await.ok().flatten().expect("a started browser has a session");
         let home = client.window().await.expect("a started browser has a window").into();
         let options = client.capabilities().and_then(|found| found.get("goog:chromeOptions"));
         let address = options.and_then(|options| options["debuggerAddress"].as_str());
-        let address = address.expect("the driver says where the browser listens").to_owned();
+        let address = address.expect("the driver reports the DevTools address").to_owned();
         client.persist().await.expect("the session outlives its client");
         Self { _driver: driver, port, session, home, address, profile }
     }
 
-    /// A client with an empty page in a new context, as if nobody had used this browser before.
+    /// Returns a client for an empty page in a new context.
     pub(crate) async fn open(&self) -> (Client, Context) {
         let url = format!("http://127.0.0.1:{}", self.port);
         let client = Client::with_existing_session(&url, &self.session, HttpConnector::new()).await;
@@ -124,7 +127,7 @@ impl Instance {
         })
         .await;
         self.switch(&client, &self.home).await;
-        // What those pages had said on the console.
+        // Discards the console messages of the previous test.
         self.ask("POST", "/se/log", &json!({ "type": "browser" }));
         let (context, page) = self.new_page().await;
         self.switch(&client, &page).await;
@@ -136,16 +139,16 @@ impl Instance {
         client.switch_to_window(window).await.expect("the window is there");
     }
 
-    /// The driver has no command for contexts; the browser has.
+    /// Creates a context and a page through DevTools, because WebDriver has no command for contexts.
     async fn new_page(&self) -> (Context, String) {
         let about = format!("http://{}/json/version", self.address);
-        let about = reqwest::get(about).await.expect("the browser answers");
-        let about: Value = about.json().await.expect("it answers in JSON");
-        let url = about["webSocketDebuggerUrl"].as_str().expect("it takes commands");
+        let about = reqwest::get(about).await.expect("the browser responds");
+        let about: Value = about.json().await.expect("the response is JSON");
+        let url = about["webSocketDebuggerUrl"].as_str().expect("the response contains the DevTools URL");
         let stream = TcpStream::connect(&self.address).await.expect("the browser listens");
-        let (mut socket, _) = client_async(url, stream).await.expect("it speaks WebSocket");
+        let (mut socket, _) = client_async(url, stream).await.expect("the WebSocket handshake failed");
         let name =
-            |answer: &Value, key: &str| answer[key].as_str().expect("what is made has a name").to_owned();
+            |answer: &Value, key: &str| answer[key].as_str().expect("the response contains an ID").to_owned();
         let context = command(&mut socket, "Target.createBrowserContext", json!({ "disposeOnDetach": true }));
         let id = name(&context.await, "browserContextId");
         let page = json!({ "url": "about:blank", "browserContextId": id });
@@ -153,7 +156,7 @@ impl Instance {
         (Context { id, _socket: socket }, page)
     }
 
-    /// A request to the driver without the runtime, which may be gone when a guard is dropped.
+    /// Sends a blocking request to the driver. The async runtime may no longer exist when a guard is dropped.
     pub(crate) fn ask(&self, method: &str, path: &str, body: &Value) -> Option<Value> {
         let mut stream = BlockingStream::connect(("127.0.0.1", self.port)).ok()?;
         stream.set_read_timeout(Some(CLOSE_LIMIT)).ok()?;
@@ -165,7 +168,7 @@ impl Instance {
             body.len(),
         )
         .ok()?;
-        // The driver keeps the connection open whatever it is asked, so the length must say where the answer ends.
+        // The driver ignores `connection: close`, so the end of the response is found from its length.
         let mut answer = BufReader::new(stream);
         let mut length = 0;
         loop {
@@ -189,19 +192,20 @@ impl Instance {
 
 impl Drop for Instance {
     fn drop(&mut self) {
-        // The driver closes the browser when its session ends, but not when it is killed.
+        // Ending the session closes the browser. Killing the driver would not.
         let _ = self.ask("DELETE", "", &Value::Null);
         let _ = fs::remove_dir_all(&self.profile);
     }
 }
 
-/// One command of the browser's own protocol, to the browser and not to a page.
+/// Sends a DevTools command to the browser target, as opposed to a page.
 async fn command(socket: &mut Socket, method: &str, parameters: Value) -> Value {
     let command = json!({ "id": 1, "method": method, "params": parameters }).to_string();
-    socket.send(Message::text(command)).await.expect("the browser takes commands");
+    socket.send(Message::text(command)).await.expect("failed to send the command");
     loop {
-        let message = socket.next().await.expect("the browser answers").expect("its answer is whole");
-        let mut answer: Value = serde_json::from_slice(&message.into_data()).expect("it answers in JSON");
+        let message =
+            socket.next().await.expect("the browser responds").expect("failed to read the response");
+        let mut answer: Value = serde_json::from_slice(&message.into_data()).expect("the response is JSON");
         if answer["id"] == 1 {
             return answer["result"].take();
         }

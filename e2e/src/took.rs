@@ -1,5 +1,5 @@
-//! How long each test takes, said as it ends: whoever wants the whole to be quicker sees where the time goes. And for how
-//! long nothing ran at all: a test that fails on a machine that stood still may say nothing of the product.
+//! Prints the duration of each test, and measures stalls of the machine. A test that fails during a stall may
+//! not indicate a bug.
 
 use std::{
     io::{Write, stderr},
@@ -11,12 +11,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How often it is looked whether the machine still runs.
+/// Interval at which stalls are measured.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 static LONGEST_STALL_MS: AtomicU64 = AtomicU64::new(0);
 
-/// A test under way. It ends with its thread: each test has one of its own, unless only one may run at a time.
+/// A running test, which ends when its thread exits. Each test has its own thread unless the tests run
+/// serially.
 struct Test {
     name: String,
     started: Instant,
@@ -29,14 +30,14 @@ thread_local! {
     };
 }
 
-/// Counts the time of the test on this thread from now on, if it is not counted yet.
+/// Starts timing the test on this thread, unless it is already being timed.
 pub(crate) fn count() {
     static WATCH: Once = Once::new();
     WATCH.call_once(|| drop(thread::spawn(watch)));
     TEST.with(|_| ());
 }
 
-/// The longest time since the first test began in which a thread that wanted to run did not, in milliseconds.
+/// Returns the longest scheduling delay since the first test started, in milliseconds.
 pub(crate) fn longest_stall_ms() -> u64 {
     LONGEST_STALL_MS.load(Ordering::Relaxed)
 }
@@ -52,7 +53,7 @@ fn watch() {
 
 impl Drop for Test {
     fn drop(&mut self) {
-        // What is printed by other ways is only shown of tests that fail.
+        // Bypasses the test harness, which shows captured output only for failed tests.
         let _ = writeln!(stderr(), "{:6.1} s  {}", self.started.elapsed().as_secs_f64(), self.name);
     }
 }

@@ -1,22 +1,22 @@
-//! Waiting for a condition with a bound, never for luck.
+//! Polls for a condition with a timeout.
 
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// How often a condition is looked at.
+/// The polling interval.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Looks until `look` returns a value, and returns it.
+/// Calls `look` until it returns a value, and returns that value.
 ///
 /// # Panics
-/// When `limit` has passed: the message names `what` was waited for.
+/// Panics with a message that includes `what` when `limit` has elapsed.
 pub async fn until<T>(what: &str, limit: Duration, mut look: impl AsyncFnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + limit;
     loop {
         if let Some(value) = look().await {
             return value;
         }
-        assert!(Instant::now() < deadline, "waited {limit:?} in vain for: {what}");
+        assert!(Instant::now() < deadline, "timed out after {limit:?} waiting for: {what}");
         sleep(LOOK_EVERY).await;
     }
 }

@@ -1,4 +1,4 @@
-//! The data folder of the last release opens, with every kind of value.
+//! The data directories of all releases must open, with every kind of value.
 
 use crate::support::{address, writer};
 use flate2::read::GzDecoder;
@@ -8,7 +8,7 @@ use rumormill_disk::{Disk, Folder};
 use std::fs::{self, File};
 use std::path::Path;
 
-/// A value in words, and whether it ends.
+/// Returns an entry's key, a description of its value, and its expiry time.
 fn words(Entry { key, reading }: Entry<'_>) -> (String, String, Option<Instant>) {
     let mut ends = None;
     let words = match reading {
@@ -28,7 +28,7 @@ fn words(Entry { key, reading }: Entry<'_>) -> (String, String, Option<Instant>)
 }
 
 #[test]
-fn every_key_of_the_last_release_is_there() {
+fn released_data_directories_contain_every_key() {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("released");
     let _ = fs::remove_dir_all(&path);
     fs::create_dir_all(&path).expect("a place for it");

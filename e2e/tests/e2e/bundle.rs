@@ -1,10 +1,10 @@
-//! The bundle on a static host, and from a node.
+//! Loading of the bundle from a static host and from a node.
 
 use rumormill_e2e::{Browser, BundleCopy, Cluster, FileServer, settings};
 use std::fs;
 
 #[tokio::test]
-async fn it_loads_wherever_it_is_mounted() {
+async fn bundle_loads_under_any_path() {
     let browser = Browser::start().await;
     for mount in ["/", "/some/folder/"] {
         let server = FileServer::start(&settings::dist(), mount);
@@ -15,7 +15,7 @@ async fn it_loads_wherever_it_is_mounted() {
 }
 
 #[tokio::test]
-async fn a_page_that_cannot_be_loaded_says_so() {
+async fn load_failure_is_displayed() {
     let copy = BundleCopy::new();
     fs::remove_file(copy.file("page-", ".wasm")).expect("it can be removed");
     let server = FileServer::start(copy.folder(), "/");
@@ -24,9 +24,9 @@ async fn a_page_that_cannot_be_loaded_says_so() {
     browser.text("body", |text| text.contains("could not be loaded. Load it again.")).await;
 }
 
-/// What a visitor waits for: everything that was fetched until the first picture stands.
+/// Covers everything that is fetched before the first render.
 #[tokio::test]
-async fn a_first_visit_fetches_each_file_once_and_compressed() {
+async fn first_visit_fetches_each_file_once_and_compressed() {
     let cluster = Cluster::demo(1, &[]).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/lab", cluster.url(0))).await;
@@ -38,12 +38,12 @@ async fn a_first_visit_fetches_each_file_once_and_compressed() {
         )
         .await;
     let fetched: Vec<(String, u64, u64, u64)> = serde_json::from_value(fetched).expect("addresses and sizes");
-    // The browser counts 300 bytes for the head of an answer. Without a body its cache had the file.
+    // The browser counts 300 bytes for response headers. A transfer of no more than that came from the cache.
     let fetched: Vec<_> = fetched.into_iter().filter(|(_, sent, ..)| *sent > 300).collect();
     let sent: u64 = fetched.iter().map(|(_, sent, ..)| sent).sum();
-    println!("{} requests and {sent} bytes until the first picture, beside the page itself", fetched.len());
+    println!("{} requests and {sent} bytes before the first render, excluding the HTML", fetched.len());
     for (name, _, encoded, decoded) in &fetched {
-        assert!(*decoded < 1_000 || encoded < decoded, "{name} came as it is");
-        assert_eq!(fetched.iter().filter(|other| other.0 == *name).count(), 1, "{name} came twice");
+        assert!(*decoded < 1_000 || encoded < decoded, "{name} was not compressed");
+        assert_eq!(fetched.iter().filter(|other| other.0 == *name).count(), 1, "{name} was fetched twice");
     }
 }

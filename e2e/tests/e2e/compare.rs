@@ -1,4 +1,4 @@
-//! Compare in a real browser: the Lab's cluster is tried with each strategy, and a cell is played.
+//! The Compare view, which simulates the Lab's cluster with each strategy.
 
 use crate::lab::page::{by_testid, click, lab, set};
 use crate::looks::{check, with_axe};
@@ -9,7 +9,7 @@ use std::time::Duration;
 const LIMIT: Duration = Duration::from_secs(90);
 
 #[tokio::test]
-async fn the_labs_cluster_is_tried_with_each_strategy_and_a_cell_is_played() {
+async fn compare_runs_each_strategy_and_opens_a_result() {
     let (browser, _server) = lab().await;
     set(&browser, "nodes", "12").await;
     click(&browser, "to-compare").await;

@@ -1,10 +1,10 @@
-//! A run is its scenario and its seed: the simulator in the browser's worker does exactly what it does natively.
+//! The simulator must produce the same trace in the browser as natively, given the same scenario and seed.
 
 use crate::lab::page::lab;
 use rumormill_e2e::Browser;
 use serde_json::{Value, json};
 
-/// What the page answers for a scenario's name, as a script on it would ask.
+/// Returns the trace hash of a named scenario through the page's JavaScript API.
 async fn hash_in_the_browser(browser: &Browser, name: &str) -> Value {
     let ask = "const [name, done] = arguments;
         window.rumormill.traceHash(name).then(done, (why) => done('refused: ' + why));";
@@ -12,7 +12,7 @@ async fn hash_in_the_browser(browser: &Browser, name: &str) -> Value {
 }
 
 #[tokio::test]
-async fn every_named_scenario_leaves_the_same_trace_as_natively() {
+async fn named_scenarios_have_the_same_trace_as_natively() {
     let (browser, _server) = lab().await;
     let scenarios = rumormill_sim::scenarios::named();
     assert!(scenarios.len() >= 3, "too few scenarios to mean anything");

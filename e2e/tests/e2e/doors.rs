@@ -1,11 +1,11 @@
-//! What pages can do to a node on the machine of whoever has them open. Each tries the same, from another place, in a
-//! real browser; that the node's own page succeeds shows that it was worth trying.
+//! Access to a local node from web pages. The tests make the same requests from different origins. The node's
+//! own page serves as a control, for which every request must succeed.
 
 use rumormill_e2e::{Browser, Cluster, FileServer, new_folder, until};
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
 
-/// Asks a node for all that a page can ask for: `true` for each attempt that gets through.
+/// Makes every kind of request that a page can make to a node, and returns `true` for each one that succeeds.
 const ATTEMPT: &str = "async (node) => {
     const ask = (path, options) => fetch(node + path, options).then((answer) => answer.ok, () => false);
     const hear = (path, ...protocols) => new Promise((heard) => {
@@ -31,12 +31,12 @@ async fn run(browser: &Browser, script: &str, node: &str) -> Value {
     done.unwrap_or_else(|error| panic!("{script}: {error}"))
 }
 
-/// Tries from the page that is open.
+/// Makes the requests from the current page.
 async fn attempt(browser: &Browser, node: &str) -> Value {
     run(browser, &format!("({ATTEMPT})(arguments[0]).then(arguments[1])"), node).await
 }
 
-/// Tries from a frame in the page that is open.
+/// Makes the requests from an iframe in the current page.
 async fn attempt_in_frame(browser: &Browser, node: &str, is_sandboxed: bool) -> Value {
     let sandbox = if is_sandboxed { "frame.sandbox = 'allow-scripts';" } else { "" };
     let script = format!(
@@ -62,7 +62,7 @@ fn foreign_page() -> FileServer {
 }
 
 #[tokio::test]
-async fn a_node_answers_its_own_page_and_no_other() {
+async fn node_rejects_foreign_origins() {
     let cluster = Cluster::demo(2, &[]).await;
     let node = cluster.url(0);
     cluster.send(0, reqwest::Method::PUT, "keys/secret", &json!({ "value": "kept" })).await;
@@ -72,7 +72,7 @@ async fn a_node_answers_its_own_page_and_no_other() {
     browser.open(&server.url()).await;
     assert_eq!(attempt(&browser, &node).await, each(false), "from a page of another server");
     assert_eq!(attempt_in_frame(&browser, &node, true).await, each(false), "from a sandboxed frame");
-    // What needs no permission is sent, and must do nothing.
+    // The browser sends a simple request without a preflight. The node must not act on it.
     let leave = "const [node, done] = arguments;
         fetch(node + 'api/v1/leave', { method: 'POST', mode: 'no-cors' }).then((answer) => done(answer.type))";
     assert_eq!(run(&browser, leave, &node).await, "opaque", "it was sent");
@@ -84,16 +84,16 @@ async fn a_node_answers_its_own_page_and_no_other() {
     })
     .await;
 
-    // A name that the browser resolves to this machine: what it shows then is of one origin with the node.
+    // DNS rebinding: the name resolves to loopback, so the page has the same origin as the node.
     let rebound = node.replace("127.0.0.1", "evil.example");
     browser.open(&format!("{rebound}healthz")).await;
-    assert_eq!(attempt(&browser, &rebound).await, each(false), "from a page whose name was pointed here");
+    assert_eq!(attempt(&browser, &rebound).await, each(false), "after DNS rebinding");
 
     assert_eq!(cluster.get(0, "keys/secret").await.expect("it runs")["value"], "kept");
     assert_eq!(cluster.get(0, "config").await.expect("it runs")["fanout"], 1);
     assert_eq!(cluster.get(0, "status").await.expect("it runs")["status"], "alive");
 
-    // The same attempts from pages that may.
+    // The same requests from allowed origins.
     browser.open(&format!("{}healthz", cluster.url(1))).await;
     assert_eq!(attempt(&browser, &node).await, each(true), "from another node on this machine");
     browser.open(&node).await;
@@ -107,7 +107,7 @@ async fn a_node_answers_its_own_page_and_no_other() {
 }
 
 #[tokio::test]
-async fn a_page_that_is_served_elsewhere_works_once_its_origin_is_listed() {
+async fn listed_origin_is_allowed() {
     let server = foreign_page();
     let cluster = Cluster::demo(1, &["--origins", &server.url()]).await;
     let browser = Browser::start().await;
@@ -120,7 +120,7 @@ async fn a_page_that_is_served_elsewhere_works_once_its_origin_is_listed() {
 }
 
 #[tokio::test]
-async fn a_link_leads_to_the_dashboard() {
+async fn cross_site_link_opens_the_dashboard() {
     let cluster = Cluster::demo(1, &[]).await;
     let server = foreign_page();
     let browser = Browser::start().await;
@@ -135,7 +135,7 @@ async fn a_link_leads_to_the_dashboard() {
             (browser.script(mark, vec![]).await == "n1").then_some(())
         })
         .await;
-        // On the second visit the page's service worker asks the node in the browser's place.
+        // On the second visit, the page's service worker makes the request.
         let kept = "navigator.serviceWorker.ready.then(() => arguments[0](true))";
         browser.client().execute_async(kept, vec![]).await.expect("the page has a service worker");
     }

@@ -1,4 +1,4 @@
-//! The harness sees what it claims to see.
+//! Tests of the test harness itself.
 
 use rumormill_e2e::{Browser, FileServer, Look, settings, until};
 use serde_json::json;
@@ -12,7 +12,7 @@ async fn with_page() -> (Browser, FileServer) {
 }
 
 #[tokio::test]
-async fn no_kind_of_error_goes_unheard() {
+async fn console_reports_every_kind_of_error() {
     let (browser, _server) = with_page().await;
     browser.assert_quiet_console().await;
     for (script, expected) in [
@@ -31,7 +31,7 @@ async fn no_kind_of_error_goes_unheard() {
 }
 
 #[tokio::test]
-async fn the_look_reaches_the_page_and_a_screenshot_is_a_picture_of_it() {
+async fn emulation_applies_and_screenshots_are_png() {
     let (browser, _server) = with_page().await;
     let seen = "return [innerWidth, innerHeight, matchMedia('(prefers-color-scheme: dark)').matches,
         matchMedia('(prefers-reduced-motion: reduce)').matches, navigator.maxTouchPoints > 0]";
@@ -44,7 +44,7 @@ async fn the_look_reaches_the_page_and_a_screenshot_is_a_picture_of_it() {
 }
 
 #[tokio::test]
-async fn a_page_that_starts_late_is_open_only_once_it_has_started() {
+async fn open_waits_for_a_slow_start() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     let late = "const start = WebAssembly.instantiateStreaming;
@@ -56,7 +56,7 @@ async fn a_page_that_starts_late_is_open_only_once_it_has_started() {
 }
 
 #[tokio::test]
-async fn what_one_test_leaves_behind_no_other_finds() {
+async fn reused_browser_keeps_no_state() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.look(Look::PHONE.dark()).await;

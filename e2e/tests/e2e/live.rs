@@ -1,4 +1,4 @@
-//! The Live place, in a real browser, on real nodes that each are a process of their own.
+//! Tests of the Live view against real nodes, each in its own process.
 
 mod export;
 mod fake;
@@ -29,7 +29,8 @@ use tokio::time::sleep;
 
 const NODES: u16 = 5;
 
-/// Types a key and its value and sends them before the page is painted again, as a quick hand does on a slow machine.
+/// Enters a key and a value and submits them before the next render, as a fast typist might on a slow
+/// machine.
 const TYPE_AND_SEND: &str = "const texts = arguments;
     for (const [at, name] of ['live-key', 'live-content'].entries()) {
         const field = document.querySelector(`[data-testid=${name}]`);
@@ -39,7 +40,7 @@ const TYPE_AND_SEND: &str = "const texts = arguments;
     document.querySelector('.live-write').requestSubmit();";
 
 #[tokio::test]
-async fn the_page_changes_no_digit_and_deletes_nothing_that_it_has_not_shown() {
+async fn edits_preserve_numbers_and_detect_concurrent_changes() {
     let (cluster, browser) = cluster_and_page(2).await;
     let exact = r#"{"id":123456789012345678901234,"near":0.10000000000000000001,"tiny":3e-400}"#;
     set_in_page(&browser, "k", exact).await;
@@ -58,7 +59,8 @@ async fn the_page_changes_no_digit_and_deletes_nothing_that_it_has_not_shown() {
     there_is(&browser, "[data-testid=live-delete-sure]:disabled").await;
     browser.text("[data-testid=live-entry-whole]", |text| text.starts_with("It has changed meanwhile")).await;
 
-    // The form still holds the value from before. Its warning outlasts a change of its kind, and a double click.
+    // The form still contains the old value. Neither changing the kind of write nor a double click bypasses
+    // the warning.
     choose(&browser, "[data-testid=live-write-add]").await;
     choose(&browser, "[data-testid=live-write-set]").await;
     browser.click("[data-testid=live-write-send]").await;
@@ -71,7 +73,7 @@ async fn the_page_changes_no_digit_and_deletes_nothing_that_it_has_not_shown() {
 }
 
 #[tokio::test]
-async fn five_nodes_are_alive_and_what_is_written_in_the_page_reaches_them_all() {
+async fn dashboard_writes_reach_all_nodes() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     show_table(&browser).await;
     has_members(&browser, "alive", NODES.into()).await;
@@ -110,7 +112,7 @@ async fn five_nodes_are_alive_and_what_is_written_in_the_page_reaches_them_all()
     kill(&cluster, 4).await;
     has_members(&browser, "down", 1).await;
     let first = "return document.querySelector('[data-testid=live-member]').dataset.member";
-    assert_eq!(browser.script(first, vec![]).await, "n5", "who needs attention stands first");
+    assert_eq!(browser.script(first, vec![]).await, "n5", "unhealthy members are listed first");
     browser.text("[data-testid=status-chip]", |text| text.contains("n5 is down")).await;
     browser
         .text("[data-testid=live-announcer]", |text| text.contains("4 of 5 members alive, n5 is down"))
@@ -119,12 +121,12 @@ async fn five_nodes_are_alive_and_what_is_written_in_the_page_reaches_them_all()
 }
 
 #[tokio::test]
-async fn a_conflict_is_resolved_a_set_is_filled_and_all_members_are_configured() {
+async fn dashboard_resolves_conflicts_edits_sets_and_configures_members() {
     let (cluster, browser) = cluster_and_page(3).await;
-    // Two members write before they hear of each other: both values stay.
+    // Two members write concurrently, so both values are kept.
     let body = |value: &str| json!({ "value": value, "kind": "multi-value" });
     let mut tries = 0;
-    until("two writes at once to conflict", LIMIT, async || {
+    until("two concurrent writes to conflict", LIMIT, async || {
         tries += 1;
         let (ada, bob) = (body(&format!("ada {tries}")), body(&format!("bob {tries}")));
         tokio::join!(
@@ -132,8 +134,8 @@ async fn a_conflict_is_resolved_a_set_is_filled_and_all_members_are_configured()
             cluster.send(2, Method::PUT, "keys/owner", &bob),
         );
         let both = json!([ada["value"], bob["value"]]);
-        // Who heard of the other before it wrote took its place, and there is no conflict.
-        until("all to read the same", LIMIT, async || {
+        // If one member received the other's write first, there is no conflict and the attempt is repeated.
+        until("the nodes to converge", LIMIT, async || {
             let [one, two, three] = [0, 1, 2].map(|node| cluster.get(node, "keys/owner"));
             let (one, two, three) = tokio::join!(one, two, three);
             let value = one?["value"].clone();
@@ -170,9 +172,9 @@ async fn a_conflict_is_resolved_a_set_is_filled_and_all_members_are_configured()
     browser.assert_quiet_console().await;
 }
 
-/// Each trouble by its own words, which name the address: who looks for a node learns what to look for.
+/// Each kind of connection failure has its own message, which includes the address.
 #[tokio::test]
-async fn who_is_not_there_is_told_from_who_is_no_node_and_who_lets_nobody_in() {
+async fn connection_failures_have_distinct_messages() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live", server.url())).await;
@@ -187,7 +189,7 @@ async fn who_is_not_there_is_told_from_who_is_no_node_and_who_lets_nobody_in() {
         listener.local_addr().expect("a bound listener has an address")
     };
     let open = "access-control-allow-origin: *\r\n";
-    // What the browser says of the last one may come when the next one is tried.
+    // The console error for one address may arrive while the next one is being tried.
     let mut refusing = Vec::new();
     for (at, words) in [
         (nobody, "Refused"),
@@ -209,7 +211,7 @@ async fn who_is_not_there_is_told_from_who_is_no_node_and_who_lets_nobody_in() {
 }
 
 #[tokio::test]
-async fn a_link_that_names_no_node_shows_the_one_that_served_the_page() {
+async fn link_without_node_connects_to_the_serving_node() {
     let cluster = Cluster::demo(1, &[]).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live?view=zones", cluster.url(0))).await;
@@ -218,7 +220,7 @@ async fn a_link_that_names_no_node_shows_the_one_that_served_the_page() {
 }
 
 #[tokio::test]
-async fn the_page_looks_through_another_node_by_its_address() {
+async fn dashboard_switches_to_another_node() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     see_through_says(&browser, "n1").await;
     connect_to(&browser, &address(&cluster, 1)).await;
@@ -246,9 +248,9 @@ async fn the_page_looks_through_another_node_by_its_address() {
     browser.assert_quiet_console().await;
 }
 
-/// The page and the node that it looks through stand still together, as on a machine that is busy or slept.
+/// The page and its node are suspended together, as on a machine that is overloaded or asleep.
 #[tokio::test]
-async fn a_page_that_stood_still_takes_nobody_for_silent() {
+async fn suspended_page_does_not_fail_over() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     let node = pid(&cluster, 0).await;
     for busy_ms in [2_600, 3_200, 3_800, 4_400] {
@@ -256,7 +258,7 @@ async fn a_page_that_stood_still_takes_nobody_for_silent() {
         let stopped = Stopped::new(&node);
         browser.script(busy, vec![json!(busy_ms)]).await;
         drop(stopped);
-        // Two signs of life later it would have moved.
+        // The page would have failed over within two keep-alive intervals.
         sleep(Duration::from_secs(2)).await;
         assert_eq!(count(&browser, "[data-testid=live-moved]").await, 0, "busy for {busy_ms} ms");
         is_seen_by(&browser, "n1").await;
@@ -264,7 +266,7 @@ async fn a_page_that_stood_still_takes_nobody_for_silent() {
 }
 
 #[tokio::test]
-async fn the_observed_node_goes_away_and_the_page_goes_on_through_another() {
+async fn dashboard_fails_over_when_its_node_crashes() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     show_table(&browser).await;
     set_in_page(&browser, "kept", "yes").await;
@@ -288,7 +290,7 @@ async fn the_observed_node_goes_away_and_the_page_goes_on_through_another() {
 }
 
 #[tokio::test]
-async fn a_write_that_waited_at_a_frozen_node_replaces_no_newer_one() {
+async fn write_delayed_at_frozen_node_does_not_replace_newer_write() {
     let (cluster, browser) = cluster_and_page(2).await;
     set_in_page(&browser, "k", "old").await;
     all_answer(&cluster, "keys/k", "value", json!("old")).await;
@@ -297,14 +299,14 @@ async fn a_write_that_waited_at_a_frozen_node_replaces_no_newer_one() {
     is_seen_by(&browser, "n2").await;
     there_is(&browser, "[data-testid=live-fate][data-fate=unknown]").await;
     cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "newer" })).await;
-    // Its deadline passes.
+    // Waits for the write's deadline to pass.
     sleep(Duration::from_secs(5)).await;
     drop(frozen);
     all_answer(&cluster, "keys/k", "value", json!("newer")).await;
 }
 
 #[tokio::test]
-async fn a_write_that_ended_with_its_node_is_said_to_be_lost() {
+async fn unreplicated_write_is_reported_as_lost_after_crash() {
     let (cluster, browser) = cluster_and_page(2).await;
     show_table(&browser).await;
     has_members(&browser, "alive", 2).await;

@@ -1,17 +1,18 @@
-//! What must hold of a page however it is looked at: no barrier for anyone (axe-core), nothing that sticks out, and
-//! controls that are large enough to hit.
+//! Checks that apply to every page at every size: accessibility (axe-core), horizontal overflow, and the size
+//! of touch targets.
 
 use rumormill_e2e::{Browser, Look, settings, until};
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
 
-/// How long things may take to fade in.
+/// Maximum time to wait for animations to finish.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// Two looks that differ in everything: on a desk in the light, and in a hand in the dark.
-const LOOKS: [(Look, &str); 2] = [(Look::DESKTOP, "desk"), (Look::PHONE.dark(), "hand")];
+/// The configurations that are checked: a desktop with the light scheme and a phone with the dark scheme.
+const LOOKS: [(Look, &str); 2] = [(Look::DESKTOP, "desktop"), (Look::PHONE.dark(), "phone")];
 
-/// Runs axe-core, with the rule of WCAG 2.2 that it leaves out by itself, and returns what it finds wrong, in words.
+/// Runs axe-core and returns the violations. The target size rule of WCAG 2.2 is off by default, so it is
+/// enabled here.
 const CHECK: &str = "const done = arguments[arguments.length - 1];
     axe.run(document, { resultTypes: ['violations'], rules: { 'target-size': { enabled: true } } }).then(
         ({ violations }) => done(violations.map(({ id, nodes }) => id + ': ' + nodes.map(n => n.target.join(' ')).join(', '))),
@@ -29,8 +30,8 @@ const OVERFLOW: &str = "const boxes = 'html, .topbar, .sourcebar, .timebar, .pan
             return `${name(box)} by ${box.scrollWidth - box.clientWidth} px: ${outside.slice(0, 5).map(name).join(', ')}`;
         });";
 
-/// Controls in sight that are smaller than a finger needs. A radio button lies under its label, a checkbox in its own; a
-/// link within a sentence is as tall as that.
+/// Returns the visible controls that are too small for touch. Radio buttons and checkboxes are measured by
+/// their labels, and inline links are exempt.
 const SMALL: &str = "const side = 44;
     return [...document.querySelectorAll('button, select, summary, .segmented label, .check, .place, .scrubber, input:not([type=checkbox]):not([type=radio]):not([type=file])')]
         .filter((e) => e.offsetParent !== null && !e.closest('.sr-only'))
@@ -46,7 +47,7 @@ const SET_LETTER_SPACING: &str = "const sheet = new CSSStyleSheet();
     sheet.replaceSync(`* { letter-spacing: ${arguments[0]} !important }`);
     document.adoptedStyleSheets = [sheet];";
 
-/// Puts axe-core into the page; it stays until another page is loaded.
+/// Injects axe-core, which remains available until another page is loaded.
 pub(crate) async fn with_axe(browser: &Browser) {
     let path = settings::axe();
     let axe = fs::read_to_string(&path).unwrap_or_else(|error| {
@@ -55,13 +56,13 @@ pub(crate) async fn with_axe(browser: &Browser) {
     browser.script(&axe, vec![]).await;
 }
 
-/// Nothing on the page as it is now is a barrier, on a desk or in a hand, and all fits, with a picture of each. The page
-/// needs [`with_axe`], and is on a desk again afterwards.
+/// Checks accessibility and layout in each configuration, and takes screenshots. Call [`with_axe`] first.
+/// Leaves the browser in the desktop configuration.
 pub(crate) async fn check(browser: &Browser, name: &str) {
     for (look, place) in LOOKS {
         let name = format!("{name}-{place}");
         browser.look(look).await;
-        until("all to have faded in", LIMIT, async || {
+        until("animations to finish", LIMIT, async || {
             let running = "return document.getAnimations().filter(a => a.playState === 'running').length";
             (browser.script(running, vec![]).await == json!(0)).then_some(())
         })
@@ -74,8 +75,9 @@ pub(crate) async fn check(browser: &Browser, name: &str) {
     browser.look(Look::DESKTOP).await;
 }
 
-/// All fits the window, and in a hand each control in sight has 44 pixels for a finger (WCAG 2.2, 2.5.5). That a mouse has
-/// its 24 is checked by axe-core, which knows the exceptions (2.5.8).
+/// Checks that nothing overflows and that, on a phone, each visible control is at least 44 pixels in size
+/// (WCAG 2.2, 2.5.5). Repeats both checks with narrower and wider text. axe-core checks the 24-pixel minimum
+/// for a mouse, with its exceptions (2.5.8).
 pub(crate) async fn check_size(browser: &Browser, look: Look, what: &str) {
     for spacing in LETTER_SPACINGS {
         let what = format!("{what}, letter spacing {spacing}");

@@ -1,20 +1,20 @@
-//! The end-to-end tests, one module for each thing that a user can see. Here stands what only a browser can show. What
-//! the page says and decides is tested beside its code, without a browser, in a hundredth of the time.
+//! End-to-end tests, with one module for each user-visible feature. They cover only behaviour that needs a
+//! browser. The dashboard's logic has much faster unit tests next to its code.
 
-/// The bundle itself: it loads wherever it is mounted.
+/// Loading of the bundle.
 mod bundle;
-/// Compare: strategies, tried on one cluster.
+/// The Compare view.
 mod compare;
-/// The simulator: the same run in the browser as natively.
+/// Identical simulation results in the browser and natively.
 mod determinism;
-/// What pages can do to a node.
+/// Cross-origin access to a node.
 mod doors;
-/// The harness: what must not go unnoticed is noticed.
+/// Tests of the test harness.
 mod harness;
-/// The Lab: a cluster in the tab.
+/// The Lab.
 mod lab;
-/// The Live place, on real nodes.
+/// The Live view with real nodes.
 mod live;
-/// On a desk and in a hand, for everyone.
+/// Accessibility and layout checks.
 mod looks;
 mod offline;

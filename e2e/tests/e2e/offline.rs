@@ -1,4 +1,4 @@
-//! The page without a network, installed, and whom it talks to.
+//! Offline use and installation of the dashboard, and the hosts that it contacts.
 
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
 use serde_json::json;
@@ -6,8 +6,8 @@ use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// Waits until the service worker has kept the page's files and answers for them.
-async fn is_kept(browser: &Browser) {
+/// Waits until the service worker has cached the page's files and controls the page.
+async fn wait_until_cached(browser: &Browser) {
     until("the page's files to be kept", LIMIT, async || {
         let kept = browser
             .client()
@@ -28,11 +28,11 @@ async fn is_kept(browser: &Browser) {
 }
 
 #[tokio::test]
-async fn it_can_be_installed_and_works_without_a_network_wherever_it_is_mounted() {
+async fn dashboard_is_installable_and_works_offline_under_any_path() {
     let server = FileServer::start(&settings::dist(), "/some/where/");
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
-    is_kept(&browser).await;
+    wait_until_cached(&browser).await;
     let manifest = browser.devtools("Page.getAppManifest", json!({})).await;
     assert_eq!(manifest["errors"], json!([]), "{manifest}");
     let errors = browser.devtools("Page.getInstallabilityErrors", json!({})).await;
@@ -47,7 +47,7 @@ async fn it_can_be_installed_and_works_without_a_network_wherever_it_is_mounted(
     browser.text("[data-testid=status-chip]", |text| text == "Not connected").await;
     browser.open(&format!("{url}#/lab?view=grid")).await;
     browser.reload().await;
-    // The worker's program is there as well, both parts of it.
+    // The simulation runs, so the worker's script and module were cached too.
     browser.text("[data-testid=status-chip]", |text| text == "No write yet").await;
     browser.click("[data-testid=play]").await;
     browser.text("[data-testid=status-chip]", |text| text == "Converged, 50 of 50").await;
@@ -55,8 +55,9 @@ async fn it_can_be_installed_and_works_without_a_network_wherever_it_is_mounted(
 }
 
 #[tokio::test]
-async fn it_asks_nobody_but_its_own_server_and_the_node_that_is_named() {
-    // Workers too keep to it: each has the policy of its own script. The tab's member may ask any member of the cluster.
+async fn dashboard_contacts_only_its_server_and_the_selected_node() {
+    // The policy also applies to workers, because their scripts are served with it. As a member, the tab may
+    // connect to any node.
     let policy = "default-src 'self'; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; \
         style-src 'self' 'unsafe-inline'; connect-src 'self' ws://127.0.0.1:*";
     let server = FileServer::start_with_policy(&settings::dist(), "/", policy);
@@ -72,7 +73,7 @@ async fn it_asks_nobody_but_its_own_server_and_the_node_that_is_named() {
     };
     let own = server.url().trim_start_matches("http://").trim_end_matches('/').to_owned();
     browser.open(&format!("{}#/lab", server.url())).await;
-    is_kept(&browser).await;
+    wait_until_cached(&browser).await;
     assert_eq!(asked().await, std::slice::from_ref(&own));
     let note = "window.sockets = []; const Plain = WebSocket;
         WebSocket = class extends Plain { constructor(url, ...rest) { super(url, ...rest); sockets.push(new URL(url).host); } }";

@@ -1,4 +1,4 @@
-//! Every command that speaks to a node: its exit code, and the fields of its JSON.
+//! Compares the exit codes and JSON fields of client commands between versions.
 
 use crate::nodes::{Node, Program, until};
 use anyhow::{Context, ensure};
@@ -7,8 +7,9 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 use std::thread;
 
-/// What is asked, one after the other. `OTHER` is the URL of a second node, `TOKEN` a token, `BACKUP` a file.
-const ASKED: [&str; 21] = [
+/// The commands of 0.1.0, in the order in which they run. `OTHER` is replaced with the URL of a second node,
+/// `TOKEN` with a token and `BACKUP` with a file.
+const COMMANDS: [&str; 21] = [
     "status",
     "set color blue",
     "set limits {\"max\":5} --value-json",
@@ -41,14 +42,14 @@ const SINCE_0_1_1: [&str; 5] = [
     "service remove shop",
 ];
 
-/// Fields whose values are the same each time.
+/// Fields whose values are deterministic.
 const SAME: [&str; 9] = ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
 
-/// What the commands of one program get from nodes of another, or the same.
+/// The results of all commands for one combination of client and node versions.
 #[derive(Debug)]
 pub(crate) struct Answers(Vec<Answer>);
 
-/// How a command ended, and what it printed.
+/// The exit code and output of a command.
 #[derive(Debug)]
 struct Answer {
     command: &'static str,
@@ -65,18 +66,18 @@ pub(crate) fn answers(released: &Program, client: &Program, nodes: &Program) -> 
     std::fs::write(&backup, "{\"key\":\"color\",\"kind\":\"register\",\"value\":\"red\"}\n")?;
     let mut answers = vec![watch(client, &node)?];
     let added = if released.is_first_release()? { &[][..] } else { &SINCE_0_1_1 };
-    for &command in added.iter().chain(&ASKED) {
+    for &command in added.iter().chain(&COMMANDS) {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());
         let words = words.replace("BACKUP", &backup.display().to_string());
         let mut asked = client.command(words.split(' '));
         if !words.contains("--url") {
             asked.args(["--url", node.url()]);
         }
-        // The link to the dashboard is printed as it is.
+        // `dashboard` prints its link as plain text.
         if !command.starts_with("dashboard") {
             asked.arg("--json");
         }
-        let output = asked.output().context("the program")?;
+        let output = asked.output().context("failed to run the binary")?;
         let printed = String::from_utf8(output.stdout)?;
         let lines =
             printed.lines().map(|line| serde_json::from_str(line).unwrap_or_else(|_| Value::from("text")));
@@ -91,13 +92,13 @@ pub(crate) fn answers(released: &Program, client: &Program, nodes: &Program) -> 
     Ok(Answers(answers))
 }
 
-/// Sees a change as it happens.
+/// Runs `watch` until it reports a change.
 fn watch(client: &Program, node: &Node) -> anyhow::Result<Answer> {
     let mut watching = client.command(["watch", "seen", "--json", "--url", node.url()]);
     let mut watching = watching.stdout(Stdio::piped()).spawn()?;
-    let mut lines = BufReader::new(watching.stdout.take().context("it was piped")?).lines();
+    let mut lines = BufReader::new(watching.stdout.take().context("stdout is not piped")?).lines();
     let first = thread::spawn(move || lines.next());
-    // Nobody says when the watch has begun, so there is a change again and again until it shows one.
+    // `watch` does not signal that it is subscribed, so the key is written until a change is reported.
     let seen = until("a change to be shown", || {
         node.ask("set seen 1")?;
         Ok(first.is_finished())
@@ -105,12 +106,12 @@ fn watch(client: &Program, node: &Node) -> anyhow::Result<Answer> {
     watching.kill()?;
     watching.wait()?;
     seen?;
-    let line = first.join().ok().flatten().context("it ended")??;
+    let line = first.join().ok().flatten().context("`watch` exited without output")??;
     Ok(Answer { command: "watch", code: None, lines: vec![serde_json::from_str(&line)?] })
 }
 
 impl Answers {
-    /// Is all that there was before still there?
+    /// Checks that `after` has the same exit codes as `self` and contains all of its fields.
     pub(crate) fn compare(&self, after: &Self) -> anyhow::Result<String> {
         let mut lost = Vec::new();
         for (before, after) in self.0.iter().zip(&after.0) {
@@ -123,18 +124,18 @@ impl Answers {
             }
         }
         ensure!(lost.is_empty(), "{}", lost.join("\n"));
-        Ok(format!("{} commands end as before and print every field", self.0.len()))
+        Ok(format!("{} commands have the same exit codes and fields", self.0.len()))
     }
 }
 
-/// Notes what an answer lacks that there was. What there is more does no harm.
+/// Records the fields of `before` that are missing or different in `after`. Additional fields are allowed.
 fn compare(place: &str, before: &Value, after: &Value, lost: &mut Vec<String>) {
     match (before, after) {
         (Value::Object(before), Value::Object(after)) => {
             for (name, before) in before {
                 let place = format!("{place}.{name}");
                 match after.get(name) {
-                    None => lost.push(format!("{place} is gone")),
+                    None => lost.push(format!("{place} is missing")),
                     Some(after)
                         if SAME.contains(&name.as_str()) && !before.is_object() && before != after =>
                     {
@@ -144,7 +145,7 @@ fn compare(place: &str, before: &Value, after: &Value, lost: &mut Vec<String>) {
                 }
             }
         }
-        // What happened in which order differs each time.
+        // The order of trace events differs between runs.
         (Value::Array(_), Value::Array(_)) if place.ends_with(".trace") => {}
         (Value::Array(before), Value::Array(after)) => {
             before
@@ -152,7 +153,7 @@ fn compare(place: &str, before: &Value, after: &Value, lost: &mut Vec<String>) {
                 .zip(after)
                 .for_each(|(before, after)| compare(&format!("{place}[]"), before, after, lost));
         }
-        // None now and something then, or the other way round, depends on the moment.
+        // Whether an optional field is set depends on timing.
         (Value::Null, _) | (_, Value::Null) => {}
         (before, after) => {
             if std::mem::discriminant(before) != std::mem::discriminant(after) {

@@ -1,8 +1,8 @@
-//! Two versions of the program with each other, as processes on this machine: one that was released, and another one that
-//! is to be. `cargo xtask released` builds both and runs this.
+//! Tests a released binary together with the current one, as local processes. `cargo xtask released` builds
+//! both and runs this example once for each release.
 //!
-//! This file says what is tried. What a program and a node are stands in `nodes`, how commands are compared in
-//! `commands`, and how a cluster is updated in `updates`.
+//! This file lists the checks. `nodes` manages binaries and node processes, `commands` compares the output of
+//! commands, and `updates` tests upgrades.
 
 mod commands;
 mod nodes;
@@ -14,31 +14,32 @@ use std::time::Instant;
 
 fn main() -> anyhow::Result<()> {
     let mut arguments = std::env::args().skip(1);
-    let mut next = || arguments.next().context("usage: versions RELEASED-PROGRAM OTHER-PROGRAM");
+    let mut next = || arguments.next().context("usage: versions RELEASED-BINARY CURRENT-BINARY");
     let home = std::env::temp_dir().join(format!("rumormill-versions-{}", std::process::id()));
-    let [released, today] = [next()?, next()?].map(|path| Program::new(path.into(), &home));
-    try_all(&released, &today).with_context(|| format!("the nodes' logs are in {}", home.display()))?;
-    std::fs::remove_dir_all(&home).context("the folder of the nodes")
+    let [released, current] = [next()?, next()?].map(|path| Program::new(path.into(), &home));
+    try_all(&released, &current).with_context(|| format!("the nodes' logs are in {}", home.display()))?;
+    std::fs::remove_dir_all(&home).context("failed to remove the nodes' directory")
 }
 
-fn try_all(released: &Program, today: &Program) -> anyhow::Result<()> {
-    released.ask("keygen").context("the key for both")?;
-    check("a cluster of both: each learns all from the others", || learn_from_each_other(released, today))?;
-    let before = commands::answers(released, released, released).context("the released program with itself")?;
-    check("the released program's commands and a node of today", || {
-        before.compare(&commands::answers(released, released, today)?)
+fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
+    released.ask("keygen").context("failed to generate the cluster key")?;
+    check("a mixed cluster converges", || mixed_cluster_converges(released, current))?;
+    let before =
+        commands::answers(released, released, released).context("released client with released nodes")?;
+    check("released client with current nodes", || {
+        before.compare(&commands::answers(released, released, current)?)
     })?;
-    check("today's commands and a released node", || before.compare(&commands::answers(released, today, released)?))?;
-    check("today's program with what a released node stored", || {
-        updates::open_what_is_stored(released, today)
+    check("current client with released nodes", || {
+        before.compare(&commands::answers(released, current, released)?)
     })?;
+    check("current node with released data", || updates::open_what_is_stored(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {
-        let what = format!("{count} released nodes without data folders, updated one by one");
-        check(&what, || updates::one_by_one(count, released, today))
+        let what = format!("{count} released nodes without data directories, rolling update");
+        check(&what, || updates::one_by_one(count, released, current))
     })
 }
 
-/// Tries something and says how that went.
+/// Runs a check and prints its result.
 fn check(what: &str, done: impl FnOnce() -> anyhow::Result<String>) -> anyhow::Result<()> {
     let begun = Instant::now();
     let told = done().with_context(|| what.to_owned())?;
@@ -46,20 +47,21 @@ fn check(what: &str, done: impl FnOnce() -> anyhow::Result<String>) -> anyhow::R
     Ok(())
 }
 
-/// Two nodes of each version, where each joins one of the other and each writes before and after.
-fn learn_from_each_other(released: &Program, today: &Program) -> anyhow::Result<String> {
+/// Starts two nodes of each version. Each joins a node of the other version, and writes before and after the
+/// cluster has formed.
+fn mixed_cluster_converges(released: &Program, current: &Program) -> anyhow::Result<String> {
     let mut nodes: Vec<Node> = Vec::new();
-    for (name, program) in [("a", released), ("b", today), ("c", released), ("d", today)] {
+    for (name, program) in [("a", released), ("b", current), ("c", released), ("d", current)] {
         let join = nodes.last().map(|node| vec!["--join", node.url()]).unwrap_or_default();
         let node = Node::start(program, name, &join)?;
         node.write("early", 50)?;
         nodes.push(node);
     }
-    until("each to know all", || {
+    until("the cluster to form", || {
         Ok(nodes.iter().all(|node| node.alive().is_ok_and(|alive| alive == nodes.len())))
     })?;
     nodes.iter().try_for_each(|node| node.write("late", 50))?;
     let keys = 2 * 50 * nodes.len() + 1;
     agree(&nodes, keys)?;
-    Ok(format!("{keys} keys at each of {} nodes", nodes.len()))
+    Ok(format!("{keys} keys on each of {} nodes", nodes.len()))
 }

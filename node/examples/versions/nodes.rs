@@ -1,4 +1,4 @@
-//! A program of some version, and the nodes that run it. All are spoken to as users do: by commands.
+//! Binaries and node processes, which are controlled only through the command line.
 
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
@@ -11,17 +11,17 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// How long anything may take. A guess: a silent member is down after some seconds.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout for every wait. It is well above the few seconds that failure detection takes.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The key to which every node adds.
+/// The counter that every node increments.
 const COUNTER: &str = "visits";
 
-/// One version of the program.
+/// A `rumormill` binary.
 #[derive(Debug, Clone)]
 pub(crate) struct Program {
     path: PathBuf,
-    /// Where it finds the cluster's key, and where its nodes keep logs and data.
+    /// The directory for the cluster key, logs and data.
     home: PathBuf,
 }
 
@@ -49,11 +49,12 @@ impl Program {
         command
     }
 
-    /// What a command prints that is to succeed; its words stand between blanks.
+    /// Runs a command that must succeed and returns its output. The arguments in `words` are separated by
+    /// spaces.
     pub(crate) fn ask(&self, words: &str) -> anyhow::Result<String> {
         let Output { status, stdout, stderr } =
-            self.command(words.split(' ')).output().context("the program")?;
-        ensure!(status.success(), "`{words}` ended with {status}: {}", String::from_utf8_lossy(&stderr));
+            self.command(words.split(' ')).output().context("failed to run the binary")?;
+        ensure!(status.success(), "`{words}` failed with {status}: {}", String::from_utf8_lossy(&stderr));
         Ok(String::from_utf8(stdout)?)
     }
 }
@@ -68,7 +69,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Starts one at a free address, and waits until it is ready.
+    /// Starts a node on a free port and waits until it is ready.
     pub(crate) fn start(program: &Program, name: &str, further: &[&str]) -> anyhow::Result<Self> {
         Self::start_at(program, name, &free_address()?, further)
     }
@@ -81,11 +82,11 @@ impl Node {
     ) -> anyhow::Result<Self> {
         let mut command = program.command(["run", "--name", name, "--listen", listen]);
         let log = File::options().create(true).append(true).open(program.home.join(format!("{name}.log")))?;
-        let child = command.args(further).stderr(log).spawn().context("the program")?;
+        let child = command.args(further).stderr(log).spawn().context("failed to run the binary")?;
         let mut node =
             Self { program: program.clone(), name: name.to_owned(), url: format!("http://{listen}"), child };
         until(&format!("{name} to be ready"), || {
-            ensure!(node.child.try_wait()?.is_none(), "{name} has ended");
+            ensure!(node.child.try_wait()?.is_none(), "{name} exited");
             Ok(is_ready(listen))
         })?;
         Ok(node)
@@ -99,25 +100,25 @@ impl Node {
         &self.url
     }
 
-    /// Tells it to stop, and waits until it has.
+    /// Sends SIGTERM and waits for the process to exit.
     pub(crate) fn stop(&mut self) -> anyhow::Result<()> {
         let sent = Command::new("kill").arg(self.child.id().to_string()).status()?;
-        ensure!(sent.success(), "{} cannot be told to stop", self.name);
+        ensure!(sent.success(), "failed to send SIGTERM to {}", self.name);
         let child = &mut self.child;
-        until(&format!("{} to end", self.name), || Ok(child.try_wait()?.is_some()))
+        until(&format!("{} to exit", self.name), || Ok(child.try_wait()?.is_some()))
     }
 
     pub(crate) fn ask(&self, words: &str) -> anyhow::Result<String> {
         self.program.ask(&format!("{words} --url {}", self.url))
     }
 
-    /// How many members it holds to be alive.
+    /// Returns the number of members that this node considers alive.
     pub(crate) fn alive(&self) -> anyhow::Result<usize> {
         let status: Value = serde_json::from_str(&self.ask("status --json")?)?;
         Ok(status["members"]["alive"].as_u64().unwrap_or(0) as usize)
     }
 
-    /// Writes so many keys under its own name, and adds one to the counter.
+    /// Writes `keys` keys that contain this node's name, and increments the counter.
     pub(crate) fn write(&self, when: &str, keys: usize) -> anyhow::Result<()> {
         let file = self.program.home.join(format!("{}-{when}.jsonl", self.name));
         let line = |number| {
@@ -132,7 +133,7 @@ impl Node {
         Ok(())
     }
 
-    /// All that can be read there, as a backup.
+    /// Returns the output of `backup`.
     pub(crate) fn backup(&self) -> anyhow::Result<String> {
         self.ask("backup")
     }
@@ -140,38 +141,38 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Waits until all nodes hold the same, with so many keys, and returns it as a backup.
+/// Waits until all nodes have the same `keys` keys, and returns their backup.
 pub(crate) fn agree(nodes: &[Node], keys: usize) -> anyhow::Result<String> {
     let mut backups = Vec::new();
-    let waited = until(&format!("all nodes to hold the same {keys} keys"), || {
+    let waited = until(&format!("all nodes to have the same {keys} keys"), || {
         backups = nodes.iter().map(Node::backup).collect::<anyhow::Result<_>>()?;
         let first = &backups[0];
         Ok(first.lines().count() == keys && backups.iter().all(|backup| backup == first))
     });
     waited.with_context(|| {
         let counts = backups.iter().map(|backup| backup.lines().count());
-        format!("they hold {:?}", counts.collect::<Vec<_>>())
+        format!("key counts: {:?}", counts.collect::<Vec<_>>())
     })?;
     Ok(backups.swap_remove(0))
 }
 
-/// Looks again and again until something is so.
+/// Polls until a condition is true.
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     let begun = Instant::now();
     while !is_so()? {
-        ensure!(begun.elapsed() < PATIENCE, "waited in vain for {what}");
+        ensure!(begun.elapsed() < TIMEOUT, "timed out waiting for {what}");
         sleep(Duration::from_millis(20));
     }
     Ok(())
 }
 
-/// What a load balancer asks.
+/// Returns `true` if `/readyz` responds with 200.
 fn is_ready(listen: &str) -> bool {
     let ask = || -> std::io::Result<String> {
         let mut stream = TcpStream::connect(listen)?;
@@ -183,7 +184,8 @@ fn is_ready(listen: &str) -> bool {
     ask().is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
 }
 
-/// An address below the ports that systems give to connections that go out, so that it is free after a restart, too.
+/// Returns a free address below the ephemeral port range, so that no outgoing connection takes it during a
+/// restart.
 fn free_address() -> anyhow::Result<String> {
     static NEXT: AtomicU16 = AtomicU16::new(21_000);
     for _ in 0..10_000 {

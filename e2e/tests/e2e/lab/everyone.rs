@@ -1,4 +1,4 @@
-//! For everyone: no view has a barrier, on a desk or in a hand, and no mouse is needed.
+//! Accessibility of every view of the Lab, and operation by keyboard.
 
 use super::page::{
     self, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click, focus, focused,
@@ -8,8 +8,9 @@ use crate::looks::{check, with_axe};
 use rumormill_e2e::{Browser, Look, until};
 use serde_json::json;
 
-/// How far the picture, or the table in its place, reaches over the bar of time, in pixels; less than none if it does not.
-const OVER_THE_TIME: &str =
+/// Returns the overlap of the picture or table with the timeline, in pixels. It is negative if there is a
+/// gap.
+const TIMELINE_OVERLAP: &str =
     "const middle = document.querySelectorAll('.lab-picture, .lab-picture :is(.picture-body, .table-frame)');
     const bottoms = [...middle].map((element) => element.getBoundingClientRect().bottom);
     return Math.max(...bottoms) - document.querySelector('.lab .timebar').getBoundingClientRect().top";
@@ -20,11 +21,11 @@ async fn is_chosen(browser: &Browser, view: &str) {
 }
 
 #[tokio::test]
-async fn every_view_of_the_lab_paints_has_no_barrier_and_stands_in_the_address() {
+async fn every_view_renders_is_accessible_and_is_in_the_url() {
     let (browser, server) = lab().await;
     with_axe(&browser).await;
     rounds(&browser, 1).await;
-    // Here the write is under way.
+    // At this time the write is still propagating.
     moment(&browser, 0.75).await;
     select(&browser, 3).await;
     open_acts(&browser).await;
@@ -38,13 +39,13 @@ async fn every_view_of_the_lab_paints_has_no_barrier_and_stands_in_the_address()
         }
         check(&browser, &format!("lab-{view}")).await;
         browser.look(Look { height: 600, ..Look::DESKTOP }).await;
-        until(&format!("{view} to end above the bar of time in a low window"), LIMIT, async || {
-            (number(&browser, OVER_THE_TIME).await < 0.0).then_some(())
+        until(&format!("{view} to end above the timeline in a short window"), LIMIT, async || {
+            (number(&browser, TIMELINE_OVERLAP).await < 0.0).then_some(())
         })
         .await;
     }
     browser.look(Look::DESKTOP).await;
-    browser.client().back().await.expect("there is a way back");
+    browser.client().back().await.expect("failed to navigate back");
     is_chosen(&browser, "space-time").await;
     click(&browser, "help-open").await;
     browser.text(&by_testid("help"), |text| text.contains("Keys")).await;
@@ -57,7 +58,7 @@ async fn every_view_of_the_lab_paints_has_no_barrier_and_stands_in_the_address()
 
     let ground = "return getComputedStyle(document.querySelector('.panel')).backgroundColor";
     let light = browser.script(ground, vec![]).await;
-    // From the system's theme by way of the light one.
+    // The toggle goes from the system theme to light and then to dark.
     click(&browser, "more").await;
     click(&browser, "theme-toggle").await;
     click(&browser, "theme-toggle").await;
@@ -67,9 +68,9 @@ async fn every_view_of_the_lab_paints_has_no_barrier_and_stands_in_the_address()
     browser.assert_quiet_console().await;
 }
 
-/// As one does who has no mouse and wants stillness: with Tab to the presets, by keys from there.
+/// Uses only the keyboard, with reduced motion.
 #[tokio::test]
-async fn a_run_is_started_broken_and_mended_without_a_mouse() {
+async fn lab_is_usable_by_keyboard_alone() {
     let (browser, _server) = lab_as(Look { reduced_motion: true, ..Look::DESKTOP }).await;
     browser.script("document.activeElement.blur()", vec![]).await;
     tab_to(&browser, "share-open").await;

@@ -1,4 +1,4 @@
-//! The Lab on a phone, where a finger does what a mouse does elsewhere.
+//! The Lab on a phone with a touch screen.
 
 use super::page::{LIMIT, by_testid, click, lab_as, open_acts, ring};
 use crate::looks::check_size;
@@ -7,7 +7,7 @@ use rumormill_e2e::{Browser, Look, until};
 use serde_json::json;
 use std::f64::consts::{PI, TAU};
 
-/// Taps a node of the fifty on the ring.
+/// Taps one of the 50 nodes on the ring.
 async fn tap(browser: &Browser, node: u32) {
     let [left, top, width, height] = ring(browser).await;
     let radius = width.min(height) / 2.0 - 49.0;
@@ -19,9 +19,9 @@ async fn tap(browser: &Browser, node: u32) {
 }
 
 #[tokio::test]
-async fn fingers_find_all_in_one_column() {
+async fn lab_is_usable_by_touch_on_a_phone() {
     let (browser, _server) = lab_as(Look::PHONE).await;
-    // What is tapped comes in sight with all that can be done to it.
+    // Tapping a node scrolls its actions into view.
     tap(&browser, 0).await;
     browser.text(&by_testid("inspector"), |text| text.contains("Node n00")).await;
     let in_sight = "const crash = document.querySelector('[data-testid=node-crash]').getBoundingClientRect();

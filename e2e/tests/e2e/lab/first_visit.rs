@@ -1,6 +1,6 @@
-//! A first visit: who knows nothing but what stands on the page sees news spread, crashes a node, cuts the network, shares
-//! the run, and sees which strategy suits the cluster. What is clicked is found by the words that can be read, never
-//! by a name that only tests know; a picture is kept of each step.
+//! A first visit: the user watches a write propagate, crashes a node, partitions the network, shares the run
+//! and compares strategies. Controls are located by their visible text, not by test IDs. Each step is saved
+//! as a screenshot.
 
 use rumormill_e2e::{Browser, FileServer, Look, settings, until};
 use serde_json::{Value, json};
@@ -8,8 +8,8 @@ use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// The middle of the first thing to press whose words begin so and that nothing lies over, after it was scrolled to as a
-/// person would.
+/// Finds the first enabled, uncovered control whose text starts with the given words, scrolls to it and
+/// returns its centre.
 const IN_SIGHT: &str = "const [words, kinds] = arguments;
     for (const thing of document.querySelectorAll(kinds)) {
         const text = (thing.innerText || thing.getAttribute('aria-label') || '').trim();
@@ -21,7 +21,7 @@ const IN_SIGHT: &str = "const [words, kinds] = arguments;
     }
     return null;";
 
-/// Presses what says so.
+/// Clicks the control whose text starts with `words`.
 async fn press(browser: &Browser, words: &str) {
     let values = vec![json!(words), json!("button, nav a, label, summary")];
     let place = until(&format!("“{words}” to press"), LIMIT, async || {
@@ -39,7 +39,7 @@ async fn tap(browser: &Browser, (x, y): (f64, f64)) {
     }
 }
 
-/// Waits until words can be read somewhere on the page.
+/// Waits until the page's text contains `words`.
 async fn read(browser: &Browser, words: &str) {
     let page = "return document.body.innerText";
     until(&format!("“{words}” to read"), LIMIT, async || {
@@ -49,7 +49,7 @@ async fn read(browser: &Browser, words: &str) {
 }
 
 #[tokio::test]
-async fn whoever_comes_for_the_first_time_gets_there_by_what_can_be_read() {
+async fn new_user_can_navigate_by_visible_text() {
     let server = FileServer::start(&settings::dist(), "/");
     for (name, look) in [("visit", Look::DESKTOP), ("visit-phone", Look::PHONE)] {
         let browser = Browser::start().await;
@@ -83,7 +83,7 @@ async fn whoever_comes_for_the_first_time_gets_there_by_what_can_be_read() {
         press(&browser, "Close").await;
 
         if look.mobile {
-            // What that looks like on a desk is seen elsewhere.
+            // Another test covers the Compare view on a desktop.
             press(&browser, "Compare strategies").await;
             read(&browser, "Take ").await;
             browser.screenshot(&format!("{name}-6-compared")).await;

@@ -1,14 +1,14 @@
-//! The Lab in a real browser: a cluster in the tab, with the shipped worker behind it. What a run does and what the page
-//! says of it is tested beside the code of both; here they are one, with a picture, a mouse, fingers and keys.
+//! Tests of the Lab with its real worker, rendering and input. The simulation and the page's model have unit
+//! tests next to their code.
 
-/// Every view for everyone, and the keyboard.
+/// Accessibility and keyboard use.
 mod everyone;
-/// What someone does who comes for the first time.
+/// A new user's first visit.
 mod first_visit;
 pub(crate) mod page;
-/// Recordings.
+/// The Replay view.
 mod replay;
-/// Links and files.
+/// Shared links and exported files.
 mod share;
 mod story;
 /// The Lab on a phone.
@@ -19,7 +19,7 @@ use rumormill_e2e::{Browser, BundleCopy, FileServer, until};
 use std::fs;
 
 #[tokio::test]
-async fn a_cut_parts_the_nodes_a_heal_unites_them_and_who_crashes_is_missed() {
+async fn partition_heal_and_crash_are_simulated() {
     let (browser, _server) = lab().await;
     set(&browser, "nodes", "0").await;
     browser.text("#nodes-error", |text| text.contains("1 to 1,000 nodes")).await;
@@ -54,7 +54,7 @@ async fn a_cut_parts_the_nodes_a_heal_unites_them_and_who_crashes_is_missed() {
 }
 
 #[tokio::test]
-async fn any_moment_is_a_move_of_the_slider_away_and_acting_there_forks() {
+async fn slider_seeks_and_acting_in_the_past_creates_a_branch() {
     let (browser, _server) = lab().await;
     view(&browser, "table").await;
     rounds(&browser, 4).await;
@@ -81,10 +81,10 @@ async fn any_moment_is_a_move_of_the_slider_away_and_acting_there_forks() {
 }
 
 #[tokio::test]
-async fn other_seeds_give_a_band_and_the_unluckiest_opens() {
+async fn seed_sweep_shows_a_band_and_opens_the_worst_seed() {
     let (browser, _server) = lab().await;
     set(&browser, "preset", "tree-against-random").await;
-    // What was chosen plays at once, and other seeds wait for that.
+    // Selecting a preset starts playback. Pause it, because the seed sweep waits while a run is playing.
     click(&browser, "play").await;
     click(&browser, "open-figures").await;
     click(&browser, "sweep-toggle").await;
@@ -98,7 +98,7 @@ async fn other_seeds_give_a_band_and_the_unluckiest_opens() {
 }
 
 #[tokio::test]
-async fn a_worker_that_cannot_be_loaded_is_said_and_tried_again() {
+async fn worker_load_failure_is_displayed_and_can_be_retried() {
     let copy = BundleCopy::new();
     let script = copy.file("worker-", ".js");
     let away = copy.folder().join("away");

@@ -1,11 +1,11 @@
-//! How the tests reach into the Lab's page: by the names that it gives its parts, and as a user would.
+//! Helpers that operate the Lab's page, mostly through `data-testid` attributes.
 
 use fantoccini::{Locator, actions};
 use rumormill_e2e::{Browser, FileServer, Look, new_folder, settings, until};
 use serde_json::json;
 use std::{fs, path::PathBuf, time::Duration};
 
-/// How long a run may take on a machine that does much else. A guess.
+/// Timeout for a simulation run. It allows for a heavily loaded machine.
 pub(super) const LIMIT: Duration = Duration::from_secs(60);
 
 pub(crate) const TAB: &str = "\u{E004}";
@@ -14,12 +14,12 @@ pub(crate) const ESCAPE: &str = "\u{E00C}";
 pub(crate) const HOME: &str = "\u{E011}";
 pub(crate) const RIGHT: &str = "\u{E014}";
 
-/// Most controls between any two on the page.
+/// Maximum number of Tab presses between any two controls.
 const TABS_MAX: usize = 60;
 
 pub(super) const STATUS: &str = "[data-testid=status-chip]";
 
-/// The Lab, paused at the start of its first preset: whoever comes with a view in the address sees no show.
+/// Opens the Lab, paused at the start of its first preset. A `view` parameter in the URL skips the story.
 pub(crate) async fn lab() -> (Browser, FileServer) {
     lab_as(Look::DESKTOP).await
 }
@@ -42,21 +42,21 @@ pub(crate) async fn click(browser: &Browser, name: &str) {
     browser.click(&by_testid(name)).await;
 }
 
-/// Looks at the cluster in another way.
+/// Switches to another view.
 pub(crate) async fn view(browser: &Browser, name: &str) {
     set(browser, "view", name).await;
     until(&format!("the view {name}"), LIMIT, async || (chosen_view(browser).await == name).then_some(()))
         .await;
 }
 
-/// The view in the place in sight.
+/// Returns the name of the selected view.
 pub(super) async fn chosen_view(browser: &Browser) -> String {
     let script =
         "return document.querySelector('.place-root > :not([hidden]) [data-testid=view]')?.value ?? ''";
     browser.script(script, vec![]).await.as_str().unwrap_or_default().to_owned()
 }
 
-/// Presses one of the buttons for single steps, which are folded away.
+/// Clicks a single-step button, and first expands those buttons if necessary.
 pub(crate) async fn step(browser: &Browser, name: &str) {
     let is_folded = format!("return !document.querySelector('{}')", by_testid(name));
     if browser.script(&is_folded, vec![]).await == json!(true) {
@@ -65,32 +65,32 @@ pub(crate) async fn step(browser: &Browser, name: &str) {
     click(browser, name).await;
 }
 
-/// Puts a value into a control as the user's hand would: the page hears it.
+/// Sets the value of a control and dispatches the events of user input.
 pub(crate) async fn set(browser: &Browser, name: &str, value: &str) {
     let script = "const [css, value] = arguments;
         const control = document.querySelector(css);
         control.value = value;
         for (const kind of ['input', 'change']) control.dispatchEvent(new Event(kind, { bubbles: true }));";
-    // Yew asks an input event whether it is one.
+    // Yew checks that an `input` event is an `InputEvent`.
     let script = script.replace("new Event(kind,", "new (kind === 'input' ? InputEvent : Event)(kind,");
-    // The page may have been opened only now.
+    // The page may not have rendered the control yet.
     browser.text(&by_testid(name), |_| true).await;
     browser.script(&script, vec![json!(by_testid(name)), json!(value)]).await;
 }
 
-/// Presses a key where the focus is.
+/// Sends a key to the focused element.
 pub(crate) async fn press(browser: &Browser, key: &str) {
     let focus = browser.client().active_element().await.expect("something has the focus");
     focus.send_keys(key).await.expect("it takes keys");
 }
 
-/// What has the focus, by the name that the page gives it.
+/// Returns the test ID or ID of the focused element.
 pub(crate) async fn focused(browser: &Browser) -> String {
     let script = "return document.activeElement.dataset.testid || document.activeElement.id || ''";
     browser.script(script, vec![]).await.as_str().unwrap_or_default().to_owned()
 }
 
-/// Goes to a control as one does who has no mouse.
+/// Presses Tab until the control has the focus.
 pub(crate) async fn tab_to(browser: &Browser, name: &str) {
     for _ in 0..TABS_MAX {
         if focused(browser).await == name {
@@ -122,7 +122,7 @@ pub(crate) async fn number(browser: &Browser, script: &str) -> f64 {
     browser.script(script, vec![]).await.as_f64().unwrap_or_else(|| panic!("not a number: {script}"))
 }
 
-/// Simulated seconds.
+/// Returns the simulated time in seconds.
 pub(super) async fn clock(browser: &Browser) -> f64 {
     let text = text(browser, "clock").await;
     let digits: String = text.chars().filter(|c| c.is_ascii_digit() || *c == '.').collect();
@@ -136,7 +136,7 @@ pub(crate) async fn until_clock(browser: &Browser, seconds: f64) {
     .await;
 }
 
-/// Lets so many rounds of a second pass at once, however fast the machine is.
+/// Advances the simulation by `count` one-second rounds, independently of the machine's speed.
 pub(super) async fn rounds(browser: &Browser, count: u32) {
     for _ in 0..count {
         let before = clock(browser).await;
@@ -145,7 +145,7 @@ pub(super) async fn rounds(browser: &Browser, count: u32) {
     }
 }
 
-/// The slider's way to a moment that was played, in seconds.
+/// Moves the slider to a time that has already been simulated.
 pub(super) async fn moment(browser: &Browser, seconds: f64) {
     set(browser, "scrubber", &format!("{:.0}", seconds * 1e6)).await;
     until(&format!("{seconds} s in sight"), LIMIT, async || {
@@ -154,7 +154,7 @@ pub(super) async fn moment(browser: &Browser, seconds: f64) {
     .await;
 }
 
-/// Selects a node on the picture by keys.
+/// Selects a node in the picture with the keyboard.
 pub(super) async fn select(browser: &Browser, node: u32) {
     focus(browser, "ring").await;
     press(browser, HOME).await;
@@ -164,18 +164,18 @@ pub(super) async fn select(browser: &Browser, node: u32) {
     browser.text(&by_testid("inspector"), |text| text.contains(&format!("Node n{node:02}"))).await;
 }
 
-/// Unfolds the further acts of the selected node.
+/// Expands the additional actions of the selected node.
 pub(super) async fn open_acts(browser: &Browser) {
     browser.script("document.querySelector('[data-testid=node-acts]').open = true", vec![]).await;
 }
 
-/// The ring's place on the page: left, top, width, height.
+/// Returns the left, top, width and height of the ring's canvas.
 pub(super) async fn ring(browser: &Browser) -> [f64; 4] {
     let script = "const r = document.querySelector('#ring').getBoundingClientRect(); return [r.x, r.y, r.width, r.height]";
     serde_json::from_value(browser.script(script, vec![]).await).expect("four numbers")
 }
 
-/// Presses the mouse at one place of the page and releases it at another.
+/// Drags the mouse from one point to another.
 pub(crate) async fn drag(browser: &Browser, from: (f64, f64), to: (f64, f64)) {
     use actions::{InputSource, MouseActions, PointerAction};
     let at = |(x, y): (f64, f64)| PointerAction::MoveTo { duration: Some(Duration::from_millis(50)), x, y };
@@ -188,7 +188,7 @@ pub(crate) async fn drag(browser: &Browser, from: (f64, f64), to: (f64, f64)) {
     browser.client().perform_actions(mouse).await.expect("the browser has a mouse");
 }
 
-/// A folder into which a browser downloads, until the guard is dropped.
+/// A download directory that is deleted on drop.
 #[derive(Debug)]
 pub(crate) struct Downloads(pub(super) PathBuf);
 
@@ -199,7 +199,7 @@ impl Downloads {
         Self(folder)
     }
 
-    /// The file, once it is there as a whole: under a name of its own until then.
+    /// Waits for a download and returns its path. An incomplete download has a temporary name.
     pub(crate) async fn file(&self, ending: &str) -> PathBuf {
         until(&format!("a file that ends with {ending}"), LIMIT, async || {
             let entries = fs::read_dir(&self.0).ok()?.flatten().map(|entry| entry.path());
@@ -215,7 +215,7 @@ impl Drop for Downloads {
     }
 }
 
-/// How much of the picture is not empty, in thousandths.
+/// Returns the painted fraction of the canvas, in thousandths.
 pub(crate) const PAINTED: &str = "const canvas = document.querySelector('#ring');
     const copy = Object.assign(document.createElement('canvas'), { width: canvas.width, height: canvas.height });
     const context = copy.getContext('2d', { willReadFrequently: true });

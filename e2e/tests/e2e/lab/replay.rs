@@ -1,4 +1,4 @@
-//! Replay: traces of the Lab, of the real program and of a real node, and files that are none.
+//! The Replay view, with traces from the simulator and from real nodes, and with invalid files.
 
 use super::page::{
     LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, press, ring, set, step, text,
@@ -11,7 +11,7 @@ use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
 use serde_json::json;
 use std::{env, fs, path::PathBuf, process::Command};
 
-/// A file that ends with the guard.
+/// A temporary file that is deleted on drop.
 struct Trace(PathBuf);
 
 impl Trace {
@@ -21,7 +21,8 @@ impl Trace {
         Self(path)
     }
 
-    /// What the program writes of a run with a write, a crash, a cut and a heal.
+    /// Runs `rumormill sim run` on a scenario with writes, a crash and a partition that heals, and returns
+    /// its trace.
     fn by_the_program(name: &str) -> Self {
         let scenario = Self::new(
             &format!("{name}.yaml"),
@@ -58,14 +59,14 @@ async fn replay() -> (Browser, FileServer) {
     (browser, server)
 }
 
-/// Chooses a file as the dialog would.
+/// Opens a file through the file input.
 async fn open(browser: &Browser, trace: &Trace) {
     let input = browser.client().find(Locator::Css(&by_testid("trace-file"))).await.expect("it is there");
     input.send_keys(&trace.0.display().to_string()).await.expect("it takes a path");
     browser.text(&by_testid("recording-facts"), |text| text.contains("Events")).await;
 }
 
-/// Drops text as a file on the page.
+/// Drops a file with the given text on the page.
 async fn drop_file(browser: &Browser, name: &str, text: &str) {
     let script = "const [name, text] = arguments;
         const data = new DataTransfer();
@@ -75,13 +76,13 @@ async fn drop_file(browser: &Browser, name: &str, text: &str) {
     browser.script(script, vec![json!(name), json!(text)]).await;
 }
 
-/// A part of Replay: the Lab keeps its own beside it.
+/// Returns a selector for an element of Replay. The Lab has elements with the same test IDs.
 fn in_replay(name: &str) -> String {
     format!("{} {}", by_testid("replay"), by_testid(name))
 }
 
 #[tokio::test]
-async fn a_trace_of_the_program_is_played_in_every_view() {
+async fn simulator_trace_plays_in_every_view() {
     let (browser, _server) = replay().await;
     with_axe(&browser).await;
     check(&browser, "replay-empty").await;
@@ -115,7 +116,7 @@ async fn a_trace_of_the_program_is_played_in_every_view() {
     browser.assert_quiet_console().await;
 }
 
-/// Notes which words are drawn on which canvas, and where: they are no text of the page.
+/// Records the text that is drawn on the canvas and its position, because it is not in the DOM.
 const NOTE_WORDS: &str = "window.drawn = [];
     const draw = CanvasRenderingContext2D.prototype.fillText;
     CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
@@ -124,7 +125,7 @@ const NOTE_WORDS: &str = "window.drawn = [];
     };";
 
 #[tokio::test]
-async fn a_dot_is_called_as_the_node_that_a_click_on_it_opens() {
+async fn dot_label_matches_the_node_that_it_selects() {
     let (browser, _server) = replay().await;
     browser.script(NOTE_WORDS, vec![]).await;
     let names = ["n1", "n2", "n3", "n4", "n5"];
@@ -140,7 +141,7 @@ async fn a_dot_is_called_as_the_node_that_a_click_on_it_opens() {
             drawn().await.into_iter().find(|(text, ..)| text == name)
         })
         .await;
-        // The dot is where the line from the name to the middle meets the ring.
+        // The dot is where the line from the label to the centre crosses the ring.
         let [left, top, width, height] = ring(&browser).await;
         let (right, down) = (x - width / 2.0, y - height / 2.0);
         let part = (width.min(height) / 2.0 - 49.0) / right.hypot(down);
@@ -165,7 +166,7 @@ async fn a_dot_is_called_as_the_node_that_a_click_on_it_opens() {
 }
 
 #[tokio::test]
-async fn what_is_no_trace_is_refused_and_what_was_there_stays() {
+async fn invalid_file_is_rejected_and_current_recording_is_kept() {
     let (browser, _server) = lab().await;
     set(&browser, "nodes", "17").await;
     browser.text(&by_testid("source-facts"), |text| text.contains("17 nodes")).await;
@@ -198,7 +199,7 @@ async fn what_is_no_trace_is_refused_and_what_was_there_stays() {
 }
 
 #[tokio::test]
-async fn a_trace_of_a_live_node_opens_and_says_what_it_cannot_tell() {
+async fn live_node_trace_opens_and_reports_its_gaps() {
     let cluster = Cluster::demo(3, &["--processes"]).await;
     until("all to be in the trace", LIMIT, async || {
         (cluster.get(0, "status").await?["members"]["alive"] == 3).then_some(())

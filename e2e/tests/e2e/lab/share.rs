@@ -1,4 +1,4 @@
-//! What is handed on: a link that opens the same run elsewhere, and files that the real program takes.
+//! Shared links, which reproduce a run in another browser, and exported files, which the binary can read.
 
 use super::page::{
     Downloads, LIMIT, RIGHT, STATUS, by_testid, click, clock, focus, lab, press, rounds, set, view,
@@ -9,14 +9,14 @@ use rumormill_e2e::{Browser, settings, until};
 use serde_json::{Value, json};
 use std::{fs, path::PathBuf};
 
-/// What stands in a field.
+/// Returns the value of an input field.
 async fn field(browser: &Browser, name: &str) -> String {
     let script = "return document.querySelector(arguments[0])?.value ?? ''";
     let value = browser.script(script, vec![json!(by_testid(name))]).await;
     value.as_str().unwrap_or_default().to_owned()
 }
 
-/// Opens the dialog and waits for the link.
+/// Opens the share dialog and returns the link.
 async fn link(browser: &Browser) -> String {
     click(browser, "share-open").await;
     until("a link", LIMIT, async || Some(field(browser, "share-link").await).filter(|link| !link.is_empty()))
@@ -28,7 +28,7 @@ async fn hash(browser: &Browser) -> String {
     words.rsplit(' ').next().unwrap_or_default().to_owned()
 }
 
-/// A run with a script and acts by hand, at a moment past them all.
+/// Sets up a run with scripted and manual actions, and advances past all of them.
 async fn run_with_acts(browser: &Browser) {
     set(browser, "preset", "partition").await;
     browser.text(&by_testid("source-facts"), |text| text.contains("40 nodes")).await;
@@ -43,7 +43,7 @@ async fn run_with_acts(browser: &Browser) {
     rounds(browser, 1).await;
 }
 
-/// Waits for the run that was handed on, at the moment at which it was handed on, and for the same trace.
+/// Waits until the shared run is at time `at`, and checks its trace hash.
 async fn is_the_same(browser: &Browser, at: f64, trace_hash: &str) {
     browser.text(&by_testid("link-note"), |text| text.contains("A shared run")).await;
     until("the moment", LIMIT, async || (clock(browser).await == at).then_some(())).await;
@@ -54,7 +54,7 @@ async fn is_the_same(browser: &Browser, at: f64, trace_hash: &str) {
 }
 
 #[tokio::test]
-async fn a_run_opens_elsewhere_from_its_link_or_its_file_and_the_program_repeats_it() {
+async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let (browser, server) = lab().await;
     let downloads = Downloads::of(&browser, "share").await;
     run_with_acts(&browser).await;
@@ -95,7 +95,7 @@ async fn a_run_opens_elsewhere_from_its_link_or_its_file_and_the_program_repeats
     other.open(&link).await;
     is_the_same(&other, at, &hash).await;
     other.text(&by_testid("node-state"), |text| text == "DOWN").await;
-    // A stranger's page takes the scenario file as it takes the link.
+    // In a new browser context, the scenario file opens the same run as the link.
     let other = other.pass_on().await;
     other.open(&format!("{}#/replay", server.url())).await;
     let input = Locator::Css("[data-testid=trace-file]");
@@ -107,7 +107,8 @@ async fn a_run_opens_elsewhere_from_its_link_or_its_file_and_the_program_repeats
 
 /// Returns the actions in a scenario file that the Lab saved.
 fn actions(scenario: &str) -> Vec<Value> {
-    let lines = scenario.lines().filter_map(|line| line.strip_prefix("  - ").filter(|it| it.starts_with('{')));
+    let lines =
+        scenario.lines().filter_map(|line| line.strip_prefix("  - ").filter(|it| it.starts_with('{')));
     lines.map(|line| serde_json::from_str(line).expect("each action is a JSON object")).collect()
 }
 

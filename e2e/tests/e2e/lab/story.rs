@@ -1,4 +1,4 @@
-//! The story by a link to one of its steps, a node that is dragged away, and a run in a page of another origin.
+//! Links to steps of the story, dragging a node, and embedding a run in another origin's page.
 
 use super::page::{LIMIT, by_testid, click, clock, drag, lab, ring, rounds, status, view};
 use crate::looks::{check, with_axe};
@@ -7,7 +7,7 @@ use serde_json::json;
 use std::fs;
 
 #[tokio::test]
-async fn a_link_leads_to_a_step_and_the_address_follows_the_story() {
+async fn link_opens_a_story_step_and_url_follows_the_story() {
     let (browser, server) = lab().await;
     browser.open(&format!("{}#/lab?story=3", server.url())).await;
     browser.text(&by_testid("story-text"), |text| text.starts_with("n20 has crashed")).await;
@@ -23,11 +23,11 @@ async fn a_link_leads_to_a_step_and_the_address_follows_the_story() {
 }
 
 #[tokio::test]
-async fn a_node_is_dragged_away_and_the_run_plays_in_a_page_of_another_origin() {
+async fn run_with_a_dragged_node_can_be_embedded_cross_origin() {
     let (browser, server) = lab().await;
     view(&browser, "zones").await;
     rounds(&browser, 1).await;
-    // The first of fifty nodes stands just right of the middle.
+    // The first of the 50 nodes is just to the right of the centre.
     let [x, y, width, height] = ring(&browser).await;
     let middle = (x + width / 2.0 + height * 0.03, y + height / 2.0);
     drag(&browser, middle, (x + width - 60.0, middle.1)).await;
@@ -46,7 +46,7 @@ async fn a_node_is_dragged_away_and_the_run_plays_in_a_page_of_another_origin() 
     let loaded = "return performance.getEntriesByType('resource').length";
     assert_eq!(browser.script(loaded, vec![]).await, json!(1), "only the script, until the click");
     browser.click("rumormill-lab").await;
-    // The driver finds no frame within a shadow.
+    // WebDriver cannot find a frame inside a shadow root, so the frame is moved out.
     let lift =
         "document.body.append(document.querySelector('rumormill-lab').shadowRoot.querySelector('iframe'));
         document.querySelector('iframe').style.cssText = 'width: 900px; height: 600px'";
@@ -55,7 +55,7 @@ async fn a_node_is_dragged_away_and_the_run_plays_in_a_page_of_another_origin() 
     browser.text(".covered", |text| text.contains("50")).await;
     until("the moment that was shared", LIMIT, async || (clock(&browser).await >= 1.0).then_some(())).await;
     browser.text("[data-playing=false]", |_| true).await;
-    // What is hidden has no text.
+    // The status chip is hidden, so its text is empty.
     status(&browser, "").await;
     browser.client().enter_parent_frame().await.expect("there is a page around it");
     fs::remove_dir_all(folder).expect("it was made here");

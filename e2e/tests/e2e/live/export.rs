@@ -1,4 +1,4 @@
-//! What is handed on of a live cluster: a link, a picture, tables, a recording.
+//! Sharing and export from the Live view.
 
 use super::page::{cluster_page, has_members, set_in_page, show_table, there_is, view};
 use crate::lab::page::{Downloads, click};
@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::fs;
 
 #[tokio::test]
-async fn a_link_a_picture_tables_and_a_recording_are_handed_on() {
+async fn link_picture_tables_and_recording_are_exported() {
     let (_cluster, server, browser) = cluster_page(3).await;
     with_axe(&browser).await;
     let downloads = Downloads::of(&browser, "live-export").await;

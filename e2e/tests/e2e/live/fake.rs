@@ -1,5 +1,5 @@
-//! A node in name only: it says to an observer what a test wants to be said, as fast as the test wants. No real node
-//! would be so loud, so old or so broken.
+//! A mock node for the `/observe` endpoint. Tests use it for message rates, versions and faults that a real
+//! node cannot produce.
 
 use futures_util::{SinkExt, StreamExt};
 use rumormill_api::{
@@ -32,31 +32,31 @@ use tokio_tungstenite::{
     },
 };
 
-/// Where its clock begins, in seconds.
+/// The initial time of the mock's clock, in seconds.
 pub(super) const FIRST_SECOND: u64 = 1_000;
 
-/// What the node does beside greeting each observer with a snapshot.
+/// The mock's behaviour after it has sent the initial snapshot.
 #[derive(Clone, Debug)]
-pub(super) struct Manner {
-    /// Its cluster.
+pub(super) struct Behaviour {
+    /// The cluster name.
     pub(super) cluster: &'static str,
-    /// How often it speaks.
+    /// The interval between updates.
     pub(super) every: Duration,
-    /// Trace records each time.
+    /// Number of trace records per update.
     pub(super) records: u64,
-    /// Records each time that it says were dropped.
+    /// Number of records per update that are reported as dropped.
     pub(super) dropped: u64,
-    /// How far its clock goes each time.
+    /// Advance of the mock's clock per update, in microseconds.
     pub(super) step_us: u64,
-    /// What it answers to every write.
+    /// The reason with which every write is rejected.
     pub(super) refuses: Option<&'static str>,
-    /// Does it withhold the badge, as a node does from the role `read`?
+    /// Whether to omit the browser client credential, as a node does for the `read` role.
     pub(super) is_read_only: bool,
-    /// A frame that it sends after the snapshot, whatever that is; then it says no more.
+    /// A frame that is sent after the snapshot, in place of all updates.
     pub(super) frame: Option<Message>,
 }
 
-impl Default for Manner {
+impl Default for Behaviour {
     fn default() -> Self {
         Self {
             cluster: "fake",
@@ -71,42 +71,42 @@ impl Default for Manner {
     }
 }
 
-/// A node in name only. Dropping it closes its port and all connections.
+/// A mock node. Dropping it closes its listener and all connections.
 #[derive(Debug)]
 pub(super) struct Fake {
     address: SocketAddr,
-    spoken: Arc<AtomicU64>,
+    updates_sent: Arc<AtomicU64>,
     task: JoinHandle<()>,
 }
 
 impl Fake {
-    /// Listens on a free port.
-    pub(super) async fn start(manner: Manner) -> Self {
-        Self::start_at("127.0.0.1:0".parse().expect("an address"), manner).await
+    /// Starts a mock on a free port.
+    pub(super) async fn start(behaviour: Behaviour) -> Self {
+        Self::start_at("127.0.0.1:0".parse().expect("an address"), behaviour).await
     }
 
-    /// Listens where another one did.
-    pub(super) async fn start_at(address: SocketAddr, manner: Manner) -> Self {
+    /// Starts a mock on the given address.
+    pub(super) async fn start_at(address: SocketAddr, behaviour: Behaviour) -> Self {
         let listener = TcpListener::bind(address).await.expect("the port is free");
         let address = listener.local_addr().expect("a bound listener has an address");
-        let spoken = Arc::new(AtomicU64::new(0));
-        let count = Arc::clone(&spoken);
+        let updates_sent = Arc::new(AtomicU64::new(0));
+        let count = Arc::clone(&updates_sent);
         let task = tokio::spawn(async move {
             let mut observers = tokio::task::JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                observers.spawn(attend(stream, manner.clone(), Arc::clone(&count)));
+                observers.spawn(serve(stream, behaviour.clone(), Arc::clone(&count)));
             }
         });
-        Self { address, spoken, task }
+        Self { address, updates_sent, task }
     }
 
     pub(super) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// How often it has spoken to anyone.
-    pub(super) fn spoken(&self) -> u64 {
-        self.spoken.load(Ordering::Relaxed)
+    /// Returns the number of updates that were sent to all clients.
+    pub(super) fn updates_sent(&self) -> u64 {
+        self.updates_sent.load(Ordering::Relaxed)
     }
 }
 
@@ -116,9 +116,8 @@ impl Drop for Fake {
     }
 }
 
-/// A page that hangs up, or asks over HTTP, is its own business.
-async fn attend(stream: TcpStream, manner: Manner, spoken: Arc<AtomicU64>) {
-    // The type is the handshake's own.
+/// Serves one connection. Disconnects and plain HTTP requests are ignored.
+async fn serve(stream: TcpStream, behaviour: Behaviour, updates_sent: Arc<AtomicU64>) {
     #[allow(clippy::result_large_err, reason = "the callback's error type is given")]
     let choose = |_: &Upgrade, mut response: Response| {
         let protocol = HeaderValue::from_static(OBSERVE_SUBPROTOCOL);
@@ -126,50 +125,50 @@ async fn attend(stream: TcpStream, manner: Manner, spoken: Arc<AtomicU64>) {
         Ok(response)
     };
     if let Ok(socket) = accept_hdr_async(stream, choose).await {
-        let _ = speak(socket, manner, spoken).await;
+        let _ = send_updates(socket, behaviour, updates_sent).await;
     }
 }
 
-async fn speak(
+async fn send_updates(
     mut socket: WebSocketStream<TcpStream>,
-    manner: Manner,
-    spoken: Arc<AtomicU64>,
+    behaviour: Behaviour,
+    updates_sent: Arc<AtomicU64>,
 ) -> Result<(), tokio_tungstenite::tungstenite::Error> {
     let mut at_us = FIRST_SECOND * 1_000_000;
     let (status, members) =
-        (Box::new(figures(&manner, 0)), vec![member("fake", true), member("other", false)]);
-    let badge = (!manner.is_read_only).then(|| "tab.proof".to_owned());
+        (Box::new(figures(&behaviour, 0)), vec![member("fake", true), member("other", false)]);
+    let badge = (!behaviour.is_read_only).then(|| "tab.proof".to_owned());
     let snapshot = ServerMessage::Snapshot { at_us, status, members, entries: vec![entry(0)], badge };
     socket.send(text(&snapshot)).await?;
-    if let Some(frame) = manner.frame {
+    if let Some(frame) = behaviour.frame {
         socket.send(frame).await?;
         while let Some(Ok(_)) = socket.next().await {}
         return Ok(());
     }
-    let mut beats = interval(manner.every);
+    let mut beats = interval(behaviour.every);
     beats.set_missed_tick_behavior(MissedTickBehavior::Burst);
     let mut count = 0;
     loop {
         tokio::select! {
             _ = beats.tick() => {
                 count += 1;
-                at_us += manner.step_us;
-                let status = Box::new(figures(&manner, count));
-                // A change between the two clicks of a delete would keep the page from asking.
-                let entries = if count % 5 == 0 && manner.refuses.is_none() { vec![entry(count)] } else { Vec::new() };
+                at_us += behaviour.step_us;
+                let status = Box::new(figures(&behaviour, count));
+                // A change between the two clicks of a delete would disable the confirmation.
+                let entries = if count % 5 == 0 && behaviour.refuses.is_none() { vec![entry(count)] } else { Vec::new() };
                 let update = ServerMessage::Update { at_us, status, members: Vec::new(), entries, gone: Vec::new() };
                 socket.feed(text(&update)).await?;
-                if manner.records > 0 {
-                    let records = (0..manner.records).map(|number| record(at_us, number)).collect();
-                    socket.feed(text(&ServerMessage::Trace { records, dropped: manner.dropped })).await?;
+                if behaviour.records > 0 {
+                    let records = (0..behaviour.records).map(|number| record(at_us, number)).collect();
+                    socket.feed(text(&ServerMessage::Trace { records, dropped: behaviour.dropped })).await?;
                 }
                 socket.flush().await?;
-                spoken.fetch_add(1, Ordering::Relaxed);
+                updates_sent.fetch_add(1, Ordering::Relaxed);
             }
             heard = socket.next() => match heard {
                 Some(Ok(Message::Text(asked))) => {
                     let Ok(Request { id, .. }) = serde_json::from_str(&asked) else { continue };
-                    let why = manner.refuses.unwrap_or("this node shows nothing");
+                    let why = behaviour.refuses.unwrap_or("this node shows nothing");
                     socket.send(text(&ServerMessage::Answer { id, reply: Reply::Refused(why.to_owned()) })).await?;
                 }
                 Some(Ok(_)) => {}
@@ -187,13 +186,13 @@ fn id(name: &str) -> NodeId {
     NodeId::new(name).expect("a valid name")
 }
 
-fn figures(manner: &Manner, count: u64) -> StatusView {
+fn figures(behaviour: &Behaviour, count: u64) -> StatusView {
     let totals =
         Totals { rounds: count, sent_messages: 7 * count, sent_bytes: 300 * count, ..Totals::default() };
     StatusView {
         disk: None,
         node: id("fake"),
-        cluster: manner.cluster.to_owned(),
+        cluster: behaviour.cluster.to_owned(),
         generation: Generation(1),
         incarnation: Incarnation(1),
         status: Status::Alive,

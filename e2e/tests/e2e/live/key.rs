@@ -1,11 +1,11 @@
-//! The dashboard of a cluster that has a key: a link opens it once, and the tab goes on from there.
+//! The dashboard of a cluster that has a key, opened with a single-use link.
 
 use super::member::join;
 use super::page::{LIMIT, is_in_state, is_seen_by, open_again, see_through, set_in_page};
 use rumormill_e2e::{Browser, Cluster, until};
 
 #[tokio::test]
-async fn a_link_opens_the_dashboard_of_a_cluster_with_a_key_once() {
+async fn dashboard_link_for_secured_cluster_works_once() {
     let cluster = Cluster::with_key(3, &["--interval-ms", "250", "--probe-ms", "400"]).await;
     let link = until("the dashboard's link", LIMIT, async || {
         cluster.output().iter().find_map(|line| line.strip_prefix("Dashboard: ").map(str::to_owned))
@@ -21,12 +21,12 @@ async fn a_link_opens_the_dashboard_of_a_cluster_with_a_key_once() {
     browser.text("[data-testid='live-value-config/color']", |text| text == "teal").await;
     browser.screenshot("live-with-key").await;
 
-    // The tab goes on after it was loaded again, and may be a member.
+    // The session survives a reload, and the tab can join the cluster.
     browser.script("location.reload()", vec![]).await;
     is_seen_by(&browser, "n1").await;
     join(&browser).await;
 
-    // The node gave it what opens the others, and it keeps that, too.
+    // The tab has a token for the other nodes, which also survives a reload.
     see_through(&browser, "n2").await;
     is_seen_by(&browser, "n2").await;
     browser.script("location.reload()", vec![]).await;
@@ -34,14 +34,14 @@ async fn a_link_opens_the_dashboard_of_a_cluster_with_a_key_once() {
     see_through(&browser, "n3").await;
     is_seen_by(&browser, "n3").await;
 
-    // So does a second tab, which has nothing stored.
+    // A second tab works too, even with empty session storage.
     open_again(&browser).await;
     is_seen_by(&browser, "n3").await;
     browser.script("sessionStorage.clear()", vec![]).await;
     browser.reload().await;
     is_seen_by(&browser, "n3").await;
 
-    // Whoever finds the link later is told what to do.
+    // A used link shows instructions for getting a new one.
     let late = Browser::start().await;
     late.open(&link).await;
     late.text("[data-testid=live-trouble]", |text| text.contains("rumormill dashboard")).await;

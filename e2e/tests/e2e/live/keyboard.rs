@@ -1,4 +1,4 @@
-//! Live without a mouse: everything by keys, and the switch that turns single keys off.
+//! Keyboard operation of the Live view, and the setting that disables single-key shortcuts.
 
 use super::page::{LIMIT, address, count, is_in_state, quick_cluster, there_is};
 use crate::lab::page::{ENTER, ESCAPE, RIGHT, TAB, by_testid, click, focused, press, tab_to};
@@ -14,7 +14,7 @@ async fn is_gone(browser: &Browser, testid: &str) {
 }
 
 #[tokio::test]
-async fn live_is_used_by_keyboard_alone() {
+async fn live_is_usable_by_keyboard_alone() {
     let server = FileServer::start(&settings::dist(), "/");
     let cluster = quick_cluster(3, &server.url()).await;
     let browser = Browser::start().await;
@@ -100,7 +100,7 @@ async fn live_is_used_by_keyboard_alone() {
     assert_eq!(count(&browser, &by_testid("live-members-table")).await, 0, "single keys are off");
     press(&browser, ESCAPE).await;
 
-    // The switch is one for all places, those included that are there already.
+    // The setting applies to all views, including those that are already open.
     browser.script("location.hash = '#/lab'", vec![]).await;
     there_is(&browser, &by_testid("lab")).await;
     let shown = "return document.querySelector('[data-testid=view]').value";

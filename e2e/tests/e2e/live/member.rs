@@ -1,10 +1,10 @@
-//! The tab as a member of a real cluster: native nodes see it, hear from it, and notice when it goes.
+//! A browser tab as a member of a real cluster.
 
 use super::page::{LIMIT, all_answer, beside, choose, cluster_page, fill, open_again, set_in_page, there_is};
 use rumormill_e2e::{Browser, Cluster, Look, settings, until};
 use serde_json::{Value, json};
 
-/// Lets the tab join and waits until it takes part. Its name.
+/// Joins the cluster from the tab and returns the tab's member name.
 pub(super) async fn join(browser: &Browser) -> String {
     beside(browser, "tab").await;
     browser.click("[data-testid=live-join]").await;
@@ -17,9 +17,9 @@ pub(super) async fn is_member(browser: &Browser) -> String {
     browser.text("[data-testid=live-tab-name]", |name| name.starts_with("tab-")).await
 }
 
-/// Waits until a node holds the member to be so, and returns its record.
-async fn is_held(cluster: &Cluster, node: u16, name: &str, status: &str) -> Value {
-    until(&format!("node {node} to hold {name} {status}"), LIMIT, async || {
+/// Waits until a node lists the member with `status`, and returns the member's record.
+async fn wait_for_status(cluster: &Cluster, node: u16, name: &str, status: &str) -> Value {
+    until(&format!("node {node} to list {name} as {status}"), LIMIT, async || {
         let list = cluster.get(node, "members").await?;
         let member = list["members"].as_array()?.iter().find(|member| member["id"] == name)?.clone();
         (member["status"] == status).then_some(member)
@@ -27,7 +27,7 @@ async fn is_held(cluster: &Cluster, node: u16, name: &str, status: &str) -> Valu
     .await
 }
 
-/// What the program's own command line says of a node.
+/// Runs a `rumormill` command against a node and returns its output.
 fn rumormill(cluster: &Cluster, node: u16, words: &[&str]) -> String {
     let url = cluster.url(node);
     let output = settings::node_program().args(words).args(["--insecure", "--url", &url]).output();
@@ -37,11 +37,11 @@ fn rumormill(cluster: &Cluster, node: u16, words: &[&str]) -> String {
 }
 
 #[tokio::test]
-async fn a_tab_joins_writes_and_leaves() {
+async fn tab_joins_writes_and_leaves() {
     let (cluster, _server, browser) = cluster_page(3).await;
     let name = join(&browser).await;
     for node in 0..3 {
-        let member = is_held(&cluster, node, &name, "alive").await;
+        let member = wait_for_status(&cluster, node, &name, "alive").await;
         assert_eq!(member["address"], Value::Null, "a tab cannot be dialled");
     }
     let printed = rumormill(&cluster, 1, &["members"]);
@@ -82,54 +82,54 @@ async fn a_tab_joins_writes_and_leaves() {
 
     browser.click("[data-testid=live-tab-leave]").await;
     for node in 0..3 {
-        is_held(&cluster, node, &name, "left").await;
+        wait_for_status(&cluster, node, &name, "left").await;
     }
     there_is(&browser, "[data-testid=live-tab][data-state=none]").await;
     browser.assert_quiet_console().await;
 }
 
-/// Makes the page so busy that it puts off what it has to do, and never comes to it.
+/// Makes the page appear so busy that it defers its work, and never runs the deferred work.
 const BUSY: &str = "const now = Date.now;
     let late = 0;
     Date.now = () => now() + (late += 100);
     window.setTimeout = () => { window.isBusy = true; return 0; };";
 
 #[tokio::test]
-async fn a_tab_that_is_loaded_again_is_the_same_member_and_one_that_closes_goes_down() {
+async fn reloaded_tab_keeps_its_name_and_closed_tab_is_marked_down() {
     let (cluster, _server, browser) = cluster_page(3).await;
     let name = join(&browser).await;
-    let first = is_held(&cluster, 2, &name, "alive").await;
+    let first = wait_for_status(&cluster, 2, &name, "alive").await;
     browser.script(BUSY, vec![]).await;
-    until("the page to put something off", LIMIT, async || {
+    until("the page to defer work", LIMIT, async || {
         (browser.script("return window.isBusy === true", vec![]).await == json!(true)).then_some(())
     })
     .await;
     browser.reload().await;
     assert_eq!(is_member(&browser).await, name);
-    until("a later life of the tab", LIMIT, async || {
-        let again = is_held(&cluster, 2, &name, "alive").await;
+    until("a higher incarnation of the tab", LIMIT, async || {
+        let again = wait_for_status(&cluster, 2, &name, "alive").await;
         (again["incarnation"].as_u64() > first["incarnation"].as_u64()).then_some(())
     })
     .await;
     browser.open("about:blank").await;
-    is_held(&cluster, 0, &name, "down").await;
-    is_held(&cluster, 2, &name, "down").await;
+    wait_for_status(&cluster, 0, &name, "down").await;
+    wait_for_status(&cluster, 2, &name, "down").await;
 }
 
 #[tokio::test]
-async fn a_duplicated_tab_is_a_member_of_its_own() {
+async fn duplicated_tab_is_a_separate_member() {
     let (cluster, _server, browser) = cluster_page(3).await;
     let name = join(&browser).await;
-    // Like "Duplicate tab", this takes along what is stored for the tab.
+    // Like "Duplicate tab", this copies the tab's session storage.
     open_again(&browser).await;
     let other = join(&browser).await;
     assert_ne!(other, name);
-    is_held(&cluster, 2, &other, "alive").await;
-    is_held(&cluster, 2, &name, "alive").await;
+    wait_for_status(&cluster, 2, &other, "alive").await;
+    wait_for_status(&cluster, 2, &name, "alive").await;
 }
 
 #[tokio::test]
-async fn a_member_whose_host_dies_goes_on_behind_another() {
+async fn tab_moves_to_another_node_when_its_host_crashes() {
     let (cluster, _server, browser) = cluster_page(4).await;
     let name = join(&browser).await;
     let place = browser.text("[data-testid=live-tab-place]", |text| text.starts_with("behind n")).await;
@@ -137,5 +137,5 @@ async fn a_member_whose_host_dies_goes_on_behind_another() {
     super::page::kill(&cluster, host - 1).await;
     browser.text("[data-testid=live-tab-place]", |text| text.starts_with("behind n") && text != place).await;
     let other = if host == 4 { 0 } else { 3 };
-    is_held(&cluster, other, &name, "alive").await;
+    wait_for_status(&cluster, other, &name, "alive").await;
 }

@@ -1,4 +1,4 @@
-//! Whoever opens the page after the trouble finds it there, and can read what the cluster holds.
+//! A dashboard that is opened after an incident shows the incident and the stored keys.
 
 use super::page::{LIMIT, beside, count, fill, kill, quick_cluster};
 use crate::looks::{check, with_axe};
@@ -7,7 +7,7 @@ use rumormill_e2e::{Browser, until};
 use serde_json::json;
 
 #[tokio::test]
-async fn what_happened_before_the_page_was_opened_is_told_and_all_keys_can_be_read() {
+async fn earlier_incidents_and_all_keys_are_shown() {
     let cluster = quick_cluster(3, "http://127.0.0.1").await;
     for at in 0..260 {
         let value = json!({ "value": format!("line one\nline {at}") });

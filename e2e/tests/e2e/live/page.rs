@@ -1,4 +1,4 @@
-//! What the tests of the Live place do on its page and to its nodes. It knows where things are, not what they should be.
+//! Helpers that operate the Live view and its nodes.
 
 use crate::lab::page::{by_testid, set};
 use fantoccini::Locator;
@@ -12,19 +12,19 @@ use std::{
     time::Duration,
 };
 
-/// How long a cluster may take to agree on something. A guess, generous for a machine that compiles beside it.
+/// Timeout for a cluster to converge. It allows for a machine that is also compiling.
 pub(super) const LIMIT: Duration = Duration::from_secs(30);
 
-/// Nodes that ask each other, and miss one that is gone, several times as fast as people need it.
+/// Arguments for node processes that gossip and detect failures faster than by default.
 const QUICK: [&str; 5] = ["--processes", "--interval-ms", "250", "--probe-ms", "400"];
 
-/// So many nodes, each a process of its own, that a page from elsewhere may use too.
+/// Starts node processes that allow requests from `origin`.
 pub(super) async fn quick_cluster(nodes: u16, origin: &str) -> Cluster {
     let arguments = [&QUICK[..], &["--origins", origin]].concat();
     Cluster::demo(nodes, &arguments).await
 }
 
-/// So many nodes and the page of the first of them, connected to it.
+/// Starts a cluster and opens the dashboard of its first node.
 pub(super) async fn cluster_and_page(nodes: u16) -> (Cluster, Browser) {
     let cluster = Cluster::demo(nodes, &QUICK).await;
     let browser = Browser::start().await;
@@ -33,7 +33,7 @@ pub(super) async fn cluster_and_page(nodes: u16) -> (Cluster, Browser) {
     (cluster, browser)
 }
 
-/// So many nodes, and a page that no node served, connected to the first of them.
+/// Starts a cluster, and connects a separately served dashboard to its first node.
 pub(super) async fn cluster_page(nodes: u16) -> (Cluster, FileServer, Browser) {
     let server = FileServer::start(&settings::dist(), "/");
     let cluster = quick_cluster(nodes, &server.url()).await;
@@ -48,7 +48,7 @@ pub(super) async fn is_seen_by(browser: &Browser, node: &str) {
     is_in_state(browser, "live").await;
 }
 
-/// Waits for the choice beside *See through* to say this.
+/// Waits until the *See through* selector shows `wanted`.
 pub(super) async fn see_through_says(browser: &Browser, wanted: &str) {
     let shown =
         "return document.querySelector('[data-testid=live-through]')?.selectedOptions[0]?.textContent ?? ''";
@@ -60,7 +60,7 @@ pub(super) async fn see_through_says(browser: &Browser, wanted: &str) {
     .await;
 }
 
-/// Chooses another member beside *See through*.
+/// Selects a member in the *See through* selector.
 pub(super) async fn see_through(browser: &Browser, node: &str) {
     let css = format!("[data-testid=live-through] option[value={node}]");
     until(&format!("{node} to be offered"), LIMIT, async || {
@@ -69,7 +69,7 @@ pub(super) async fn see_through(browser: &Browser, node: &str) {
     .await;
 }
 
-/// Waits for the connection to be `idle`, `connecting`, `live` or `waiting`.
+/// Waits for a connection state: `idle`, `connecting`, `live` or `waiting`.
 pub(super) async fn is_in_state(browser: &Browser, state: &str) {
     there_is(browser, &format!("[data-testid=live][data-state={state}]")).await;
 }
@@ -84,7 +84,7 @@ pub(super) async fn count(browser: &Browser, css: &str) -> u64 {
     found.as_u64().expect("a length is a number")
 }
 
-/// Waits until so many members have a health. The table must be shown.
+/// Waits until `wanted` members have the given health. The table view must be open.
 pub(super) async fn has_members(browser: &Browser, health: &str, wanted: u64) {
     let css = format!("[data-testid=live-member][data-health={health}]");
     until(&format!("{wanted} members {health}"), LIMIT, async || {
@@ -98,20 +98,20 @@ pub(super) async fn show_table(browser: &Browser) {
     there_is(browser, "[data-testid=live-members-table]").await;
 }
 
-/// Looks at the members in another way.
+/// Switches to another view of the members.
 pub(super) async fn view(browser: &Browser, name: &str) {
     there_is(browser, "[data-testid=live-view]").await;
     set(browser, "live-view", name).await;
 }
 
-/// Has something stand beside the picture: `keys`, `spread`, `events`, `services`, `traffic` or `tab`.
+/// Opens a side panel: `keys`, `spread`, `events`, `services`, `traffic` or `tab`.
 pub(super) async fn beside(browser: &Browser, what: &str) {
     let name = if what == "keys" { "live-back".to_owned() } else { format!("live-open-{what}") };
     choose(browser, &by_testid(&name)).await;
     there_is(browser, &format!("[data-beside={what}]")).await;
 }
 
-/// Shows the field for the address, which is folded away while there is a connection.
+/// Shows the address field, which is hidden while the page is connected.
 pub(super) async fn show_address(browser: &Browser) {
     if count(browser, "[data-testid=live-address]").await == 0 {
         set(browser, "live-through", "…").await;
@@ -119,13 +119,13 @@ pub(super) async fn show_address(browser: &Browser) {
     there_is(browser, "[data-testid=live-address]").await;
 }
 
-/// Presses a radio button, which lies invisibly over its words.
+/// Clicks an element from a script. Radio buttons need this because they are transparent.
 pub(super) async fn choose(browser: &Browser, css: &str) {
     there_is(browser, css).await;
     browser.script("document.querySelector(arguments[0]).click()", vec![json!(css)]).await;
 }
 
-/// Types over what a field holds.
+/// Replaces the content of a field by typing.
 pub(super) async fn fill(browser: &Browser, css: &str, text: &str) {
     there_is(browser, css).await;
     browser.script("document.querySelector(arguments[0]).select()", vec![json!(css)]).await;
@@ -147,7 +147,7 @@ pub(super) async fn set_in_page(browser: &Browser, key: &str, value: &str) {
     browser.click("[data-testid=live-write-send]").await;
 }
 
-/// Waits until every node, asked by itself, gives this answer.
+/// Waits until `field` in every node's response for `path` equals `wanted`.
 pub(super) async fn all_answer(cluster: &Cluster, path: &str, field: &str, wanted: Value) {
     for node in 0..cluster.nodes() {
         until(&format!("node {node} to answer {path} with {wanted}"), LIMIT, async || {
@@ -157,18 +157,18 @@ pub(super) async fn all_answer(cluster: &Cluster, path: &str, field: &str, wante
     }
 }
 
-/// Kills the process of a node, and no other, as a crash would.
+/// Kills a node's process to simulate a crash.
 pub(super) async fn kill(cluster: &Cluster, node: u16) {
     signal(&pid(cluster, node).await, "-9");
 }
 
-/// The number of a node's process, which must answer.
+/// Returns the process ID of a node, which must be responsive.
 pub(super) async fn pid(cluster: &Cluster, node: u16) -> String {
     let status = cluster.get(node, "status").await.expect("the node answers");
-    status["pid"].as_u64().expect("a process has a number").to_string()
+    status["pid"].as_u64().expect("the status contains the process ID").to_string()
 }
 
-/// A process that stands still until this is dropped.
+/// Suspends a process until this guard is dropped.
 pub(super) struct Stopped(String);
 
 impl Stopped {
@@ -180,17 +180,18 @@ impl Stopped {
 
 impl Drop for Stopped {
     fn drop(&mut self) {
-        // A stopped process cannot end by itself when its test has failed.
+        // A suspended process would never exit after a failed test.
         signal(&self.0, "-CONT");
     }
 }
 
 fn signal(pid: &str, signal: &str) {
-    let sent = Command::new("kill").args([signal, pid]).status().expect("there is a kill");
+    let sent = Command::new("kill").args([signal, pid]).status().expect("failed to run kill");
     assert!(sent.success(), "cannot send {signal} to {pid}");
 }
 
-/// Asserts that the console is quiet but for the browser's own words about requests to these addresses that failed.
+/// Asserts that the console has no warnings or errors, except for failed requests to the addresses in
+/// `refusing`.
 pub(super) async fn assert_quiet_but_for(browser: &Browser, refusing: &[String]) {
     let mut messages = browser.console().await;
     messages.retain(|message| matches!(message.level.as_str(), "SEVERE" | "WARNING"));
@@ -200,14 +201,14 @@ pub(super) async fn assert_quiet_but_for(browser: &Browser, refusing: &[String])
             || text.contains(&format!("fetch at 'http://{at}/api/v1/status' from origin"))
     };
     messages.retain(|message| !refusing.iter().any(|at| is_about(&message.text, at)));
-    assert!(messages.is_empty(), "the console is not quiet: {messages:#?}");
+    assert!(messages.is_empty(), "the console has warnings or errors: {messages:#?}");
 }
 
 pub(super) fn address(cluster: &Cluster, node: u16) -> String {
     cluster.url(node).trim_start_matches("http://").trim_end_matches('/').to_owned()
 }
 
-/// A node outside the demo, killed when it is dropped.
+/// A node that is not part of the demo cluster. It is killed on drop.
 pub(super) struct Running(Child);
 
 impl Running {
@@ -223,13 +224,13 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Both only fail when it has ended already.
+        // Both calls fail only if the process has already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// A server that gives everyone the same answer, for as long as the test runs.
+/// Starts a server that sends the same response to every request, and returns its address.
 pub(super) fn answering(status: &str, headers: &str, body: &str) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
     let address = listener.local_addr().expect("a bound listener has an address");
@@ -240,14 +241,14 @@ pub(super) fn answering(status: &str, headers: &str, body: &str) -> SocketAddr {
         for mut stream in listener.incoming().flatten() {
             let mut lines = BufReader::new(&stream).lines();
             while lines.next().and_then(Result::ok).is_some_and(|line| !line.is_empty()) {}
-            // A browser that hangs up early is its own business.
+            // The browser may disconnect early.
             let _ = stream.write_all(answer.as_bytes());
         }
     });
     address
 }
 
-/// Opens the same address in a second tab, and goes there.
+/// Opens the current URL in a new tab and switches to it.
 pub(super) async fn open_again(browser: &Browser) {
     let before = browser.client().windows().await.expect("the browser lists its windows");
     browser.script("window.open(location.href)", vec![]).await;

@@ -1,4 +1,4 @@
-//! What the members of a live cluster remember, played in Replay.
+//! Replay of the traces that the members of a live cluster have recorded.
 
 use super::page::{all_answer, cluster_page, has_members, is_in_state, kill, show_table};
 use crate::lab::page::{by_testid, click, step, view};
@@ -6,16 +6,16 @@ use reqwest::Method;
 use rumormill_e2e::Browser;
 use serde_json::json;
 
-/// The most steps back that leave Replay: one for each view that was shown, and one for Replay itself.
+/// Maximum number of history entries in Replay: one for each view that was shown and one for Replay itself.
 const STEPS_MAX: usize = 10;
 
 async fn is_at(browser: &Browser, place: &str) -> bool {
     browser.script("return location.hash.startsWith(arguments[0])", vec![json!(place)]).await == json!(true)
 }
 
-/// After an incident the question is what the dead node did last.
+/// After an incident, an operator needs to see the last actions of the failed node.
 #[tokio::test]
-async fn what_a_dead_node_wrote_is_not_forgotten_with_it_and_back_leads_to_live() {
+async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     let (cluster, _server, browser) = cluster_page(4).await;
     show_table(&browser).await;
     has_members(&browser, "alive", 4).await;

@@ -1,11 +1,11 @@
-//! `demo --room`: a phone becomes a member, and its token opens nothing else.
+//! Audience mode (`demo --room`), in which phones join the cluster with a restricted token.
 
 use super::page::{LIMIT, open_again, there_is};
 use crate::looks::{check, with_axe};
 use rumormill_e2e::{Browser, Cluster, until};
 
 #[tokio::test]
-async fn a_phone_turns_green_when_it_hears_of_another_and_its_token_opens_nothing_else() {
+async fn phone_receives_rumor_and_its_token_grants_nothing_else() {
     let cluster = Cluster::with_key(2, &["--room", "127.0.0.1:0"]).await;
     let link = until("the link", LIMIT, async || {
         cluster.output().iter().find_map(|line| Some(line.split_once("Room: ")?.1.to_owned()))

@@ -1,7 +1,8 @@
-//! What must not bring the page down: a flood, damaged frames, another cluster, refusals, a frozen tab, denied storage,
-//! an hour. Each has its words, nothing that was there is lost, and the page goes on.
+//! Robustness of the Live view against event floods, invalid frames, a changed cluster, rejected writes, a
+//! frozen tab, blocked storage and long sessions. The page must report the problem, keep its data and
+//! continue to work.
 
-use super::fake::{FIRST_SECOND, Fake, Manner};
+use super::fake::{Behaviour, FIRST_SECOND, Fake};
 use super::page::{
     LIMIT, beside, choose, connect_to, count, fill, is_in_state, is_seen_by, set_in_page, show_address,
     show_table, there_is,
@@ -11,14 +12,14 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tokio_tungstenite::tungstenite::Message;
 
-/// How long a second of a cluster takes that is told of faster than it happens.
+/// The real duration of one second of the mock's accelerated clock.
 const SECOND: Duration = Duration::from_millis(5);
 
 const HEAP: &str = "JSHeapUsedSize";
 const ELEMENTS: &str = "Nodes";
 const LISTENERS: &str = "JSEventListeners";
 
-/// Remembers the memory of every WebAssembly module that the page loads.
+/// Records the memory of every WebAssembly module that the page loads.
 const WATCH_MEMORY: &str = "window.memories = [];
     for (const name of ['instantiate', 'instantiateStreaming']) {
         const original = WebAssembly[name];
@@ -38,25 +39,26 @@ async fn page_of(fake: &Fake) -> (FileServer, Browser) {
     (server, browser)
 }
 
-async fn until_spoken(fake: &Fake, times: u64, limit: Duration) {
-    until(&format!("the node to speak {times} times"), limit, async || {
-        (fake.spoken() >= times).then_some(())
+async fn until_updates_sent(fake: &Fake, times: u64, limit: Duration) {
+    until(&format!("the node to send {times} updates"), limit, async || {
+        (fake.updates_sent() >= times).then_some(())
     })
     .await;
 }
 
-/// Events of 20 batches a second; 500 each make the 10,000 a second.
+/// Sends 10,000 events per second, in 20 batches of 500.
 #[tokio::test]
-async fn a_flood_of_events_is_sampled_and_the_page_stays_alive() {
-    let manner = Manner { every: Duration::from_millis(50), records: 500, dropped: 25, ..Manner::default() };
-    let fake = Fake::start(Manner { step_us: 50_000, ..manner }).await;
+async fn event_flood_is_sampled_and_page_stays_responsive() {
+    let behaviour =
+        Behaviour { every: Duration::from_millis(50), records: 500, dropped: 25, ..Behaviour::default() };
+    let fake = Fake::start(Behaviour { step_us: 50_000, ..behaviour }).await;
     let (_server, browser) = page_of(&fake).await;
     let frames = "window.frames_ms = []; let last = performance.now();
         const tell = (now) => { window.frames_ms.push(now - last); last = now; requestAnimationFrame(tell); };
         requestAnimationFrame(tell);";
     browser.script(frames, vec![]).await;
-    let before = fake.spoken();
-    until_spoken(&fake, before + 60, LIMIT).await;
+    let before = fake.updates_sent();
+    until_updates_sent(&fake, before + 60, LIMIT).await;
     beside(&browser, "events").await;
     browser.text("[data-testid=live-events-flood]", |text| text.contains("the newest 2,000 are kept")).await;
     browser.text("[data-testid=live-events-dropped]", |text| text.contains("dropped at source")).await;
@@ -68,7 +70,7 @@ async fn a_flood_of_events_is_sampled_and_the_page_stays_alive() {
         spans.len()
     );
 
-    // It still does what it is asked.
+    // The page still responds to input.
     browser.click("[data-testid=live-events-pause]").await;
     browser.text("[data-testid=live-events-behind]", |text| text.contains("behind")).await;
     browser.click("[data-testid=live-events-pause]").await;
@@ -85,7 +87,7 @@ async fn a_flood_of_events_is_sampled_and_the_page_stays_alive() {
 }
 
 #[tokio::test]
-async fn damaged_frames_and_unknown_ones_end_the_connection_in_words_and_lose_nothing() {
+async fn invalid_frames_are_reported_and_data_is_kept() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live", server.url())).await;
@@ -96,7 +98,7 @@ async fn damaged_frames_and_unknown_ones_end_the_connection_in_words_and_lose_no
         (Message::binary(vec![0xff, 0x00, 0x80]), "a binary frame"),
     ];
     for (frame, words) in cases {
-        let fake = Fake::start(Manner { frame: Some(frame), ..Manner::default() }).await;
+        let fake = Fake::start(Behaviour { frame: Some(frame), ..Behaviour::default() }).await;
         connect_to(&browser, &fake.address().to_string()).await;
         let trouble = browser
             .text("[data-testid=live-trouble]", |text| {
@@ -115,18 +117,18 @@ async fn damaged_frames_and_unknown_ones_end_the_connection_in_words_and_lose_no
 }
 
 #[tokio::test]
-async fn a_node_of_another_cluster_at_the_same_address_is_told() {
-    let first = Fake::start(Manner { cluster: "before", ..Manner::default() }).await;
+async fn different_cluster_at_same_address_is_reported() {
+    let first = Fake::start(Behaviour { cluster: "before", ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&first).await;
     browser.text("[data-testid=source-facts]", |facts| facts.contains("cluster before")).await;
     let address = first.address();
     drop(first);
     is_in_state(&browser, "waiting").await;
     let _second = until("the port to be free", LIMIT, async || {
-        // The old connections may hold it for a moment.
+        // The old connections may keep the port in use briefly.
         let free = std::net::TcpListener::bind(address).is_ok();
         if free {
-            Some(Fake::start_at(address, Manner { cluster: "after", ..Manner::default() }).await)
+            Some(Fake::start_at(address, Behaviour { cluster: "after", ..Behaviour::default() }).await)
         } else {
             None
         }
@@ -139,15 +141,15 @@ async fn a_node_of_another_cluster_at_the_same_address_is_told() {
     is_in_state(&browser, "live").await;
     browser.screenshot("live-other-cluster").await;
     browser.click("[data-testid=live-other-cluster-close]").await;
-    until("the words to go", LIMIT, async || {
+    until("the notice to close", LIMIT, async || {
         (count(&browser, "[data-testid=live-other-cluster]").await == 0).then_some(())
     })
     .await;
 }
 
 #[tokio::test]
-async fn a_page_that_may_only_read_offers_no_write() {
-    let fake = Fake::start(Manner { is_read_only: true, ..Manner::default() }).await;
+async fn read_only_role_disables_writes() {
+    let fake = Fake::start(Behaviour { is_read_only: true, ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&fake).await;
     browser.text("#live-write-help", |text| text.contains("role read")).await;
     assert_eq!(
@@ -159,9 +161,9 @@ async fn a_page_that_may_only_read_offers_no_write() {
 }
 
 #[tokio::test]
-async fn a_denied_write_says_why_and_keeps_what_was_typed() {
+async fn rejected_write_shows_reason_and_keeps_input() {
     let why = "403: this token may read, not write";
-    let fake = Fake::start(Manner { refuses: Some(why), ..Manner::default() }).await;
+    let fake = Fake::start(Behaviour { refuses: Some(why), ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&fake).await;
     set_in_page(&browser, "config/color", "teal").await;
     browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains(why)).await;
@@ -176,27 +178,26 @@ async fn a_denied_write_says_why_and_keeps_what_was_typed() {
     browser.click("[data-testid=live-delete-kept]").await;
     browser.click("[data-testid=live-delete-sure]").await;
     browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("delete kept")).await;
-    assert_eq!(count(&browser, "[data-testid=live-fate]").await, 1, "it takes the place of the first");
+    assert_eq!(count(&browser, "[data-testid=live-fate]").await, 1, "the second result replaces the first");
     is_in_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 }
 
-/// Chromium freezes a tab in the background after some minutes; here it is told to. Ten minutes of a cluster that says
-/// twenty things each second are then told in some seconds: the tab sees and hears nothing of them until it is looked at
-/// again.
+/// Chromium freezes background tabs after a few minutes; this test forces that. While the tab is frozen, the
+/// mock sends ten minutes of updates, at 20 events per second, within a few seconds.
 #[tokio::test]
-async fn a_tab_in_the_background_for_ten_minutes_is_up_to_date_again() {
-    let manner = Manner { every: SECOND, records: 20, step_us: 1_000_000, ..Manner::default() };
-    let fake = Fake::start(manner).await;
+async fn frozen_tab_catches_up_after_ten_minutes() {
+    let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
+    let fake = Fake::start(behaviour).await;
     let (_server, browser) = page_of(&fake).await;
     there_is(&browser, "[data-testid=live-event-list] li").await;
-    let before = fake.spoken();
+    let before = fake.updates_sent();
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" })).await;
-    until_spoken(&fake, before + 600, LIMIT).await;
+    until_updates_sent(&fake, before + 600, LIMIT).await;
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "active" })).await;
     is_in_state(&browser, "live").await;
-    // Chromium may have taken the connection from the frozen tab, and says so on its console: the page has another one then.
-    // Either way the newest line comes to be of after the ten minutes, by the node's clock.
+    // Chromium may have closed the frozen tab's connection and logged that, in which case the page has
+    // reconnected. In both cases the newest event must be from after the ten minutes, by the node's clock.
     let newest =
         "return Math.max(0, ...[...document.querySelectorAll('[data-testid=live-event-list] time')].map(time => {
         const [hours, minutes, seconds] = time.textContent.split(':').map(Number);
@@ -210,16 +211,17 @@ async fn a_tab_in_the_background_for_ten_minutes_is_up_to_date_again() {
     assert_eq!(count(&browser, ".live-body.is-stale").await, 0);
 }
 
-/// A page that came over https may reach a node on this very machine in plain text, and no other.
+/// A page that is served over HTTPS may open unencrypted connections only to loopback addresses.
 #[tokio::test]
-async fn a_page_that_came_over_https_says_why_it_does_not_reach_a_plain_node() {
-    let fake = Fake::start(Manner::default()).await;
+async fn https_page_explains_blocked_plain_connection() {
+    let fake = Fake::start(Behaviour::default()).await;
     let server = FileServer::start_secure(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true })).await;
     browser.open(&format!("{}#/live", server.url())).await;
     // The browser resolves this name to loopback, but treats it as a remote host.
-    fill(&browser, "[data-testid=live-address]", &format!("ws://node.example:{}", fake.address().port())).await;
+    fill(&browser, "[data-testid=live-address]", &format!("ws://node.example:{}", fake.address().port()))
+        .await;
     choose(&browser, "[data-testid=live-connect]").await;
     browser.text("[data-testid=live]", |text| text.contains("This page came over https")).await;
     browser.screenshot("live-mixed-content").await;
@@ -229,8 +231,8 @@ async fn a_page_that_came_over_https_says_why_it_does_not_reach_a_plain_node() {
 }
 
 #[tokio::test]
-async fn a_page_whose_storage_is_denied_says_so_and_works() {
-    let fake = Fake::start(Manner::default()).await;
+async fn blocked_storage_is_reported_and_page_still_works() {
+    let fake = Fake::start(Behaviour::default()).await;
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     let deny = "for (const name of ['localStorage', 'sessionStorage']) Object.defineProperty(window, name, {
@@ -252,16 +254,16 @@ async fn a_page_whose_storage_is_denied_says_so_and_works() {
         .text("[data-testid=live] [data-testid=source-facts]", |facts| facts.contains("as seen by fake"))
         .await;
     fill(&browser, "[data-testid=live-key]", "k").await;
-    assert_eq!(count(&browser, "[data-testid=unstored]").await, 0, "once is enough");
+    assert_eq!(count(&browser, "[data-testid=unstored]").await, 0, "the notice is shown only once");
     browser.assert_quiet_console().await;
 }
 
-/// An hour of a cluster that says something each second, told in some twenty seconds. What grows is printed; that it does
-/// not go on growing is asserted, because memory, other than time, does not depend on who else uses the machine.
+/// Sends an hour of updates, one per second, in about 20 seconds. Memory use does not depend on the machine's
+/// load, so the test can assert that it stops growing.
 #[tokio::test]
 async fn an_hour_of_a_live_view_does_not_grow() {
-    let manner = Manner { every: SECOND, records: 20, step_us: 1_000_000, ..Manner::default() };
-    let fake = Fake::start(manner).await;
+    let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
+    let fake = Fake::start(behaviour).await;
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.devtools("Performance.enable", json!({})).await;
@@ -269,16 +271,16 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     browser.open(&format!("{}#/live?node={}", server.url(), fake.address())).await;
     is_seen_by(&browser, "fake").await;
     let mut taken = Vec::new();
-    // The page's own past is full after ten minutes; what it takes is no growth.
+    // The page's history is full after ten minutes, so the baseline is taken later.
     for seconds in [900, 1_200, 1_800, 2_400, 3_000, 3_600] {
-        until_spoken(&fake, seconds, LIMIT * 3).await;
+        until_updates_sent(&fake, seconds, LIMIT * 3).await;
         let figures = at_rest(&browser).await;
         println!("after {seconds} s: {figures:?}");
         taken.push(figures);
     }
     let (first, last) = (&taken[0], &taken[taken.len() - 1]);
-    println!("an hour, told at {} times its pace: from {first:?} to {last:?}", 1_000 / SECOND.as_millis());
-    // Whether what is kept fits the last page hangs on how it lies there.
+    println!("an hour at {} times real speed: from {first:?} to {last:?}", 1_000 / SECOND.as_millis());
+    // Allows two WebAssembly pages for differences in heap layout.
     assert!(last.wasm <= first.wasm + 2 * 65_536, "the page's own memory: {taken:?}");
     assert!(last.elements < first.elements + 500, "{taken:?}");
     assert!(last.listeners < first.listeners + 100, "{taken:?}");
@@ -287,7 +289,7 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     browser.assert_quiet_console().await;
 }
 
-/// What a page takes, in bytes and pieces.
+/// The page's resource use. Memory is in bytes.
 #[derive(Debug)]
 struct Figures {
     wasm: u64,
@@ -296,8 +298,8 @@ struct Figures {
     listeners: u64,
 }
 
-/// The least of some readings, each after the garbage is gone: one that falls into a frame that is being made has a
-/// whole list twice.
+/// Returns the smallest of several readings, each taken after garbage collection. A reading during a render
+/// may count a list twice.
 async fn at_rest(browser: &Browser) -> Figures {
     let mut least: Option<Figures> = None;
     for _ in 0..5 {

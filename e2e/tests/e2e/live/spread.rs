@@ -1,16 +1,16 @@
-//! A write that is followed from member to member, over what the simulator predicts.
+//! The measured propagation of a write, compared with the simulator's prediction.
 
 use super::page::{LIMIT, beside, cluster_page, count, set_in_page, there_is};
 use rumormill_e2e::until;
 use std::time::Duration;
 
-/// A hundred simulated runs beside everything else. A guess.
+/// Timeout for 100 simulated runs on a loaded machine.
 const SIMULATED: Duration = Duration::from_secs(120);
 
 #[tokio::test]
-async fn a_write_is_measured_over_the_band_of_a_hundred_simulated_runs() {
+async fn measured_propagation_is_drawn_over_simulated_band() {
     let (cluster, _server, browser) = cluster_page(5).await;
-    // Some rounds, so that round trips were seen.
+    // Waits for a few rounds, so that round-trip times have been measured.
     until("some rounds", LIMIT, async || {
         let status = cluster.get(0, "status").await?;
         (status["totals"]["rounds"].as_u64()? > 8).then_some(())
@@ -32,7 +32,8 @@ async fn a_write_is_measured_over_the_band_of_a_hundred_simulated_runs() {
     }
     println!("{words}\n{how}");
 
-    // The band is an area, not a line at the right edge: half of the runs are through before the end.
+    // The band must be an area, not a line at the right edge: the median run finishes before the end of the
+    // chart.
     let spread = "const box = document.querySelector('.spread-band').getBBox();
         const median = document.querySelector('.spread-median').getAttribute('d').match(/[ML]([0-9.]+) ([0-9.]+)/g)
             .map(point => point.slice(1).split(' ').map(Number));
@@ -55,7 +56,7 @@ async fn a_write_is_measured_over_the_band_of_a_hundred_simulated_runs() {
     browser.text("[data-testid=live-arrivals]", |text| text.matches('±').count() == 4).await;
     browser.screenshot("live-spread").await;
 
-    // A refused write leaves the last one in sight; another one takes its place.
+    // A rejected write leaves the previous write on display. A successful one replaces it.
     set_in_page(&browser, &"k".repeat(300), "x").await;
     there_is(&browser, "[data-testid=live-fate][data-fate=refused]").await;
     there_is(&browser, "[data-testid=live-spread-body][data-key='config/color']").await;

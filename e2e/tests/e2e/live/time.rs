@@ -1,4 +1,4 @@
-//! The bar of time: the page pauses, goes back over what it saw, and follows again.
+//! The timeline of the Live view.
 
 use super::page::{all_answer, cluster_page, count, is_in_state, set_in_page, there_is};
 use crate::lab::page::click;
@@ -11,13 +11,13 @@ async fn is_at(browser: &Browser, time: &str) {
 }
 
 #[tokio::test]
-async fn the_page_pauses_goes_back_and_follows_again() {
+async fn timeline_pauses_rewinds_and_resumes() {
     let (cluster, _server, browser) = cluster_page(3).await;
     is_at(&browser, "following").await;
     set_in_page(&browser, "color", "teal").await;
     browser.text("[data-testid=live-value-color]", |text| text == "teal").await;
 
-    // What happens while the page is paused is not seen, but counted.
+    // Events during a pause are counted but not displayed.
     click(&browser, "live-play").await;
     is_at(&browser, "paused").await;
     let (status, _) = cluster.send(2, Method::PUT, "keys/color", &json!({ "value": "red" })).await;
@@ -32,18 +32,18 @@ async fn the_page_pauses_goes_back_and_follows_again() {
     is_at(&browser, "following").await;
     browser.text("[data-testid=live-value-color]", |text| text == "red").await;
 
-    // An edit is checked against the present, also while the page is paused.
+    // An edit is checked against the current value, even during a pause.
     click(&browser, "live-play").await;
     is_at(&browser, "paused").await;
     click(&browser, "live-edit-color").await;
     cluster.send(0, Method::PUT, "keys/color", &json!({ "value": "theirs" })).await;
-    // Nothing on a paused page shows that the change has come; it has, one sign of life later.
+    // A paused page does not show that the change has arrived, so this waits for one keep-alive interval.
     tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     click(&browser, "live-write-send").await;
     browser.text("[data-testid=live-write-error]", |text| text.ends_with("read:\ntheirs")).await;
     click(&browser, "live-play").await;
 
-    // As far back as the page knows nobody had written.
+    // At the start of the page's history, the key did not exist yet.
     click(&browser, "live-steps").await;
     click(&browser, "live-to-start").await;
     is_at(&browser, "paused").await;
@@ -52,7 +52,7 @@ async fn the_page_pauses_goes_back_and_follows_again() {
     click(&browser, "live-go-on").await;
     is_at(&browser, "behind").await;
 
-    // Whoever writes writes now, and sees it.
+    // A write returns the page to the present.
     set_in_page(&browser, "color", "white").await;
     is_at(&browser, "following").await;
     browser.text("[data-testid=live-value-color]", |text| text == "white").await;

@@ -1,5 +1,5 @@
-//! The six views of the live cluster, for everyone: each has something to see, and who has what stands under a key; none
-//! has a barrier, and the address leads others to the same.
+//! Every view of a live cluster renders, shows which members have a key's latest value, is accessible, and
+//! can be restored from the URL.
 
 use super::page::{
     self, LIMIT, cluster_page, count, has_members, is_in_state, is_seen_by, kill, set_in_page, show_table,
@@ -10,7 +10,7 @@ use crate::looks::{check, check_size, with_axe};
 use rumormill_e2e::{Browser, Look, until};
 use serde_json::json;
 
-/// How many pixels of the picture are painted.
+/// Returns the number of painted pixels on the canvas.
 const PAINTED: &str = "const { width, height } = document.querySelector('.live-ring-canvas');
     const copy = new OffscreenCanvas(width, height).getContext('2d', { willReadFrequently: true });
     copy.drawImage(document.querySelector('.live-ring-canvas'), 0, 0);
@@ -19,9 +19,9 @@ const PAINTED: &str = "const { width, height } = document.querySelector('.live-r
     for (let at = 3; at < data.length; at += 4) painted += data[at] > 0;
     return painted";
 
-/// Waits until so many members of the table are told to have what stands under the key, or not to be known.
+/// Waits until `wanted` members in the table have the replication state `has`.
 async fn have(browser: &Browser, has: &str, wanted: u64) {
-    until(&format!("{wanted} members of which it is told: {has}"), LIMIT, async || {
+    until(&format!("{wanted} members with the state {has}"), LIMIT, async || {
         let css = format!("[data-testid=live-member] [data-testid=live-has][data-has={has}]");
         (count(browser, &css).await == wanted).then_some(())
     })
@@ -29,7 +29,7 @@ async fn have(browser: &Browser, has: &str, wanted: u64) {
 }
 
 #[tokio::test]
-async fn every_view_shows_who_has_what_stands_under_a_key_and_has_no_barrier() {
+async fn every_view_shows_who_has_a_key_and_is_accessible() {
     let (cluster, _server, browser) = cluster_page(4).await;
     with_axe(&browser).await;
     show_table(&browser).await;
@@ -39,8 +39,8 @@ async fn every_view_shows_who_has_what_stands_under_a_key_and_has_no_barrier() {
     click(&browser, "live-who-color").await;
     browser.text("[data-testid=live-caption]", |text| text == "4 of 4 have “color”").await;
     have(&browser, "yes", 4).await;
-    // Of a member that does not answer it is not known, whatever it had.
-    // It counts as down two seconds later, and typing may take as long.
+    // The state of an unresponsive member is unknown. It is marked as down two seconds later, which leaves no
+    // time to type a new value.
     let frozen = page::Stopped::new(&page::pid(&cluster, 3).await);
     browser.click("[data-testid=live-write-send]").await;
     have(&browser, "unknown", 1).await;
@@ -73,7 +73,7 @@ async fn every_view_shows_who_has_what_stands_under_a_key_and_has_no_barrier() {
     }
     browser.look(Look::DESKTOP).await;
     let shown = browser.client().current_url().await.expect("a page has an address").to_string();
-    browser.client().back().await.expect("there is a way back");
+    browser.client().back().await.expect("failed to navigate back");
     there_is(&browser, &by_testid("live-space-time")).await;
     is_in_state(&browser, "live").await;
     browser.assert_quiet_console().await;

@@ -1,4 +1,4 @@
-//! From a live cluster to a simulated one that is like it.
+//! Creating a simulated model of a live cluster.
 
 use super::page::{
     all_answer, choose, cluster_page, fill, has_members, kill, set_in_page, show_table, there_is,
@@ -9,7 +9,7 @@ use serde_json::json;
 use std::time::Duration;
 
 #[tokio::test]
-async fn a_live_cluster_is_taken_into_the_lab_and_labelled_a_model() {
+async fn live_cluster_opens_in_the_lab_as_a_model() {
     let (cluster, _server, browser) = cluster_page(4).await;
     let fanout = json!({ "fanout": 3 });
     cluster.send(0, reqwest::Method::PATCH, "config", &fanout).await;
@@ -23,7 +23,7 @@ async fn a_live_cluster_is_taken_into_the_lab_and_labelled_a_model() {
     show_table(&browser).await;
     kill(&cluster, 3).await;
     has_members(&browser, "down", 1).await;
-    // Some rounds, so that round trips were seen.
+    // Waits for a few rounds, so that round-trip times have been measured.
     until("some rounds", Duration::from_secs(30), async || {
         let status = cluster.get(0, "status").await?;
         (status["totals"]["rounds"].as_u64()? > 8 && status["tuning"]["fanout"] == 3).then_some(())

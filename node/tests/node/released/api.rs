@@ -1,4 +1,4 @@
-//! The API as it describes itself, and the metrics.
+//! Compares the OpenAPI description and the metrics with the released ones.
 
 use super::{check_offer, place};
 use crate::commands::{Process, begun};
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 #[tokio::test]
-async fn no_route_and_no_field_is_gone() {
+async fn released_routes_and_fields_still_exist() {
     let node = node("described").start().await.expect("start");
     let description = ask(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
     let mut offered = BTreeSet::new();
@@ -27,18 +27,18 @@ async fn no_route_and_no_field_is_gone() {
 }
 
 #[test]
-fn no_metric_is_gone() {
-    // Some tell of a disk, and some of a log, which only the program has.
+fn released_metrics_still_exist() {
+    // Some metrics need a data directory, and some need the log, which only the binary has.
     let data = place("measured").display().to_string();
     let node = Process::start("measured", "127.0.0.1:0", &["--insecure", "--data-dir", &data]);
     let request = format!("GET /metrics HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n\r\n", node.listen());
     let read = || {
         let (_, mut answer) = begun(&node, &request);
         let mut metrics = String::new();
-        answer.read_to_string(&mut metrics).expect("it answers in text");
+        answer.read_to_string(&mut metrics).expect("the response is text");
         metrics
     };
-    // How long requests took is told after the first one.
+    // The request duration metric appears after the first request.
     read();
     let metrics = read();
     let types = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")).map(str::to_owned);
@@ -71,7 +71,7 @@ fn offer_route(route: &str, described: &Value, offered: &mut BTreeSet<String>) {
             about_it("body needed".to_owned());
         }
     }
-    // All refuse in the same way.
+    // Error responses are omitted, because all routes use the same format.
     for (code, answer) in object(&described["responses"]).iter().filter(|(code, _)| code.as_str() < "4") {
         match answer["content"].as_object() {
             None => about_it(format!("answers {code}")),
@@ -83,9 +83,16 @@ fn offer_route(route: &str, described: &Value, offered: &mut BTreeSet<String>) {
     offered.insert(route.to_owned());
 }
 
-/// A type by its name: what is in requests may need no more than it did, and what is in answers must hold no less.
-fn offer_type(name: &str, schema: &Value, is_taken: bool, is_given: bool, offered: &mut BTreeSet<String>) {
-    assert!(is_taken || is_given, "no route has {name}");
+/// Describes a named type. A type in requests must not gain required fields, and a type in responses must not
+/// lose any.
+fn offer_type(
+    name: &str,
+    schema: &Value,
+    in_requests: bool,
+    in_responses: bool,
+    offered: &mut BTreeSet<String>,
+) {
+    assert!(in_requests || in_responses, "no route has {name}");
     offered.insert(name.to_owned());
     let mut about_it = |what: String| _ = offered.insert(format!("{name}: {what}"));
     let Some(fields) = schema["properties"].as_object() else {
@@ -97,16 +104,16 @@ fn offer_type(name: &str, schema: &Value, is_taken: bool, is_given: bool, offere
         list(&schema["enum"]).for_each(|value| about_it(format!("{field} may be {value}")));
     }
     for field in list(&schema["required"]).filter_map(Value::as_str) {
-        if is_taken {
+        if in_requests {
             about_it(format!("{field} needed"));
         }
-        if is_given {
+        if in_responses {
             about_it(format!("{field} always there"));
         }
     }
 }
 
-/// Notes the names of all types that a part of the description leads to.
+/// Collects the names of all types that are reachable from a part of the description.
 fn reach(description: &Value, part: &Value, reached: &mut BTreeSet<String>) {
     match part {
         Value::Object(fields) => {
@@ -126,7 +133,7 @@ fn reference(schema: &Value) -> Option<&str> {
     schema["$ref"].as_str()?.rsplit('/').next()
 }
 
-/// A type in a few words.
+/// Returns a short description of a type.
 fn shape(schema: &Value) -> String {
     if let Some(name) = reference(schema) {
         return name.to_owned();

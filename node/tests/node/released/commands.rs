@@ -1,17 +1,17 @@
-//! The commands and their flags, as their help lists them.
+//! Compares the commands and flags in the help output with the released ones.
 
 use super::check_offer;
 use crate::commands::succeeds;
 use std::collections::BTreeSet;
 
 #[test]
-fn no_command_and_no_flag_is_gone() {
+fn released_commands_and_flags_still_exist() {
     let mut offered = BTreeSet::new();
     offer(&["rumormill"], &mut offered);
     check_offer("commands.txt", &offered);
 }
 
-/// Takes in a command and those below it.
+/// Describes a command and its subcommands.
 fn offer(command: &[&str], offered: &mut BTreeSet<String>) {
     let help = succeeds(&[&command[1..], &["--help"]].concat());
     let name = command.join(" ");
@@ -26,7 +26,7 @@ fn offer(command: &[&str], offered: &mut BTreeSet<String>) {
             about_it(&format!("{plain} is argument {}", positions.next().expect("numbers do not end")));
         }
         let flag = item.split(' ').next().expect("a text has a first part");
-        // Where the default is no value but a sentence, the sentence may change.
+        // A default that contains spaces is a description, whose wording may change.
         if let Some(default) = noted(&about, "default").filter(|default| !default.contains(' ')) {
             about_it(&format!("{flag} is {default} if left out"));
         }
@@ -47,7 +47,7 @@ fn offer(command: &[&str], offered: &mut BTreeSet<String>) {
     }
 }
 
-/// The flags and arguments in a help text, each with what is said of it. They stand further left than that.
+/// Returns the flags and arguments in a help text with their descriptions, which are indented further.
 fn items(help: &str) -> Vec<(String, String)> {
     const INDENT_MAX: usize = 6;
     let mut items: Vec<(String, String)> = Vec::new();
@@ -67,7 +67,7 @@ fn items(help: &str) -> Vec<(String, String)> {
     items
 }
 
-/// What stands in brackets: `[default: text]`.
+/// Returns the text of an annotation such as `[default: text]`.
 fn noted<'a>(about: &'a str, what: &str) -> Option<&'a str> {
     let (_, rest) = about.split_once(&format!("[{what}: "))?;
     rest.split_once(']').map(|(noted, _)| noted)

@@ -1,38 +1,42 @@
-//! What the last release offered and stored is still there. `released/` holds it, and says how it was made.
+//! Compatibility with the interfaces and files of all releases. `released/README.md` describes the fixtures.
 
-/// The routes, parameters and fields of the API.
+/// Routes, parameters, fields and metrics.
 mod api;
-/// The commands and their flags.
+/// Commands and flags.
 mod commands;
-/// Data folders and backups.
+/// Stored files.
 mod data;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// How a line ends that says what must be given: it may go, but none may come.
+/// The suffix of lines that describe a required input. Such a requirement may be removed, but not added to a
+/// released item.
 const NEEDED: &str = " needed";
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../released")
 }
 
-/// An empty folder.
+/// Creates an empty directory.
 fn place(name: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("released").join(name);
     let _ = std::fs::remove_dir_all(&path);
-    std::fs::create_dir_all(&path).expect("a place for it");
+    std::fs::create_dir_all(&path).expect("failed to create the directory");
     path
 }
 
-/// Compares what is offered now with the list that was made of the release. A line that begins with another one and a
-/// colon says something about it. With the variable `RELEASE` set it writes the list instead.
+/// Compares the current interface with the released one in the file `list`. A line of the form `ITEM: ...`
+/// describes a property of `ITEM`.
+///
+/// If the environment variable `RELEASE` is set and the comparison passes, the file is replaced with the
+/// current interface.
 #[track_caller]
 fn check_offer(list: &str, offered: &BTreeSet<String>) {
     let file = folder().join(list);
-    let released = std::fs::read_to_string(&file).expect("the release had a list");
+    let released = std::fs::read_to_string(&file).expect("failed to read the list");
     let released: BTreeSet<&str> = released.lines().collect();
-    assert!(released.len() > 30, "{list} holds only {released:?}");
+    assert!(released.len() > 30, "{list} contains only {released:?}");
     let is_gone = |line: &&&str| !line.ends_with(NEEDED) && !offered.contains(**line);
     let gone: Vec<_> = released.iter().filter(is_gone).collect();
     let is_new_need = |line: &&String| {
@@ -40,8 +44,8 @@ fn check_offer(list: &str, offered: &BTreeSet<String>) {
         line.ends_with(NEEDED) && of_old && !released.contains(line.as_str())
     };
     let new_needs: Vec<_> = offered.iter().filter(is_new_need).collect();
-    assert!(gone.is_empty(), "what was released is gone or changed, and programs use it: {gone:#?}");
-    assert!(new_needs.is_empty(), "programs written for the release do not give this: {new_needs:#?}");
+    assert!(gone.is_empty(), "released items were removed or changed: {gone:#?}");
+    assert!(new_needs.is_empty(), "released items have new required inputs: {new_needs:#?}");
     if std::env::var_os("RELEASE").is_some() {
         let lines: String = offered.iter().map(|line| format!("{line}\n")).collect();
         std::fs::write(&file, lines).expect("failed to write the list");
