@@ -8,13 +8,15 @@ use rumormill_disk::{Disk, Folder};
 use std::fs::{self, File};
 use std::path::Path;
 
-/// Returns an entry's key, a description of its value, and its expiry time.
-fn words(Entry { key, reading }: Entry<'_>) -> (String, String, Option<Instant>) {
+/// An entry's key, a description of its value, and its expiry time.
+type Row = (String, String, Option<Instant>);
+
+fn words(Entry { key, reading }: Entry<'_>) -> Row {
     let mut ends = None;
     let words = match reading {
         Reading::Register { value, expires, .. } => {
             ends = expires;
-            value.to_json().to_string()
+            value.to_raw().to_string()
         }
         Reading::Counter { sum } => format!("{sum} in all"),
         Reading::MultiValue { values } => {
@@ -27,37 +29,59 @@ fn words(Entry { key, reading }: Entry<'_>) -> (String, String, Option<Instant>)
     (key.as_str().to_owned(), words, ends)
 }
 
-#[test]
-fn released_data_directories_contain_every_key() {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("released");
-    let _ = fs::remove_dir_all(&path);
-    fs::create_dir_all(&path).expect("a place for it");
-    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released/0.1.0/state.redb.gz");
-    let mut packed = GzDecoder::new(File::open(released).expect("it is there"));
-    let mut file = File::create(path.join("state.redb")).expect("a place for it");
-    std::io::copy(&mut packed, &mut file).expect("it unpacks");
+fn permanent(key: &str, value: &str) -> Row {
+    (key.to_owned(), value.to_owned(), None)
+}
 
-    let folder = Folder::take(&path).expect("nobody uses it");
-    let life = writer("keeper", 4_000_000_000_000);
-    let opened = Disk::open(folder, "rumormill", life, Limits::default()).expect("it opens");
+fn expiring(key: &str, value: &str, expires_us: u64) -> Row {
+    (key.to_owned(), value.to_owned(), Some(Instant::from_micros(expires_us)))
+}
+
+/// Opens the data directory of `version`. It must contain the keys that all releases share, and those in `expected`.
+fn assert_contains(version: &str, mut expected: Vec<Row>) {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("released-{version}"));
+    let _ = fs::remove_dir_all(&path);
+    fs::create_dir_all(&path).expect("failed to create the directory");
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../released/{version}/state.redb.gz"));
+    let mut packed = GzDecoder::new(File::open(released).expect("the fixture exists"));
+    let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
+    std::io::copy(&mut packed, &mut file).expect("failed to unpack the data file");
+
+    let folder = Folder::take(&path).expect("the directory is not locked");
+    let writer = writer("keeper", 4_000_000_000_000);
+    let opened = Disk::open(folder, "rumormill", writer, Limits::default()).expect("the database opens");
     assert_eq!((opened.set_aside, opened.contacts), (None, vec![address("127.0.0.1:7791")]));
-    let read: Vec<_> = opened.store.iter().map(words).collect();
-    let value = |key: &str, value: &str, ends| (key.to_owned(), value.to_owned(), ends);
-    let lasting = |key, text| value(key, text, None);
-    let mortal = |key, text, ends_us| value(key, text, Some(Instant::from_micros(ends_us)));
-    assert_eq!(
-        read,
-        [
-            lasting("big", "12345678901234567890"),
-            lasting("color", "\"blue\""),
-            lasting("draft", "\"a\" or \"b\""),
-            lasting("größe/with space", "\"two\\nlines\""),
-            mortal("lease", "1", 1_829_397_621_396_913),
-            lasting("limits", r#"{"max":10,"none":null,"on":true,"share":0.25}"#),
-            mortal("rumormill:revoked:CpnFVLceiLs", "true", 1_829_397_621_593_723),
-            lasting("team", "\"ada\" and [1]"),
-            lasting("visits", "42 in all"),
-        ]
-    );
-    assert_eq!(opened.store.deletes(), 3, "so what was deleted does not come back from others");
+    expected.extend([
+        permanent("big", "12345678901234567890"),
+        permanent("color", "\"blue\""),
+        permanent("draft", "\"a\" or \"b\""),
+        permanent("größe/with space", "\"two\\nlines\""),
+        permanent("limits", r#"{"max":10,"none":null,"on":true,"share":0.25}"#),
+        permanent("team", "\"ada\" and [1]"),
+        permanent("visits", "42 in all"),
+    ]);
+    expected.sort();
+    assert_eq!(opened.store.iter().map(words).collect::<Vec<_>>(), expected);
+    assert_eq!(opened.store.deletes(), 3, "tombstones are kept, so peers cannot restore deleted keys");
+}
+
+#[test]
+fn data_directory_of_0_1_0_contains_every_key() {
+    let expected = vec![
+        expiring("lease", "1", 1_829_397_621_396_913),
+        expiring("rumormill:revoked:CpnFVLceiLs", "true", 1_829_397_621_593_723),
+    ];
+    assert_contains("0.1.0", expected);
+}
+
+#[test]
+fn data_directory_of_0_1_1_contains_every_key() {
+    let expected = vec![
+        permanent("app/big", "12345678901234567890123"),
+        permanent("app/größe 1", "\"two\\nlines\""),
+        permanent("app/limits", r#"{"max":10,"share":0.25}"#),
+        expiring("lease", "1", 1_829_818_096_819_851),
+        expiring("rumormill:revoked:16mnvXHBVus", "true", 1_829_818_098_322_755),
+    ];
+    assert_contains("0.1.1", expected);
 }

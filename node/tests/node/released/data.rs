@@ -10,8 +10,8 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Each release, with the number of unexpired keys in its backup.
-const RELEASES: [(&str, u64); 2] = [("0.1.0", 8), ("0.1.1", 11)];
+/// Each release, with the numbers of live and expired keys in its backup.
+const RELEASES: [(&str, u64, u64); 2] = [("0.1.0", 8, 1), ("0.1.1", 11, 0)];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 const PEER: &str = "http://127.0.0.1:7791";
@@ -51,7 +51,7 @@ fn configured_node(test: &str) -> Process {
 
 #[tokio::test]
 async fn node_opens_released_data_directories() {
-    for (version, _) in RELEASES {
+    for (version, ..) in RELEASES {
         let builder = Node::builder().name("keeper").listen("127.0.0.1:0").advertise(PEER);
         let node = builder.data_dir(data_directory(version, "data")).start().await.expect("the node starts");
         let mut read = Vec::new();
@@ -70,9 +70,9 @@ async fn node_opens_released_data_directories() {
 fn released_backups_are_restored() {
     let hour = SystemTime::now() + Duration::from_secs(3_600);
     let hour_us = hour.duration_since(UNIX_EPOCH).expect("the clock is after 1970").as_micros() as u64;
-    for (version, keys) in RELEASES {
+    for (version, live, expired) in RELEASES {
         let lines = backup(version).into_iter().map(|mut line| {
-            // Keeps this key unexpired on any date. The key `over` has already expired.
+            // Keeps this key unexpired on any date.
             if line["key"] == "lease" {
                 line["expires_us"] = hour_us.into();
             }
@@ -83,7 +83,11 @@ fn released_backups_are_restored() {
 
         let node = Process::start("new", "127.0.0.1:0", &[]);
         let restored = node.ask(&["restore", &file.display().to_string()]);
-        assert_eq!(restored, json!({ "written": keys, "kept": 0, "ended": 1, "refused": 0 }), "{version}");
+        assert_eq!(
+            restored,
+            json!({ "written": live, "kept": 0, "ended": expired, "refused": 0 }),
+            "{version}"
+        );
         let listed = node.ask(&["keys"]);
         let listed = listed["keys"].as_array().expect("a list of keys");
         assert_eq!(permanent(listed), permanent(&backup(version)), "{version}");
@@ -120,7 +124,7 @@ fn watch_resumes_from_released_state_file() {
 
 #[test]
 fn released_scenarios_run() {
-    for (version, _) in RELEASES {
+    for (version, ..) in RELEASES {
         let report = value(&["sim", "run", "--json", &fixture(&format!("{version}/scenario.yaml"))]);
         assert!(report["trace_hash"].is_string(), "{version}: {report}");
     }
