@@ -100,12 +100,13 @@ fn page_archives(project: &Project, to: &Path) -> Result<()> {
     });
     let mut package = page_files(project, "package", finish::files(&project.dist())?)?;
     package.push(("package/package.json".to_owned(), serde_json::to_vec_pretty(&about)?, false));
-    for (name, from) in [
-        ("README.md", "docs/embedding.md"),
-        ("LICENSE-MIT", "LICENSE-MIT"),
-        ("LICENSE-APACHE", "LICENSE-APACHE"),
-    ] {
-        package.push((format!("package/{name}"), fs::read(project.root().join(from))?, false));
+    let manual = fs::read_to_string(project.root().join("docs/lab.md"))?;
+    let (_, section) = manual
+        .split_once("\n## Embedding the Lab\n")
+        .context("docs/lab.md has no section 'Embedding the Lab'")?;
+    package.push(("package/README.md".to_owned(), format!("# rumormill-lab\n{section}").into_bytes(), false));
+    for name in ["LICENSE-MIT", "LICENSE-APACHE"] {
+        package.push((format!("package/{name}"), fs::read(project.root().join(name))?, false));
     }
     Ok(fs::write(to.join(format!("rumormill-lab-{VERSION}.tgz")), archive(&package)?)?)
 }
