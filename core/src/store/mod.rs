@@ -352,6 +352,11 @@ impl State for Store {
         Version { hash: StateHash(hash), writes: self.version_writes() }
     }
 
+    fn writers(&self) -> Vec<&Writer> {
+        let seen = self.context.iter().filter(|(_, known)| !self.is_empty() && !known.seen.is_empty());
+        seen.map(|(_, known)| &known.writer).collect()
+    }
+
     fn digest(&mut self, theirs: Option<&Question>) -> Question {
         self.ask(theirs)
     }
