@@ -3,8 +3,8 @@ use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Store};
 use rumormill_sim::{Act, Scenario, Sim};
 
-/// The broken clock's own writes win for as long as nobody who has seen them
-/// writes; it does not pull the others' clocks along.
+/// A write with a timestamp in the future wins only until a node that has seen it writes again. It does not
+/// advance the clocks of other nodes.
 #[test]
 fn a_clock_an_hour_ahead_poisons_nothing_for_good() {
     let hour = Duration::from_secs(3_600);
@@ -53,7 +53,7 @@ fn clocks_that_are_off_and_go_wrong_confuse_nobody() {
     }
 }
 
-/// Times to live end by each node's own clock.
+/// Each node expires values by its own clock.
 #[test]
 fn what_ends_by_itself_ends_everywhere() {
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });

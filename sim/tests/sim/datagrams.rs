@@ -30,8 +30,8 @@ fn frames_that_come_twice_late_or_never_count_once() {
     }
 }
 
-/// A way around the cut is all that the state needs; and TCP is no better off
-/// with one way than with none.
+/// A TCP connection fails if either direction is cut. Replication needs only an indirect path between the two
+/// nodes.
 #[test]
 fn a_link_that_is_cut_one_way_is_lost_and_news_goes_around_it() {
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });

@@ -20,8 +20,8 @@ fn the_same_seed_is_the_same_run_and_another_seed_another() {
     }
 }
 
-/// The hashes stand in a file so that every target must come to the same. When
-/// the engine changes what it does, run the tests once with RUMORMILL_BLESS=1.
+/// The expected hashes are stored in a file, so that all targets are compared with the same values. After an
+/// intended change to the engine's behaviour, run the tests once with `RUMORMILL_BLESS=1`.
 #[test]
 fn named_and_random_scenarios_have_the_trace_hashes_of_every_other_target() {
     let mut found = String::new();
@@ -29,7 +29,8 @@ fn named_and_random_scenarios_have_the_trace_hashes_of_every_other_target() {
         let hash = trace_hash_of(&scenario.name).expect("a named scenario");
         writeln!(found, "{} {hash:016x}", scenario.name).expect("writing to memory does not fail");
     }
-    // The first ten seconds of random scenarios: whoever finds a bug by a seed must be able to name it by that seed.
+    // Also pin the first ten seconds of generated scenarios, so that a seed identifies the same run on every
+    // target.
     for seed in 0..10 {
         let mut sim = start(rumormill_sim::swarm::scenario(seed));
         run_for(&mut sim, 10_000);
@@ -62,7 +63,7 @@ fn a_run_steered_by_hand_repeats_from_its_record() {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     for seed in 1..6 {
         let mut by_hand = start(Scenario { seed, nodes: 12, tuning, ..Scenario::default() });
-        // Stops in the middle of a moment, where an act could slip in between two events.
+        // Stop between two events of the same instant, where the order of an action relative to them matters.
         by_hand.run_until(by_hand.now() + tuning.interval_us, 137);
         set(&mut by_hand, 4, "color", "red");
         apply(&mut by_hand, Act::Crash { node: 0 });
@@ -103,7 +104,7 @@ fn latencies_do_not_depend_on_how_many_frames_are_lost() {
     assert_eq!(first_arrival(0), first_arrival(1));
 }
 
-/// A copy is taken in the midst of a run, with messages under way and faults in force; neither notices the other.
+/// The clone is taken in the middle of a run, with messages in flight and faults active.
 #[test]
 fn a_copy_goes_on_as_the_original_does() {
     for mut scenario in named().into_iter().chain((0..4).map(rumormill_sim::swarm::scenario)) {
@@ -113,7 +114,7 @@ fn a_copy_goes_on_as_the_original_does() {
         run_for(&mut sim, scenario.until_us.as_micros() / 2_000);
         let mut copy = sim.clone();
         assert_eq!(copy.trace_hash(), sim.trace_hash(), "{}", scenario.name);
-        // The original goes another way meanwhile: what both share must not show it.
+        // Let the original diverge. This must not affect the state that it shares with the clone.
         set(&mut sim, 0, "only-here", 1);
         run_for(&mut sim, 1_000);
         copy.run_to_end();

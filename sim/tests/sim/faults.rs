@@ -3,7 +3,7 @@ use rumormill_core::Health;
 use rumormill_core::{Duration, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario};
 
-/// All of it at once, by hand and from the record: the same run.
+/// Applies every kind of fault interactively, and then replays the recorded scenario.
 #[test]
 fn a_run_with_every_fault_can_be_repeated_exactly() {
     let seconds = Duration::from_secs;

@@ -1,4 +1,4 @@
-//! Each node forgets deletes alone, and nothing forgotten comes back.
+//! Each node purges tombstones independently, and deleted data does not reappear afterwards.
 
 use crate::support::readings_agree;
 use crate::support::{apply, engine, engines, run_for, set, start, within};
@@ -14,8 +14,8 @@ fn deletes(sim: &Sim) -> usize {
     engines(sim).map(|engine| engine.state().deletes()).sum()
 }
 
-/// Deletes on both sides of a partition, and members that were down or away
-/// meanwhile and return with what everyone else has forgotten.
+/// Keys are deleted on both sides of a partition. Crashed and partitioned members then return with values
+/// whose tombstones the other nodes have already purged.
 #[test]
 fn nothing_deleted_comes_back_after_crashes_and_a_partition() {
     let limits = Limits { deletes_us: Duration::from_secs(10), ..Limits::default() };

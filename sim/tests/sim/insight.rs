@@ -16,7 +16,7 @@ fn a_path_leads_from_the_writer_hop_by_hop() {
         let mut sim = tuned(strategy, 30);
         set(&mut sim, 4, "color", "red");
         within(&mut sim, 20_000, "informed", |sim| sim.informed() == 30);
-        // The writer and those who have passed it on lose it, or come back with it.
+        // Restart the writer and some forwarding nodes, with or without their data.
         for (node, data) in [(4, false), (5, true), (6, false), (0, false), (1, true), (4, false)] {
             let learned = |sim: &Sim| sim.latest().and_then(|watch| watch.learned(node));
             let kept = learned(&sim).filter(|_| data);
@@ -141,7 +141,7 @@ fn whose_answer_is_awaited_and_when_a_suspicion_ends_is_told() {
     within(&mut sim, 10_000, "asked", |sim| awaits(sim).is_some());
     let asker = awaits(&sim).expect("it was asked");
     let awaited = engine(&sim, asker).pending_probes().find(|it| *it.id == gone).expect("it owes an answer");
-    // Each engine goes by its own clock.
+    // The engine's times are on its own clock.
     let clock = |sim: &Sim| sim.node(asker).clock;
     assert!(awaited.since <= clock(&sim) && awaited.since < awaited.suspected_at);
     within(&mut sim, 20_000, "suspected", |sim| engine(sim, asker).suspicions().next().is_some());

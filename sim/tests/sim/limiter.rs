@@ -5,8 +5,8 @@ use rumormill_sim::checkers::agreement::read_the_same;
 use rumormill_sim::checkers::limit::Limit;
 use rumormill_sim::{Act, Scenario, Sim};
 
-/// Counts a trace against a limit, and returns the most that one node sent: in
-/// one window, or at all.
+/// Checks a trace against a rate limit and returns the highest message count of any node: per window for a
+/// window limiter, and in total otherwise.
 fn most_within(limiter: LimiterConfig, trace: &[TraceRecord]) -> u64 {
     let mut limit = Limit::new(limiter);
     for record in trace {
@@ -22,7 +22,7 @@ fn limited(limiter: LimiterConfig, strategy: Strategy, nodes: u32) -> Sim {
     sim
 }
 
-/// Many more writes than tokens: every node writes every 20 ms.
+/// Makes far more writes than the rate limit allows messages: a fifth of the nodes write every 20 ms.
 fn write_a_lot(sim: &mut Sim) {
     for turn in 0..100 {
         for node in (0..sim.nodes()).filter(|node| (node + turn) % 5 == 0) {
@@ -40,7 +40,8 @@ fn a_bucket_is_never_overdrawn_and_what_it_denies_arrives_later() {
         let mut sim = limited(limiter, strategy, 20);
         run_for(&mut sim, 1_000);
         write_a_lot(&mut sim);
-        // A tree alone never compares states, so what was superseded on its way stays unseen for some.
+        // `tree` has no repair, so some nodes never see writes that were superseded in transit, and their
+        // hashes differ.
         within(&mut sim, 60_000, "of one mind", |sim| {
             read_the_same(sim) && (sim.is_converged() || !strategy.repairs())
         });
@@ -63,7 +64,7 @@ fn a_window_is_never_overdrawn_and_what_it_denies_arrives_later() {
     assert!(sim.totals().throttled > 0);
 }
 
-/// A storm of rumors uses up what eager sends may have; repair has its reserve.
+/// A flood of rumors exhausts the tokens for eager sends. Repair still proceeds on the reserved tokens.
 #[test]
 fn a_tree_that_uses_up_its_tokens_does_not_starve_repair() {
     let limiter = LimiterConfig::Bucket { capacity: 10, refill_per_s: 4, reserve: 6 };
@@ -94,7 +95,7 @@ fn a_limit_of_zero_sends_nothing_and_believes_nobody_dead() {
     }
 }
 
-/// The count that the other tests rely on does find what is too much.
+/// Tests the checker that the other tests rely on.
 #[test]
 fn one_message_too_many_is_found() {
     let sent = |millis, cause| TraceRecord {

@@ -3,7 +3,7 @@ use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, MessageKind, NodeId, Strategy, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
 
-/// Two nodes are each other's children in the tree, so both dial at once.
+/// The two nodes are each other's children in the tree, so they dial each other simultaneously.
 #[test]
 fn two_who_dial_each_other_at_once_end_with_one_link_and_lose_nothing() {
     let latency = Latency::Fixed(ms(20));
@@ -79,11 +79,11 @@ fn links_stay_within_their_bounds() {
     assert!(engines(&sim).all(|engine| engine.members().active_count() == 60), "nobody is taken for dead");
 }
 
-/// Idle links are closed and do not look like deaths: the random partners of
-/// the past go, the strategy's links stay.
+/// Idle links to earlier random partners are closed without being treated as failures. The links of the
+/// dissemination strategy stay open.
 #[test]
 fn only_the_links_of_the_strategy_stay_open_when_nothing_is_asked() {
-    // Two children for each but the last of the tree, and nineteen distances for each of two hundred.
+    // The tree has 28 edges for 15 nodes. With `hybrid`, each of the 200 nodes keeps 19 finger links.
     for (strategy, nodes, made) in [(Strategy::Tree, 15, 28), (Strategy::Hybrid, 200, 19 * 200)] {
         let tuning = Tuning { fanout: 0, strategy, ..Tuning::default() };
         let mut sim = start(Scenario { nodes, tuning, ..Scenario::default() });
@@ -96,7 +96,7 @@ fn only_the_links_of_the_strategy_stay_open_when_nothing_is_asked() {
     }
 }
 
-/// Each that joins moves everyone's place in the tree; yet nobody dials everyone who was a child for a moment.
+/// Each join shifts the positions in the tree. A node must not dial every member that is briefly its child.
 #[test]
 fn a_cluster_that_forms_at_once_is_not_a_link_between_every_two() {
     for nodes in [100, 300] {

@@ -33,7 +33,7 @@ fn random_gossip_converges_too_and_nodes_can_join_meanwhile() {
     within(&mut sim, 40_000, "informed", |sim| sim.informed() == 15);
 }
 
-/// A probe is repeated often enough that a fifth of all frames lost kills nobody.
+/// Probes are retried often enough that 20% loss causes no member to be marked as down.
 #[test]
 fn a_lossy_network_does_not_make_the_living_look_dead() {
     let mut sim = start(lossy(30, 1, 20));
@@ -81,7 +81,8 @@ fn writes_are_announced_only_while_rumors_get_lost() {
     assert_eq!((sim.informed(), announced(&sim)), (50, before));
 }
 
-/// Rounds and duplicated frames ask for a page that is under way. That must not double all pages after it.
+/// Gossip rounds and duplicated frames can request a repair batch that is already in flight. That must not
+/// duplicate all later batches.
 #[test]
 fn a_long_repair_sends_most_pages_once() {
     const PAGES: u64 = 100;

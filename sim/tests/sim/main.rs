@@ -1,42 +1,42 @@
-//! The cluster's properties, on a simulated network.
+//! Cluster-level tests on the simulated network.
 
 mod support;
-/// The same scenario is the same run: seeds, acts by hand, targets.
+/// Reproducibility across runs, interactive actions and targets.
 mod determinism;
-/// What a scenario or an act may not say.
+/// Parsing and validation of scenarios and actions.
 mod scenarios;
-/// How far, how fast and how dearly news spreads.
+/// Reach, latency and cost of dissemination.
 mod spread;
-/// What the limiter allows, and that nothing denied is lost.
+/// Rate limits, and delivery of deferred messages.
 mod limiter;
-/// Cuts and heals.
+/// Network partitions and recovery from them.
 mod partition;
-/// Plumtree, in whole clusters.
+/// The Plumtree strategy.
 mod plumtree;
-/// What users of other systems ran into.
+/// Problems reported against other gossip systems.
 mod peers;
-/// Small versions of what the tables measure, bounded on counts.
+/// Small versions of the experiments in `tables`, with bounds on their results.
 mod tables;
-/// Joining, crashing, restarting, leaving.
+/// Joins, crashes, restarts and graceful leaves.
 mod membership;
-/// What a node has after a crash, and where it is.
+/// Data and address of a node after a restart.
 mod restart;
-/// Frames that come twice, late, slowly, or one way only; links that flap.
+/// Duplicated, reordered and delayed frames; one-way cuts and flapping links.
 mod datagrams;
-/// What an observer is told: paths, contents, debts.
+/// Inspection of a run: delivery paths, frame contents and send queues.
 mod insight;
-/// Processes that are slow, stopped, or come and go.
+/// Slow, paused and churning processes.
 mod processes;
-/// Clocks that are wrong, and go wrong.
+/// Clock offset and drift.
 mod clocks;
-/// All faults together.
+/// All kinds of fault in one run.
 mod faults;
-/// What is deleted is forgotten, and stays deleted.
+/// Garbage collection of tombstones.
 mod garbage;
-/// Frames lost by chance.
+/// Random frame loss.
 mod loss;
-/// Links: dialled twice at once, refused, broken, bounded.
+/// Connection management: simultaneous dials, failures and limits.
 mod links;
-/// Random scenarios with every checker on.
+/// Generated scenarios and regression scenarios, run with all checkers.
 mod swarm;
 mod first_sync;

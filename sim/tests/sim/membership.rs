@@ -20,7 +20,7 @@ fn a_storm_of_joins_through_one_node_ends_with_equal_lists() {
     }
 }
 
-/// A list that was not complete in time would wait for comparisons, and they for rounds.
+/// An incomplete member list would have to wait for anti-entropy, which takes several rounds.
 #[test]
 fn those_who_join_in_waves_are_soon_known_to_all() {
     let (nodes, wave) = (300, 50);
@@ -95,7 +95,7 @@ fn a_crashed_node_is_down_everywhere_and_alive_again_after_its_restart() {
     }
 }
 
-/// A node that is back before anyone missed it still comes as another life.
+/// A node that restarts before its crash is detected still gets a new incarnation.
 #[test]
 fn a_quick_restart_is_noticed_and_loses_nothing_that_others_had() {
     for seed in 1..=10 {
@@ -128,8 +128,8 @@ fn one_who_leaves_is_left_and_not_down() {
     within(&mut sim, 2_000, "of one mind on the members", members_agree);
 }
 
-/// Those with whom it is linked crash, and it writes and leaves before it can
-/// know: it still finds someone to hand over to, and is not taken for dead.
+/// The peers that the node is connected to crash. It writes and leaves before it can detect that. It must
+/// still find a handoff target, and be marked as left instead of down.
 #[test]
 fn one_who_leaves_while_its_links_are_dying_hands_over_to_others() {
     for seed in 1..=5 {
@@ -150,7 +150,8 @@ fn one_who_leaves_while_its_links_are_dying_hands_over_to_others() {
     }
 }
 
-/// Everyone crashes but one: it finds those who come back, whoever they know.
+/// All nodes but one crash. The survivor reconnects to them after their restart, although it is not one of
+/// their seeds.
 #[test]
 fn a_cluster_that_nearly_died_finds_itself_again() {
     let mut sim = start(Scenario { nodes: 10, ..Scenario::default() });

@@ -3,11 +3,11 @@ use rumormill_core::{Event, Health, Status, Strategy, TraceEvent, Tuning};
 use rumormill_sim::checkers::agreement::members_agree;
 use rumormill_sim::{Act, Scenario, Sim};
 
-/// Two gossip intervals after a cut's end every node must be equal.
+/// All nodes must converge within two gossip intervals after a partition heals.
 const HEALED_MS: u64 = 2_000;
 
-/// Cuts a cluster in two, writes on both sides, heals, and returns how long it
-/// took until all nodes held the same.
+/// Partitions a cluster, writes on both sides and heals the partition. Returns the simulation and the time to
+/// converge in milliseconds.
 fn cut_and_heal(scenario: Scenario, inside: Vec<u32>, cut_ms: u64) -> (Sim, u64) {
     let mut sim = start(scenario);
     run_for(&mut sim, 2_500);
@@ -48,7 +48,8 @@ fn every_node_is_equal_within_two_intervals_of_a_heal() {
     }
 }
 
-/// Whoever was cut off takes back a death at the member's greeting, which says nothing of services.
+/// A partitioned node marks a member as alive again when it receives that member's handshake, which contains
+/// no services.
 #[test]
 fn a_heal_withdraws_no_service() {
     for seed in 1..=20 {
@@ -72,7 +73,7 @@ fn a_heal_withdraws_no_service() {
     }
 }
 
-/// With these seeds a single node misses a denial that all others hear, or never needed.
+/// With these seeds, one node misses a refutation that all other nodes receive or do not need.
 #[test]
 fn nobody_stays_alone_in_holding_a_living_member_down() {
     for seed in [1, 2] {
@@ -138,8 +139,8 @@ fn what_is_under_way_across_a_cut_is_shown_as_lost() {
     within(&mut sim, 2_000, "informed", |sim| sim.informed() == 10);
 }
 
-/// One path of many is cut: the members on it still hear of each other through
-/// the rest, and nobody is taken for dead by those who can reach it for good.
+/// The two ends of a cut path still exchange updates through other nodes, and membership converges after the
+/// path is restored.
 #[test]
 fn a_single_cut_link_does_not_keep_news_from_anyone() {
     let mut sim = start(Scenario { nodes: 8, ..Scenario::default() });
@@ -152,7 +153,7 @@ fn a_single_cut_link_does_not_keep_news_from_anyone() {
     within(&mut sim, 3_000, "of one mind on the members", members_agree);
 }
 
-/// During a long cut nobody dials more and more of those it lost.
+/// The dial rate to unreachable members must not grow during a long partition.
 #[test]
 fn a_long_partition_does_not_end_in_everyone_dialling_everyone() {
     let mut sim = start(Scenario { nodes: 40, ..Scenario::default() });
@@ -161,7 +162,7 @@ fn a_long_partition_does_not_end_in_everyone_dialling_everyone() {
     within(&mut sim, 25_000, "sure that the others are down", |sim| {
         (1..20).all(|node| status_at(sim, 0, node + 20) == Some(Status::Down))
     });
-    // For ten minutes some look for each of them.
+    // Nodes try to reconnect to each down member for ten minutes.
     run_for(&mut sim, 600_000);
     let dials = |sim: &Sim| engines(sim).map(|engine| engine.stats().dials).sum::<u64>();
     let before = dials(&sim);

@@ -1,6 +1,5 @@
-//! What the users of other gossip systems ran into, each as a scenario that
-//! ends well here. The names of the projects and the numbers of their reports
-//! stand where each begins.
+//! Scenarios that reproduce problems reported against other gossip systems, and check that Rumormill handles
+//! them. The comment on each test names the project and its issue number.
 
 use crate::support::{
     all_alive, apply, counted, engine, engines, ms, run_for, set, start, status_at, within,
@@ -41,7 +40,7 @@ fn a_node_that_lost_everyone_finds_everyone_again() {
     }
 }
 
-/// foca #15, the second half.
+/// foca #15, second part.
 #[test]
 fn a_lost_join_does_not_leave_a_list_short() {
     for seed in 1..=5 {
@@ -120,7 +119,7 @@ fn the_same_name_at_a_new_address_is_the_same_member() {
     }
 }
 
-/// chitchat #119: the small change must not wait behind the large state.
+/// chitchat #119: a small write must not be delayed by the transfer of a large state.
 #[test]
 fn a_node_that_returns_to_ten_megabytes_is_alive_and_up_to_date_meanwhile() {
     let network = Network { bandwidth_bytes_per_s: 2_000_000, ..Network::default() };
@@ -145,7 +144,7 @@ fn a_node_that_returns_to_ten_megabytes_is_alive_and_up_to_date_meanwhile() {
     assert_eq!(status_at(&sim, 0, 2), Some(Status::Alive));
 }
 
-/// quickwit #6653, chitchat's digest past 500 nodes.
+/// quickwit #6653: the size of chitchat's digest with more than 500 nodes.
 #[test]
 fn more_than_five_hundred_writers_fit_into_one_small_digest() {
     const NODES: u32 = 520;
@@ -300,7 +299,8 @@ fn news_comes_to_rest_however_slow_the_links() {
     }
 }
 
-/// hashicorp/consul #5928: each member finds the one that can reach the other, asks that one from then on, and is calm.
+/// hashicorp/consul #5928: each member finds the only relay that can reach the node and keeps using it for
+/// indirect probes, so the suspicions stop.
 #[test]
 fn a_node_that_only_one_can_reach_is_suspected_no_more_after_a_while() {
     for seed in 1..=3 {

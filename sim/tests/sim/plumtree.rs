@@ -8,7 +8,7 @@ fn tuning(fanout: u32) -> Tuning {
     Tuning { strategy: Strategy::Plumtree, fanout, ..Tuning::default() }
 }
 
-/// A cluster whose tree has formed, by a few writes at different nodes.
+/// Returns a cluster whose broadcast tree has been built by a few writes at different nodes.
 fn grown(scenario: Scenario) -> Sim {
     let mut sim = start(scenario);
     run_for(&mut sim, 2_000);
@@ -31,7 +31,7 @@ fn in_the_steady_state_every_node_gets_a_write_about_once() {
         let config = SteadyConfig { seed, nodes: 60, broadcasts: 10, ..SteadyConfig::default() };
         let one = steady::run(&config).expect("valid");
         assert_eq!(one.reached_min, 1.0, "{one:?}");
-        // What is more than nothing is repair that crosses a rumor.
+        // Any redundancy comes from repair that overlaps a rumor.
         assert!(one.redundancy < 0.03, "{one:?}");
         assert!(one.hops_max <= 7, "{one:?}");
         let random =
@@ -55,7 +55,7 @@ fn the_tree_heals_when_a_node_dies_in_the_middle_of_a_broadcast() {
         let sender = seed as u32;
         set(&mut sim, sender, "color", "red");
         run_for(&mut sim, 22);
-        // Those who have it and have not yet passed it on, and not the sender.
+        // Crash nodes other than the sender that have the write and may not have forwarded it yet.
         let victims: Vec<u32> =
             (0..60).filter(|&node| node != sender && sim.has_latest(node)).take(4).collect();
         assert!(!victims.is_empty());
@@ -182,9 +182,8 @@ fn strategies_change_while_running() {
     }
 }
 
-/// The whole protocol, with its repair: one frame in ten is lost and nodes die
-/// in the middle of the writes; whoever is up in the end has everything that
-/// reached anyone who is.
+/// Runs the full protocol, including repair, with 10% loss and crashes during the writes. Every surviving
+/// node must get every write that reached any survivor.
 #[test]
 fn fifty_nodes_converge_though_frames_are_lost_and_nodes_crash() {
     for seed in [1, 2] {
@@ -204,8 +203,7 @@ fn fifty_nodes_converge_though_frames_are_lost_and_nodes_crash() {
     }
 }
 
-/// Tokens that do not suffice delay what is pushed, announced and asked for,
-/// and lose none of it.
+/// A shortage of tokens delays pushes, announcements and grafts, but drops none of them.
 #[test]
 fn a_limiter_that_is_far_too_tight_delays_and_loses_nothing() {
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 8, reserve: 2 };

@@ -78,8 +78,8 @@ fn a_paused_node_can_crash_and_what_waited_for_it_is_gone() {
     within(&mut sim, 10_000, "quiet", |sim| !sim.owes_payload());
 }
 
-/// A process that stops reading holds up those who write to it, and no more
-/// waits for it than its buffers take.
+/// A process that stops reading applies backpressure to its senders, so the data queued for it is limited by
+/// its buffers.
 #[test]
 fn nobody_fills_the_buffers_of_a_paused_node_without_end() {
     let tuning = Tuning { probe_us: Duration::from_secs(3_600), ..Tuning::default() };
@@ -92,7 +92,8 @@ fn nobody_fills_the_buffers_of_a_paused_node_without_end() {
         run_for(&mut sim, 5);
     }
     let sent = engine(&sim, 0).stats().sent_total().bytes;
-    // 128 KiB unread, and at most 64 frames of up to three rumors beside them.
+    // The receive buffer holds 128 KiB, and at most 64 further frames of up to three rumors each are in
+    // flight.
     assert!(sent < 600_000, "{sent} bytes of four million were handed to the link");
     apply(&mut sim, Act::Resume { node: 1 });
     within(&mut sim, 5_000, "converged", Sim::is_converged);
@@ -129,7 +130,7 @@ fn nothing_written_is_lost_while_nodes_come_and_go_with_their_data() {
     }
 }
 
-/// A value's time goes on while a process is stopped, also for what waited in its sockets.
+/// A TTL keeps running while a process is paused, also for a write that is waiting in its socket buffer.
 #[test]
 fn a_lock_that_ended_while_a_node_slept_is_free_when_it_wakes() {
     let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });

@@ -67,7 +67,7 @@ fn a_node_that_moved_is_found_at_its_new_address_and_not_at_the_old_one() {
             address.is_some_and(|address| address.as_str() == "ws://n7-2.sim/gossip")
         })
     });
-    // The old address is nobody's: whoever still dials it is refused.
+    // No node listens at the old address, so dials to it are refused.
     let refused = engines(&sim).map(|engine| engine.stats().broken_links).sum::<u64>();
     assert!(refused > 0, "the crash broke links");
     set(&mut sim, 0, "color", "red");

@@ -79,8 +79,7 @@ fn act(act: serde_json::Value) -> serde_json::Value {
     serde_json::json!({"acts": [{"at_us": 1, "act": act}]})
 }
 
-/// One of each, as someone writes it by hand, with everything left out that
-/// may be.
+/// Parses actions as a user would write them, with optional fields omitted.
 #[test]
 fn every_act_reads_as_it_is_written_and_is_written_as_it_reads() {
     let text = r#"[

@@ -29,7 +29,7 @@ fn a_tree_reaches_a_hundred_nodes_in_seven_hops_with_198_messages() {
             assert!(result.hops_max <= 7, "{result:?}");
             assert!(result.all_informed_ms <= Some(70.0), "{result:?}");
             assert_eq!(result.rounds, None);
-            // Hybrid's repair may cross a rumor that is under way.
+            // With `hybrid`, repair may duplicate a rumor that is in flight.
             let allowed = if strategy == Strategy::Tree { 198 } else { 198 + 20 };
             assert!(result.messages_until_quiet <= allowed, "{result:?}");
             assert!(result.messages_at_all_informed <= Some(result.messages_until_quiet));
@@ -52,8 +52,8 @@ fn wider_trees_are_as_deep_and_as_dear_as_theory_says() {
     }
 }
 
-/// The mean of the rounds lies near log2 n + ln n. The theorem leaves a
-/// constant open; two rounds either way is what it turns out to be.
+/// The mean number of rounds is close to log2 n + ln n. The theorem leaves an additive constant open, and the
+/// tolerance of two rounds is empirical.
 #[test]
 fn random_push_takes_the_rounds_of_theory() {
     for (nodes, seeds) in [(10, 40), (100, 20), (1_000, 2)] {

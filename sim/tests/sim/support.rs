@@ -1,4 +1,4 @@
-//! Running a cluster until something is so.
+//! Helpers that drive a simulation and wait for conditions.
 
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, Status, Store};
@@ -17,8 +17,8 @@ pub(crate) fn run_for(sim: &mut Sim, millis: u64) {
     sim.run_until(sim.now() + ms(millis), u32::MAX);
 }
 
-/// Runs until the condition holds, and returns how long that took; the test
-/// fails with the seed if it takes longer than allowed.
+/// Runs until the condition holds and returns the elapsed simulated time. Panics with the seed if that takes
+/// more than `millis`.
 pub(crate) fn within(sim: &mut Sim, millis: u64, what: &str, holds: impl Fn(&Sim) -> bool) -> Duration {
     let start = sim.now();
     while !holds(sim) {
@@ -46,7 +46,7 @@ pub(crate) fn engine(sim: &Sim, node: u32) -> &Engine<Store> {
     sim.node(node).engine.expect("it is up")
 }
 
-/// What one node holds of another.
+/// Returns the status of node `of` in the member list of node `at`.
 pub(crate) fn status_at(sim: &Sim, at: u32, of: u32) -> Option<Status> {
     engine(sim, at).members().status(sim.node(of).id)
 }
@@ -55,7 +55,7 @@ pub(crate) fn at(millis: u64) -> Instant {
     Instant::ZERO + ms(millis)
 }
 
-/// One more on the counter that [`counted`] reads.
+/// Increments the counter that [`counted`] reads.
 pub(crate) fn increment(sim: &mut Sim, node: u32) {
     apply(sim, Act::Increment { node, key: "n".into(), by: 1 });
 }
@@ -65,7 +65,7 @@ pub(crate) fn counted(sim: &Sim, sum: i64) -> bool {
     engines(sim).all(|engine| engine.state().counter(&key) == Some(sum))
 }
 
-/// Until nobody holds anybody to be down any more.
+/// Returns `true` if every running node lists as many alive members as there are running nodes.
 pub(crate) fn all_alive(sim: &Sim) -> bool {
     let up = sim.up();
     engines(sim).all(|engine| {
@@ -73,7 +73,7 @@ pub(crate) fn all_alive(sim: &Sim) -> bool {
     })
 }
 
-/// What every node reads; the test fails if two read differently.
+/// Asserts that all running nodes have the same contents, and returns them.
 pub(crate) fn readings_agree(sim: &Sim) -> Vec<(String, String)> {
     assert_eq!(first_difference(sim, |_| true), None);
     let first = sim.iter().find(|node| node.up).expect("a node is up");

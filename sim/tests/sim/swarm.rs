@@ -1,72 +1,85 @@
 use crate::support::start;
 use rumormill_sim::{Scenario, Sim, check, check_until_settled, swarm};
 
-/// Scenarios that once violated a property, by what was wrong.
+/// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
+/// checker that the scenarios below it exposed.
 const REGRESSIONS: [&str; 35] = [
-    // Two replicas that had each forgotten deletes told each other to start over, and both dropped what the other had.
+    // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
+    // both lost writes.
     include_str!("regressions/both-outdated.json"),
     include_str!("regressions/both-outdated-with-an-end.json"),
     include_str!("regressions/increment-lost-to-starting-over.json"),
     include_str!("regressions/increment-lost-after-leave.json"),
-    // A tombstone was forgotten on one side of a partition while the other had not seen the delete.
+    // One side of a partition purged a tombstone before the other side had seen the delete.
     include_str!("regressions/same-hash-after-a-forgotten-remove.json"),
     include_str!("regressions/same-hash-across-a-partition.json"),
-    // A store that was kept while its node was down showed what had ended meanwhile.
+    // After a restart, a persisted store returned values that had expired during the downtime.
     include_str!("regressions/expired-at-restart.json"),
-    // A node that was leaving let nothing end.
+    // A leaving node did not expire values.
     include_str!("regressions/expired-while-leaving.json"),
     include_str!("regressions/expired-while-leaving-alone.json"),
-    // A node that had left and came back at another address took its own past for another node of its name.
+    // A node that left and restarted at a new address mistook its own old record for a name conflict.
     include_str!("regressions/left-then-restarted-elsewhere.json"),
-    // A node came back whose whole join list had left; the one who was still there did not look for it.
+    // A node restarted after all its seeds had left, and the remaining member did not try to reconnect to it.
     include_str!("regressions/joined-through-those-who-left.json"),
-    // One node wrote where it had forgotten a delete; another had not, and took the new write to stand for both.
+    // A node wrote to a key whose tombstone it had purged. Another node, which still had the tombstone,
+    // assumed that the new write also covered the delete.
     include_str!("regressions/kept-after-a-delete-was-forgotten.json"),
-    // The same, at a node that had not seen all that the roll call would have been about.
+    // The same, at a node that had not seen all writes covered by the garbage collection.
     include_str!("regressions/floor-beyond-what-was-seen.json"),
-    // All nodes of both sides of a partition were started anew, and knew nothing of each other but their join lists.
+    // All nodes on both sides of a partition restarted, and knew each other only through their seed lists.
     include_str!("regressions/both-sides-restarted.json"),
     include_str!("regressions/both-sides-restarted-empty.json"),
-    // The services of a node's second life had the same version as those of its first, and so lists the same hash.
+    // The services of a node's second generation had the same version as those of its first, so different
+    // member lists had the same hash.
     include_str!("regressions/services-of-a-second-life.json"),
-    // A record of an earlier life knew newer services: its death was noted with a member that lives, and that forgotten.
+    // A record of an earlier generation contained newer services. Its down status was applied to the running
+    // member, which was then removed.
     include_str!("regressions/forgotten-while-alive.json"),
-    // Those whom a leaving node had told died with that; it refused the links of the others, who took it for dead.
+    // The peers that a leaving node had notified crashed. It rejected connections from the others, which
+    // marked it as down.
     include_str!("regressions/down-while-leaving.json"),
-    // A wish for another tuning overtook an earlier one that still waited for its slow process.
+    // A settings change overtook an earlier one that was still queued for a slow process.
     include_str!("regressions/tuned-while-slow.json"),
-    // And such a process was held to a limiter that it had not heard of yet.
+    // The checker applied a new rate limit to a slow process that had not received it yet.
     include_str!("regressions/limited-while-slow.json"),
-    // A node that was leaving, and may say all that it owes, was held to the limiter after it had been tuned.
+    // After a settings change, the checker applied the rate limit to a leaving node, which is exempt.
     include_str!("regressions/tuned-while-leaving.json"),
-    // One that came back knew the addresses of the dead only, and those who lived had forgotten it: nobody can find it.
+    // A restarted node knew only the addresses of stopped nodes, and the running nodes had removed it. It
+    // cannot rejoin without an operator.
     include_str!("regressions/came-back-to-strangers.json"),
-    // The run ended while nodes still told each other that nobody had died, which was taken for the noise of a rest.
+    // The run ended while nodes were still exchanging refutations, which the checker counted as idle traffic.
     include_str!("regressions/stopped-soon-after-a-partition.json"),
-    // Whoever had no room for a link to a dead member forgot each time that it had asked it in vain.
+    // A node at its link limit repeatedly discarded its failed probes of a crashed member.
     include_str!("regressions/dead-while-links-are-full.json"),
-    // The one through whom two had joined was slow, and left before it read who they were: nobody can introduce them.
+    // The seed of two joining nodes was slow and left before it read their handshakes, so they cannot
+    // discover each other.
     include_str!("regressions/left-before-it-met-anyone.json"),
-    // The same, where it read their greetings after they had called it down and closed their links.
+    // The same, but the seed read the handshakes after the nodes had marked it as down and closed their
+    // links.
     include_str!("regressions/read-greetings-after-it-was-given-up.json"),
-    // A node whose clock jumped did not see that it was late itself, and waited a day for the next answer.
+    // A node whose clock jumped did not detect that its own timers were late, and waited a day for the next
+    // response.
     include_str!("regressions/accused-after-the-clock-was-set.json"),
-    // A node lost its data in a life that began and ended between two looks, and was held to what it had had before.
+    // A node lost its data in a generation that started and ended between two checks, and the checker still
+    // expected that data.
     include_str!("regressions/emptied-between-two-looks.json"),
-    // A node knew of a forgotten delete only through a write that said nothing of it, and was taken to have struck
-    // itself what was deleted.
+    // A node knew of a purged tombstone only through a write that omitted it. The checker assumed that the
+    // node's own write superseded the deleted value.
     include_str!("regressions/known-through-one-who-forgot.json"),
-    // The same with the increments of a counter, at a node that had restored a backup.
+    // The same for the increments of a counter, at a node that had been restored from a backup.
     include_str!("regressions/deleted-by-one-who-forgot.json"),
-    // A node was asked what it had, and took the question for the answer: it said that it was ready, and had nothing yet.
+    // A node mistook an incoming sync request for the response to its own, and reported that it was ready
+    // with an empty store.
     include_str!("regressions/ready-before-the-answer.json"),
-    // A tree repairs nothing: what a value had replaced reads again where nobody has said so, once a later one has ended.
+    // `tree` has no repair. A superseded value can become readable again after a later value expires, on a
+    // node that missed the write that replaced it.
     include_str!("regressions/replaced-by-what-had-ended.json"),
-    // A simulated disk did not keep the addresses of other members, which a real one does.
+    // The simulated disk did not store peer addresses, unlike a real one.
     include_str!("regressions/came-back-with-contacts-only.json"),
-    // A node that had met nobody yet saved no contacts in the place of those that it had found.
+    // A node that had not met any peer yet overwrote its saved contacts with an empty list.
     include_str!("regressions/restarted-twice-before-it-met-anyone.json"),
-    // With random gossip a node was told twice that it was suspected, and did not answer that it had denied it.
+    // With random gossip, a node was notified twice of a suspicion and did not reply with its refutation.
     include_str!("regressions/denied-without-telling-the-accuser.json"),
 ];
 
@@ -79,7 +92,7 @@ fn what_the_swarm_once_found_is_not_found_again() {
     }
 }
 
-/// As many as take well under a minute without optimization.
+/// Small enough for an unoptimised build to finish well within a minute.
 const SEEDS: u64 = 300;
 
 #[test]
@@ -112,7 +125,7 @@ fn nobody_is_called_dead_by_one_who_could_reach_it_when_a_cut_heals() {
 
 #[test]
 fn every_property_holds_with_thousands_of_keys() {
-    // Those of the first that take well under a second each, optimized.
+    // The lowest seeds that each take well under a second in an optimised build.
     for seed in [3, 6, 7, 16, 18, 19] {
         let checked = check_until_settled(&swarm::large_scenario(seed)).expect("a swarm makes sense");
         assert_eq!(checked.violation, None, "seed {seed}");
@@ -141,7 +154,7 @@ fn a_run_that_is_watched_is_the_same_run() {
         let checked = check(&scenario).expect("it makes sense");
         assert_eq!(checked.violation, None, "seed {seed}");
         assert!(checked.settled && checked.writes > 0, "seed {seed}: {checked:?}");
-        // What is refused is no event of a run by hand.
+        // In a checked run, a rejected action does not count as an event.
         let refused = sim.acts_refused().len() as u64;
         assert_eq!(checked.events + refused, sim.totals().events, "seed {seed}");
         assert_eq!(checked.messages, sim.totals().messages, "seed {seed}");

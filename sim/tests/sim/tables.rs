@@ -13,8 +13,8 @@ fn concurrent_edits_settle_with_messages_linear_in_nodes_and_edits() {
                 assert!(settled.took.is_some(), "{strategy}, {nodes} nodes, {count} edits: {settled:?}");
                 settled.messages as f64 / f64::from(nodes * count)
             };
-            // The tree costs at most two for each node and edit; a tree that has not grown, six neighbours' worth
-            // and as many announcements and prunes.
+            // `hybrid` needs at most two messages per node and write. Before its tree has formed, Plumtree
+            // floods about six neighbours and sends announcements and prunes as well.
             let bound = if strategy == Strategy::Hybrid { 2.5 } else { 10.0 };
             for (nodes, count) in [(16, 1), (16, 16), (32, 8), (32, 32)] {
                 let cost = per_node_and_edit(nodes, count);
@@ -30,7 +30,7 @@ fn halves_that_meet_again_are_equal_within_two_intervals_for_few_bytes_a_write()
         for writes in [200, 2_000] {
             let healed = split::run(30, writes, Duration::from_secs(5), strategy, 1);
             assert!(healed.took.is_some_and(|took| took <= Duration::from_secs(2)), "{strategy}: {healed:?}");
-            // Both sides' writes, for each node that lacks them.
+            // Divide by the writes of both sides and by the 15 nodes that are missing each write.
             let each = healed.bytes / u64::from(writes * 2 * 15);
             assert!(each < 120, "{strategy}, {writes} writes: {each} bytes for each and node");
         }
@@ -66,7 +66,7 @@ fn members_that_are_slow_far_or_hard_to_reach_cost_the_others_little() {
             calm.messages
         );
         assert_eq!(found.deaths, 0, "{troubled:?}");
-        // In two minutes.
+        // The count covers two minutes.
         assert!(found.doubted <= 20, "{troubled:?}: suspected {} times", found.doubted);
     }
 }
@@ -82,7 +82,8 @@ fn every_update_arrives_everywhere() {
     }
 }
 
-/// A node has 13 others to tell and 128 tokens a second, so each of the two hops waits for a tenth of a second at most.
+/// A node sends to 13 peers and has 128 tokens per second, so each of the two hops is delayed by at most 0.1
+/// s.
 #[test]
 fn updates_that_wait_for_the_limiter_wait_for_no_repair() {
     let arrival = arrival::run(50, 3_000, Strategy::Hybrid, 0, 1);
@@ -95,7 +96,8 @@ fn ten_that_join_at_once_hear_of_each_other_from_the_first() {
     assert!(formed.took.is_some_and(|took| took < Duration::from_millis(100)), "{formed:?}");
 }
 
-/// Where a thousand nodes shared two processors, links and lists that served nothing left them no time to answer each other.
+/// When 1,000 nodes shared two CPUs, unnecessary links and member lists left them no time to respond to each
+/// other.
 #[test]
 fn three_hundred_that_join_at_once_make_few_links_and_say_little() {
     let formed = formation::run(300, 1, |_, _| {});
