@@ -70,7 +70,7 @@ macro_rules! messages {
             /// A batch of trace records.
             Trace {
                 /// The records, oldest first. Records of unknown kinds are skipped when deserializing.
-                #[serde(deserialize_with = "understood")]
+                #[serde(deserialize_with = "known_records")]
                 records: Vec<TraceRecord>,
                 /// Number of records dropped before this batch because there were too many or the observer
                 /// was too slow.
@@ -243,7 +243,7 @@ pub(crate) mod exact {
 }
 
 /// Deserializes trace records and skips unknown kinds, which a newer node may send.
-fn understood<'de, D: Deserializer<'de>>(records: D) -> Result<Vec<TraceRecord>, D::Error> {
+fn known_records<'de, D: Deserializer<'de>>(records: D) -> Result<Vec<TraceRecord>, D::Error> {
     let records = Vec::<Box<RawValue>>::deserialize(records)?;
     Ok(records.iter().filter_map(|record| serde_json::from_str(record.get()).ok()).collect())
 }
@@ -316,7 +316,7 @@ pub struct PastView {
     /// The member list, as returned by `GET members`.
     pub members: Vec<MemberView>,
     /// The retained trace records, oldest first, as returned by `GET trace`.
-    #[serde(deserialize_with = "understood")]
+    #[serde(deserialize_with = "known_records")]
     pub records: Vec<TraceRecord>,
     /// Offset of the member's clock from the observed node's clock, in microseconds. Positive if the member
     /// is ahead. `None` if the member's version does not report its time.
@@ -361,7 +361,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn answers_of_a_later_version_are_read_as_far_as_they_are_known() {
+    fn unknown_fields_and_trace_events_from_newer_nodes_are_ignored() {
         let tuning = json!({ "strategy": "tree", "fanout": 2, "spread": 9 });
         let status = json!({
             "node": "a", "cluster": "c", "generation": 1, "incarnation": 1, "status": "alive", "address": null,
@@ -371,11 +371,11 @@ mod tests {
         });
         let status: StatusView = serde_json::from_value(status).expect("the rest is known");
         assert_eq!((status.tuning.fanout, status.tuning.arity), (2, rumormill_core::Tuning::default().arity));
-        let told = json!({ "trace": { "dropped": 0, "records": [
+        let message = json!({ "trace": { "dropped": 0, "records": [
             { "at": 1, "node": "a", "event": { "dreamt": {} } }, { "at": 2, "node": "a", "event": "crashed" },
         ] } });
-        let told = serde_json::from_str(&told.to_string()).expect("one of them is known");
-        let ServerMessage::Trace { records, .. } = told else { panic!("{told:?}") };
+        let message = serde_json::from_str(&message.to_string()).expect("one of them is known");
+        let ServerMessage::Trace { records, .. } = message else { panic!("{message:?}") };
         assert_eq!(records.len(), 1);
     }
 }

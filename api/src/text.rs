@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_reads_the_same_however_it_was_saved() {
+    fn all_supported_encodings_and_line_endings_decode_to_the_same_text() {
         let text = "key: \"grün\"\nlist: [日本, 1]\n";
         let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
         let (little, big) = (wide(u16::to_le_bytes), wide(u16::to_be_bytes));
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn another_coding_is_named_with_its_line() {
+    fn invalid_encoding_is_reported_with_its_line_number() {
         assert_eq!(read_text(b"a\nb\ngr\xFCn\n"), Err(NoText { line: 3 }));
         assert_eq!(read_text(&[0xFF, 0xFE, b'a', 0, b'\n', 0, 0, 0xD8]), Err(NoText { line: 2 }));
     }

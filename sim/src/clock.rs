@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn set_forward_it_jumps_and_set_back_it_counts_on_until_the_next_start() {
+    fn process_follows_forward_jumps_and_ignores_backward_jumps_until_restart() {
         let mut clock = Clock::default();
         assert_eq!(clock.now(at(3)), right(at(3)));
         clock.set(3_600 * SECOND, at(10));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deadline_comes_up_when_the_clock_first_shows_it() {
+    fn deadline_maps_to_the_earliest_time_the_clock_reaches_it() {
         for ppm in [-500_000, -33, -1, 0, 1, 77, 499_999, 500_000] {
             let mut clock = Clock::default();
             clock.drift(ppm, at(5));
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_pace_makes_no_jump() {
+    fn changing_the_drift_keeps_the_clock_continuous() {
         let mut clock = Clock::default();
         clock.drift(100_000, at(0));
         assert_eq!(clock.now(at(100)), right(at(110)));

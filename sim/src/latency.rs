@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_tail_has_the_median_and_the_percentile_that_were_asked() {
+    fn long_tail_matches_the_configured_median_and_p99() {
         let (median_us, p99_us) = (Duration::from_millis(10), Duration::from_millis(80));
         let draws = sorted_draws(Latency::LongTail { median_us, p99_us });
         let (median, p99) = (draws[10_000], draws[19_800]);
@@ -150,14 +150,14 @@ mod tests {
     }
 
     #[test]
-    fn a_uniform_latency_stays_within_its_bounds_and_reaches_them() {
+    fn uniform_latency_covers_exactly_its_range() {
         let (min_us, max_us) = (Duration::from_micros(10), Duration::from_micros(19));
         let draws = sorted_draws(Latency::Uniform { min_us, max_us });
         assert_eq!((draws[0], draws[19_999]), (10, 19));
     }
 
     #[test]
-    fn nothing_arrives_at_once() {
+    fn latency_is_never_zero() {
         let latency = Latency::LongTail { median_us: LATENCY_MIN, p99_us: LATENCY_MIN };
         assert_eq!(sorted_draws(latency)[0], 1);
     }

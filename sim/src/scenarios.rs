@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_scenario_makes_sense_and_can_be_found() {
+    fn named_scenarios_are_valid_and_found_by_name() {
         for scenario in named() {
             scenario.check().unwrap_or_else(|error| panic!("{}: {error}", scenario.name));
             assert_eq!(find(&scenario.name), Some(scenario));

@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_matter_goes_and_what_does_stays() {
+    fn shrinking_keeps_only_the_cause_of_the_violation() {
         let mut shrunk = 0;
         for seed in 0..200 {
             let scenario = swarm::scenario(seed);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_goes_takes_what_is_done_to_it_along() {
+    fn removing_a_node_drops_its_actions_and_renumbers_the_rest() {
         let crash = |node| Act::Crash { node };
         for (mut act, expected) in [
             (crash(1), Some(crash(1))),

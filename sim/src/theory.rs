@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_formulas_give_the_published_values() {
+    fn formulas_match_the_published_values() {
         assert!((push_rounds(1_000) - 16.87).abs() < 0.01, "{}", push_rounds(1_000));
         assert!((push_pull_rounds(1_000) - 8.22).abs() < 0.01, "{}", push_pull_rounds(1_000));
         assert_eq!(tree_hops(100, 2), Some(7));
@@ -75,7 +75,7 @@ mod tests {
 
     /// Checks the bound by a breadth-first search from every node of every tree.
     #[test]
-    fn no_node_of_any_tree_is_further_away_than_the_formula_says() {
+    fn tree_depth_never_exceeds_the_formula() {
         for arity in 2..6 {
             let tree = Tree { arity, cycles: true };
             for nodes in 1..130 {

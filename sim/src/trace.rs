@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_ring_says_what_it_dropped_and_hashes_all_the_same() {
+    fn full_ring_reports_dropped_records_and_still_hashes_them() {
         let (mut small, mut large) = (Tracer::default(), Tracer::default());
         small.keep(3);
         for at in 0..10 {
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_records_changes_the_hash() {
+    fn hash_depends_on_record_order() {
         let hash = |events: [TraceEvent; 2]| {
             let mut tracer = Tracer::default();
             for event in events {

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_put_in_is_in_and_what_one_has_beyond_another_is_found() {
+    fn bit_set_supports_insert_union_and_difference() {
         let (mut small, mut large) = (Bits::default(), Bits::default());
         for at in [0, 63, 64, 200] {
             large.insert(at);

@@ -88,18 +88,18 @@ pub fn run(tuning: Tuning, loss_ppm: u32, processes: Processes, seeds: u64) -> D
         let mut sim = Sim::new(scenario).expect("a valid scenario");
         sim.keep_trace(u32::MAX);
         sim.set_hashing(false);
-        watch_the_living(&mut sim, processes, &mut all);
+        count_false_positives(&mut sim, processes, &mut all);
         if processes == Processes::Steady {
-            watch_one_die(&mut sim, &mut all);
+            measure_detection(&mut sim, &mut all);
         }
     }
     all
 }
 
-fn watch_the_living(sim: &mut Sim, processes: Processes, found: &mut Detection) {
+fn count_false_positives(sim: &mut Sim, processes: Processes, found: &mut Detection) {
     let end = sim.now() + WATCHED;
     let before = sim.totals().messages;
-    let mut wronged = Wronged::default();
+    let mut false_positives = FalsePositives::default();
     let excused = processes.excused() as usize;
     let healthy: BTreeSet<NodeId> = sim.iter().skip(excused).map(|node| node.id.clone()).collect();
     if let Processes::Far { count, latency } = processes {
@@ -118,25 +118,25 @@ fn watch_the_living(sim: &mut Sim, processes: Processes, found: &mut Detection) 
             (0..count).for_each(|node| sim.apply(Act::Resume { node }).expect("it is paused"));
         }
         sim.run_until(sim.now() + Duration::from_secs(2), u32::MAX);
-        wronged.read(sim, &healthy);
+        false_positives.read(sim, &healthy);
     }
     found.messages += sim.totals().messages - before;
-    found.suspicions += wronged.suspected.len() as u64;
-    found.deaths += wronged.dead.len() as u64;
-    found.doubted += wronged.doubted.len() as u64;
+    found.suspicions += false_positives.suspected.len() as u64;
+    found.deaths += false_positives.dead.len() as u64;
+    found.doubted += false_positives.doubted.len() as u64;
 }
 
 /// The incarnations of running members that were suspected or marked as down. `suspected` and `dead` cover
 /// healthy members, and `doubted` and `given_up` cover impaired ones.
 #[derive(Default)]
-pub(super) struct Wronged {
+pub(super) struct FalsePositives {
     pub(super) suspected: BTreeSet<(NodeId, u64)>,
     pub(super) dead: BTreeSet<(NodeId, u64)>,
     pub(super) doubted: BTreeSet<(NodeId, u64)>,
     pub(super) given_up: BTreeSet<(NodeId, u64)>,
 }
 
-impl Wronged {
+impl FalsePositives {
     pub(super) fn read(&mut self, sim: &mut Sim, healthy: &BTreeSet<NodeId>) {
         for record in sim.take_trace() {
             let TraceEvent::Node(Event::Member { id, incarnation, status, .. }) = record.event else {
@@ -153,7 +153,7 @@ impl Wronged {
     }
 }
 
-fn watch_one_die(sim: &mut Sim, found: &mut Detection) {
+fn measure_detection(sim: &mut Sim, found: &mut Detection) {
     let (suspected, down) = notice(sim, Act::Crash { node: NODES - 1 }, NODES - 1);
     found.suspected.extend(suspected);
     found.first.extend(down.iter().min());

@@ -17,7 +17,7 @@ const SEEDS: u64 = 1_000;
 const BEYOND: Duration = Duration::from_secs(15);
 
 /// Runs one seed. Returns `true` if a node marked a member on its own side of the partition as down.
-fn is_anybody_wronged(nodes: u32, longest: Duration, seed: u64) -> bool {
+fn has_false_death(nodes: u32, longest: Duration, seed: u64) -> bool {
     let mut rng = Rng::new(seed);
     let network = Network { loss_ppm: rng.below(10_001) as u32, ..Network::default() };
     let count = if nodes < 10 { 1 } else { 2 + rng.below(23) as u32 };
@@ -45,8 +45,8 @@ pub(super) fn table() -> Table {
     let row = |nodes: u32| -> Row {
         Box::new(move || {
             let longest = suspicion_longest(&Tuning::default(), nodes);
-            let wronged = (1..=SEEDS).filter(|seed| is_anybody_wronged(nodes, longest, *seed)).count();
-            vec![nodes.to_string(), wronged.to_string()]
+            let false_deaths = (1..=SEEDS).filter(|seed| has_false_death(nodes, longest, *seed)).count();
+            vec![nodes.to_string(), false_deaths.to_string()]
         })
     };
     Table {

@@ -1,7 +1,7 @@
 //! False positives when some processes are starved of CPU time: they read incoming frames late, while their
 //! timers fire on time.
 
-use super::detection::{Wronged, plain};
+use super::detection::{FalsePositives, plain};
 use super::{Row, Table};
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario};
@@ -11,7 +11,7 @@ use rumormill_core::{Duration, NodeId, Tuning};
 use std::collections::BTreeSet;
 
 /// Runs one seed and returns the members that were wrongly suspected or marked as down.
-fn watch(nodes: u32, tuning: Tuning, seed: u64) -> Wronged {
+fn watch(nodes: u32, tuning: Tuning, seed: u64) -> FalsePositives {
     let mut rng = Rng::new(seed);
     let ms = Duration::from_millis;
     let network = Network { loss_ppm: 10_000 + rng.below(40_001) as u32, ..Network::default() };
@@ -26,9 +26,9 @@ fn watch(nodes: u32, tuning: Tuning, seed: u64) -> Wronged {
     let healthy: BTreeSet<NodeId> = sim.iter().filter(is_healthy).map(|node| node.id.clone()).collect();
     starved.iter().for_each(|&node| sim.apply(Act::ReadLate { node, by }).expect("it is a member"));
     sim.run_until(sim.now() + Duration::from_secs(120), u32::MAX);
-    let mut wronged = Wronged::default();
-    wronged.read(&mut sim, &healthy);
-    wronged
+    let mut false_positives = FalsePositives::default();
+    false_positives.read(&mut sim, &healthy);
+    false_positives
 }
 
 pub(super) fn table() -> Table {
@@ -36,7 +36,7 @@ pub(super) fn table() -> Table {
         Box::new(move || {
             let mut counts = [0; 3];
             for seed in 1..=seeds {
-                let Wronged { dead, given_up, doubted, .. } = watch(nodes, tuning, seed);
+                let FalsePositives { dead, given_up, doubted, .. } = watch(nodes, tuning, seed);
                 counts = [counts[0] + dead.len(), counts[1] + given_up.len(), counts[2] + doubted.len()];
             }
             let a_run = counts.map(|count| format!("{:.2}", count as f64 / seeds as f64));

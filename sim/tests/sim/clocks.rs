@@ -6,7 +6,7 @@ use rumormill_sim::{Act, Scenario, Sim};
 /// A write with a timestamp in the future wins only until a node that has seen it writes again. It does not
 /// advance the clocks of other nodes.
 #[test]
-fn a_clock_an_hour_ahead_poisons_nothing_for_good() {
+fn clock_an_hour_ahead_does_not_block_later_writes() {
     let hour = Duration::from_secs(3_600);
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
     run_for(&mut sim, 1_000);
@@ -26,7 +26,7 @@ fn a_clock_an_hour_ahead_poisons_nothing_for_good() {
 }
 
 #[test]
-fn clocks_that_are_off_and_go_wrong_confuse_nobody() {
+fn cluster_converges_despite_clock_offset_and_drift() {
     let second = 1_000_000;
     for seed in 1..=3 {
         let mut sim = start(Scenario { nodes: 6, seed, ..Scenario::default() });
@@ -55,7 +55,7 @@ fn clocks_that_are_off_and_go_wrong_confuse_nobody() {
 
 /// Each node expires values by its own clock.
 #[test]
-fn what_ends_by_itself_ends_everywhere() {
+fn value_with_ttl_expires_on_all_nodes() {
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
     apply(&mut sim, Act::Drift { node: 3, ppm: 50_000 });
     run_for(&mut sim, 1_000);

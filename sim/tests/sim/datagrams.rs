@@ -5,7 +5,7 @@ use rumormill_core::{Duration, Instant, Strategy, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Timed};
 
 #[test]
-fn frames_that_come_twice_late_or_never_count_once() {
+fn increments_count_once_despite_duplication_reordering_and_loss() {
     let network =
         Network { duplicate_ppm: 300_000, reorder_ppm: 300_000, loss_ppm: 100_000, ..Network::default() };
     for strategy in [Strategy::Random, Strategy::Hybrid] {
@@ -33,7 +33,7 @@ fn frames_that_come_twice_late_or_never_count_once() {
 /// A TCP connection fails if either direction is cut. Replication needs only an indirect path between the two
 /// nodes.
 #[test]
-fn a_link_that_is_cut_one_way_is_lost_and_news_goes_around_it() {
+fn one_way_cut_breaks_the_link_and_writes_take_other_paths() {
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
     run_for(&mut sim, 2_000);
     apply(&mut sim, Act::CutOneWay { from: 0, to: 1 });
@@ -56,7 +56,7 @@ fn a_link_that_is_cut_one_way_is_lost_and_news_goes_around_it() {
 }
 
 #[test]
-fn a_delayed_link_delays_only_itself() {
+fn link_delay_does_not_affect_other_links() {
     let latency = Latency::Fixed(ms(10));
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     let network = Network { latency, ..Network::default() };
@@ -79,7 +79,7 @@ fn a_delayed_link_delays_only_itself() {
 }
 
 #[test]
-fn frames_leave_one_after_the_other_at_the_rate_of_the_link() {
+fn frames_are_sent_sequentially_at_the_link_bandwidth() {
     let bandwidth = 1_000_000;
     let latency = Latency::Fixed(ms(10));
     let network = Network { latency, bandwidth_bytes_per_s: bandwidth, ..Network::default() };
@@ -101,7 +101,7 @@ fn frames_leave_one_after_the_other_at_the_rate_of_the_link() {
 }
 
 #[test]
-fn a_link_flaps_until_it_is_told_to_end_and_is_up_then() {
+fn flapping_link_stays_up_after_its_end_time() {
     let flap = Act::Flap { a: 1, b: 0, up_us: ms(300), down_us: ms(200), until_us: Duration::from_secs(20) };
     let acts = vec![Timed { at_us: Duration::from_secs(1), act: flap }];
     let mut sim = start(Scenario { nodes: 4, acts, ..Scenario::default() });
@@ -114,18 +114,18 @@ fn a_link_flaps_until_it_is_told_to_end_and_is_up_then() {
         was_cut = sim.is_cut(0, 1);
     }
     assert!(turns >= 20, "{turns} turns in 19 s");
-    let mended = |trace: &[rumormill_core::TraceRecord]| {
+    let restored = |trace: &[rumormill_core::TraceRecord]| {
         trace.iter().filter(|record| matches!(record.event, TraceEvent::Mended(_))).count()
     };
-    assert!(mended(&sim.take_trace()) >= 20);
+    assert!(restored(&sim.take_trace()) >= 20);
     assert!(!sim.has_cuts());
     within(&mut sim, 10_000, "counted", |sim| counted(sim, 200));
     within(&mut sim, 15_000, "alive", all_alive);
-    assert_eq!(mended(&sim.take_trace()), 0);
+    assert_eq!(restored(&sim.take_trace()), 0);
 }
 
 #[test]
-fn a_heal_ends_flapping() {
+fn heal_stops_flapping() {
     let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });
     let second = Duration::from_secs(1);
     apply(&mut sim, Act::Flap { a: 0, b: 1, up_us: ms(10), down_us: second, until_us: second * 1_000 });

@@ -11,7 +11,7 @@ fn hash(scenario: Scenario) -> u64 {
 }
 
 #[test]
-fn the_same_seed_is_the_same_run_and_another_seed_another() {
+fn seed_determines_the_trace_hash() {
     for scenario in named() {
         let (once, again) = (hash(scenario.clone()), hash(scenario.clone()));
         assert_eq!(once, again, "{}", scenario.name);
@@ -23,7 +23,7 @@ fn the_same_seed_is_the_same_run_and_another_seed_another() {
 /// The expected hashes are stored in a file, so that all targets are compared with the same values. After an
 /// intended change to the engine's behaviour, run the tests once with `RUMORMILL_BLESS=1`.
 #[test]
-fn named_and_random_scenarios_have_the_trace_hashes_of_every_other_target() {
+fn trace_hashes_are_the_same_on_every_target() {
     let mut found = String::new();
     for scenario in named() {
         let hash = trace_hash_of(&scenario.name).expect("a named scenario");
@@ -46,7 +46,7 @@ fn named_and_random_scenarios_have_the_trace_hashes_of_every_other_target() {
 }
 
 #[test]
-fn keeping_and_taking_the_trace_changes_nothing() {
+fn reading_the_trace_does_not_affect_the_run() {
     let scenario = find("crash-and-restart").expect("it comes along");
     let expected = hash(scenario.clone());
     let mut sim = start(scenario.clone());
@@ -59,7 +59,7 @@ fn keeping_and_taking_the_trace_changes_nothing() {
 }
 
 #[test]
-fn a_run_steered_by_hand_repeats_from_its_record() {
+fn interactive_run_replays_from_its_recording() {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     for seed in 1..6 {
         let mut by_hand = start(Scenario { seed, nodes: 12, tuning, ..Scenario::default() });
@@ -91,7 +91,7 @@ fn a_run_steered_by_hand_repeats_from_its_record() {
 }
 
 #[test]
-fn latencies_do_not_depend_on_how_many_frames_are_lost() {
+fn latencies_do_not_depend_on_the_loss_rate() {
     let first_arrival = |loss_ppm: u32| {
         let mut scenario = Scenario { nodes: 8, ..Scenario::default() };
         scenario.network.loss_ppm = loss_ppm;
@@ -106,7 +106,7 @@ fn latencies_do_not_depend_on_how_many_frames_are_lost() {
 
 /// The clone is taken in the middle of a run, with messages in flight and faults active.
 #[test]
-fn a_copy_goes_on_as_the_original_does() {
+fn clone_continues_independently_with_the_same_trace() {
     for mut scenario in named().into_iter().chain((0..4).map(rumormill_sim::swarm::scenario)) {
         scenario.until_us = scenario.until_us.min(ms(20_000));
         let expected = hash(scenario.clone());
@@ -123,7 +123,7 @@ fn a_copy_goes_on_as_the_original_does() {
 }
 
 #[test]
-fn a_copy_shares_the_nodes_to_which_nothing_has_happened() {
+fn clone_shares_unmodified_nodes() {
     let mut sim = start(Scenario { nodes: 50, ..Scenario::default() });
     run_for(&mut sim, 3_000);
     let copy = sim.clone();

@@ -11,7 +11,7 @@ fn tuned(strategy: Strategy, nodes: u32) -> Sim {
 }
 
 #[test]
-fn a_path_leads_from_the_writer_hop_by_hop() {
+fn delivery_path_lists_every_hop_from_the_writer() {
     for strategy in [Strategy::Tree, Strategy::Random, Strategy::Plumtree] {
         let mut sim = tuned(strategy, 30);
         set(&mut sim, 4, "color", "red");
@@ -40,7 +40,7 @@ fn a_path_leads_from_the_writer_hop_by_hop() {
 }
 
 #[test]
-fn older_writes_are_watched_on_and_no_more_than_wanted() {
+fn only_the_configured_number_of_writes_is_tracked() {
     let mut sim = tuned(Strategy::Hybrid, 10);
     sim.keep_watches(2);
     for key in ["a", "b", "c"] {
@@ -54,7 +54,7 @@ fn older_writes_are_watched_on_and_no_more_than_wanted() {
 }
 
 #[test]
-fn a_frame_under_way_tells_what_it_carries() {
+fn contents_of_in_flight_frames_can_be_inspected() {
     let mut sim = tuned(Strategy::Tree, 7);
     set(&mut sim, 0, "color", "red");
     let watch = sim.latest().expect("there was a write");
@@ -69,7 +69,7 @@ fn a_frame_under_way_tells_what_it_carries() {
 }
 
 #[test]
-fn so_many_landed_frames_are_remembered_as_were_asked_for() {
+fn only_the_configured_number_of_landed_frames_is_retained() {
     let mut sim = tuned(Strategy::Tree, 7);
     assert_eq!(sim.landed().count(), 0);
     sim.keep_landed(4);
@@ -82,7 +82,7 @@ fn so_many_landed_frames_are_remembered_as_were_asked_for() {
 }
 
 #[test]
-fn what_a_frame_carried_is_remembered_with_it() {
+fn contents_of_landed_frames_are_retained() {
     let mut sim = tuned(Strategy::Tree, 7);
     sim.keep_landed(100);
     set(&mut sim, 0, "color", "red");
@@ -99,7 +99,7 @@ fn what_a_frame_carried_is_remembered_with_it() {
 }
 
 #[test]
-fn what_frames_carried_is_kept_within_bounds() {
+fn retained_frame_contents_are_limited_in_size() {
     let mut sim = tuned(Strategy::Tree, 3);
     sim.keep_landed(2_000);
     let long = "x".repeat(60_000);
@@ -115,7 +115,7 @@ fn what_frames_carried_is_kept_within_bounds() {
 }
 
 #[test]
-fn each_step_of_a_write_is_noted_with_what_it_took() {
+fn each_delivery_of_a_write_is_recorded_with_traffic_totals() {
     let mut sim = tuned(Strategy::Hybrid, 20);
     sim.keep_steps(100);
     let before = sim.totals();
@@ -133,7 +133,7 @@ fn each_step_of_a_write_is_noted_with_what_it_took() {
 }
 
 #[test]
-fn whose_answer_is_awaited_and_when_a_suspicion_ends_is_told() {
+fn pending_probes_and_suspicion_deadlines_are_reported() {
     let mut sim = tuned(Strategy::Hybrid, 10);
     apply(&mut sim, Act::Crash { node: 7 });
     let gone = sim.node(7).id.clone();
@@ -155,7 +155,7 @@ fn whose_answer_is_awaited_and_when_a_suspicion_ends_is_told() {
 }
 
 #[test]
-fn what_is_denied_is_owed_until_a_token_is_there() {
+fn throttled_sends_are_reported_as_backlog() {
     let limiter = LimiterConfig::Bucket { capacity: 1, refill_per_s: 1, reserve: 0 };
     let mut sim = tuned(Strategy::Tree, 7);
     apply(&mut sim, Act::Tune(Tuning { strategy: Strategy::Tree, limiter, ..Tuning::default() }));

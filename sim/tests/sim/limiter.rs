@@ -34,7 +34,7 @@ fn write_a_lot(sim: &mut Sim) {
 }
 
 #[test]
-fn a_bucket_is_never_overdrawn_and_what_it_denies_arrives_later() {
+fn bucket_limit_is_enforced_and_deferred_writes_arrive() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let limiter = LimiterConfig::Bucket { capacity: 12, refill_per_s: 6, reserve: 3 };
         let mut sim = limited(limiter, strategy, 20);
@@ -53,7 +53,7 @@ fn a_bucket_is_never_overdrawn_and_what_it_denies_arrives_later() {
 }
 
 #[test]
-fn a_window_is_never_overdrawn_and_what_it_denies_arrives_later() {
+fn window_limit_is_enforced_and_deferred_writes_arrive() {
     let limiter = LimiterConfig::Window { tokens: 10, period_us: ms(2_000), reserve: 4 };
     let mut sim = limited(limiter, Strategy::Hybrid, 10);
     run_for(&mut sim, 1_000);
@@ -66,7 +66,7 @@ fn a_window_is_never_overdrawn_and_what_it_denies_arrives_later() {
 
 /// A flood of rumors exhausts the tokens for eager sends. Repair still proceeds on the reserved tokens.
 #[test]
-fn a_tree_that_uses_up_its_tokens_does_not_starve_repair() {
+fn eager_sends_do_not_starve_repair() {
     let limiter = LimiterConfig::Bucket { capacity: 10, refill_per_s: 4, reserve: 6 };
     let mut sim = limited(limiter, Strategy::Hybrid, 16);
     run_for(&mut sim, 1_000);
@@ -76,7 +76,7 @@ fn a_tree_that_uses_up_its_tokens_does_not_starve_repair() {
 }
 
 #[test]
-fn a_limit_of_zero_sends_nothing_and_believes_nobody_dead() {
+fn zero_limit_sends_nothing_and_marks_no_member_down() {
     for limiter in [
         LimiterConfig::Bucket { capacity: 0, refill_per_s: 10, reserve: 0 },
         LimiterConfig::Window { tokens: 0, period_us: ms(1_000), reserve: 0 },
@@ -97,7 +97,7 @@ fn a_limit_of_zero_sends_nothing_and_believes_nobody_dead() {
 
 /// Tests the checker that the other tests rely on.
 #[test]
-fn one_message_too_many_is_found() {
+fn checker_detects_one_message_over_the_limit() {
     let sent = |millis, cause| TraceRecord {
         at: at(millis),
         node: Some(Scenario::default().node_id(0)),

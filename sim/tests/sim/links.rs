@@ -5,7 +5,7 @@ use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
 
 /// The two nodes are each other's children in the tree, so they dial each other simultaneously.
 #[test]
-fn two_who_dial_each_other_at_once_end_with_one_link_and_lose_nothing() {
+fn simultaneous_dials_leave_one_link_and_lose_no_frames() {
     let latency = Latency::Fixed(ms(20));
     let tuning =
         Tuning { strategy: Strategy::Tree, link_idle_us: Duration::from_secs(2), ..Tuning::default() };
@@ -33,7 +33,7 @@ fn two_who_dial_each_other_at_once_end_with_one_link_and_lose_nothing() {
 }
 
 #[test]
-fn a_dial_to_a_crashed_host_is_refused_and_into_a_cut_times_out() {
+fn dial_is_refused_by_a_crashed_host_and_times_out_in_a_partition() {
     let down = |sim: &mut Sim| -> Vec<(Duration, String)> {
         let start = sim.now();
         run_for(sim, 3_000);
@@ -66,7 +66,7 @@ fn a_dial_to_a_crashed_host_is_refused_and_into_a_cut_times_out() {
 }
 
 #[test]
-fn links_stay_within_their_bounds() {
+fn link_count_stays_within_the_limit() {
     let tuning = Tuning { links_max: 6, fanout: 2, ..Tuning::default() };
     let mut sim = start(Scenario { nodes: 60, tuning, ..Scenario::default() });
     for _ in 0..200 {
@@ -82,7 +82,7 @@ fn links_stay_within_their_bounds() {
 /// Idle links to earlier random partners are closed without being treated as failures. The links of the
 /// dissemination strategy stay open.
 #[test]
-fn only_the_links_of_the_strategy_stay_open_when_nothing_is_asked() {
+fn idle_cluster_keeps_only_the_links_of_its_strategy() {
     // The tree has 28 edges for 15 nodes. With `hybrid`, each of the 200 nodes keeps 19 finger links.
     for (strategy, nodes, made) in [(Strategy::Tree, 15, 28), (Strategy::Hybrid, 200, 19 * 200)] {
         let tuning = Tuning { fanout: 0, strategy, ..Tuning::default() };
@@ -98,7 +98,7 @@ fn only_the_links_of_the_strategy_stay_open_when_nothing_is_asked() {
 
 /// Each join shifts the positions in the tree. A node must not dial every member that is briefly its child.
 #[test]
-fn a_cluster_that_forms_at_once_is_not_a_link_between_every_two() {
+fn simultaneous_joins_do_not_create_a_full_mesh() {
     for nodes in [100, 300] {
         for strategy in [Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
             let tuning = Tuning { strategy, ..Tuning::default() };
@@ -119,7 +119,7 @@ fn a_cluster_that_forms_at_once_is_not_a_link_between_every_two() {
 }
 
 #[test]
-fn a_write_crosses_once_to_another_zone() {
+fn write_crosses_between_zones_once() {
     let mut sim = start(Scenario { nodes: 60, ..Scenario::default() });
     apply(&mut sim, Act::Zones { sizes: vec![12], latency: Latency::Fixed(ms(80)) });
     run_for(&mut sim, 30_000);
@@ -141,7 +141,7 @@ fn a_write_crosses_once_to_another_zone() {
 }
 
 #[test]
-fn each_two_nodes_are_as_far_from_each_other_each_time() {
+fn pairwise_latencies_are_constant() {
     let network = Network { latency: Latency::Fixed(ms(5)), ..Network::default() };
     let mut sim = start(Scenario { nodes: 30, network, ..Scenario::default() });
     apply(&mut sim, Act::Distances { min_us: ms(10), max_us: ms(150) });

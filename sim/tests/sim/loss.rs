@@ -10,7 +10,7 @@ fn lossy(nodes: u32, seed: u64, percent: u32) -> Scenario {
 }
 
 #[test]
-fn hybrid_converges_though_three_frames_in_ten_are_lost() {
+fn hybrid_converges_with_30_percent_loss() {
     for seed in 1..=5 {
         let mut sim = start(lossy(30, seed, 30));
         run_for(&mut sim, 1_000);
@@ -26,7 +26,7 @@ fn hybrid_converges_though_three_frames_in_ten_are_lost() {
 }
 
 #[test]
-fn random_gossip_converges_too_and_nodes_can_join_meanwhile() {
+fn random_gossip_reaches_joining_nodes_with_30_percent_loss() {
     let tuning = Tuning { strategy: Strategy::Random, ..Tuning::default() };
     let mut sim = start(Scenario { tuning, start: Start::Join, ..lossy(15, 3, 30) });
     set(&mut sim, 0, "color", "red");
@@ -35,7 +35,7 @@ fn random_gossip_converges_too_and_nodes_can_join_meanwhile() {
 
 /// Probes are retried often enough that 20% loss causes no member to be marked as down.
 #[test]
-fn a_lossy_network_does_not_make_the_living_look_dead() {
+fn no_member_is_marked_down_with_20_percent_loss() {
     let mut sim = start(lossy(30, 1, 20));
     sim.keep_trace(u32::MAX);
     run_for(&mut sim, 30_000);
@@ -47,7 +47,7 @@ fn a_lossy_network_does_not_make_the_living_look_dead() {
 }
 
 #[test]
-fn with_every_frame_lost_nothing_arrives_and_nothing_breaks() {
+fn cluster_recovers_from_total_loss() {
     let mut sim = start(lossy(6, 1, 100));
     run_for(&mut sim, 1_000);
     set(&mut sim, 0, "color", "red");
@@ -61,7 +61,7 @@ fn with_every_frame_lost_nothing_arrives_and_nothing_breaks() {
 }
 
 #[test]
-fn writes_are_announced_only_while_rumors_get_lost() {
+fn writes_are_announced_only_while_rumors_are_lost() {
     let announced = |sim: &Sim| sim.sent_of_kind(MessageKind::Announce).messages;
     let mut sim = start(lossy(50, 1, 10));
     let mut took = Vec::new();
@@ -84,7 +84,7 @@ fn writes_are_announced_only_while_rumors_get_lost() {
 /// Gossip rounds and duplicated frames can request a repair batch that is already in flight. That must not
 /// duplicate all later batches.
 #[test]
-fn a_long_repair_sends_most_pages_once() {
+fn long_repair_sends_most_batches_once() {
     const PAGES: u64 = 100;
     for duplicate_ppm in [0, 50_000] {
         let network = Network { latency: Latency::Fixed(ms(50)), duplicate_ppm, ..Network::default() };

@@ -4,7 +4,7 @@ use rumormill_sim::checkers::agreement::members_agree;
 use rumormill_sim::{Act, Scenario, Sim, Start};
 
 #[test]
-fn a_storm_of_joins_through_one_node_ends_with_equal_lists() {
+fn member_lists_converge_after_a_join_storm() {
     for (nodes, seeds) in [(2, 3), (3, 3), (50, 2), (100, 1)] {
         for seed in 1..=seeds {
             for strategy in [Strategy::Hybrid, Strategy::Random] {
@@ -22,7 +22,7 @@ fn a_storm_of_joins_through_one_node_ends_with_equal_lists() {
 
 /// An incomplete member list would have to wait for anti-entropy, which takes several rounds.
 #[test]
-fn those_who_join_in_waves_are_soon_known_to_all() {
+fn member_lists_converge_quickly_after_joins_in_waves() {
     let (nodes, wave) = (300, 50);
     let mut sim = start(Scenario { nodes, start: Start::Join, ..Scenario::default() });
     for node in wave..nodes {
@@ -40,7 +40,7 @@ fn those_who_join_in_waves_are_soon_known_to_all() {
 }
 
 #[test]
-fn records_that_change_in_one_burst_share_messages_in_a_large_cluster() {
+fn burst_of_member_updates_is_batched_in_a_large_cluster() {
     let (nodes, changes) = (600, 200);
     let mut sim = start(Scenario { nodes, ..Scenario::default() });
     run_for(&mut sim, 2_000);
@@ -62,7 +62,7 @@ fn records_that_change_in_one_burst_share_messages_in_a_large_cluster() {
 }
 
 #[test]
-fn a_crashed_node_is_down_everywhere_and_alive_again_after_its_restart() {
+fn crashed_node_is_marked_down_and_alive_again_after_restart() {
     for seed in 1..=5 {
         let mut sim = start(Scenario { nodes: 20, seed, ..Scenario::default() });
         run_for(&mut sim, 1_000);
@@ -97,7 +97,7 @@ fn a_crashed_node_is_down_everywhere_and_alive_again_after_its_restart() {
 
 /// A node that restarts before its crash is detected still gets a new incarnation.
 #[test]
-fn a_quick_restart_is_noticed_and_loses_nothing_that_others_had() {
+fn quick_restart_is_detected_and_loses_no_replicated_data() {
     for seed in 1..=10 {
         let mut sim = start(Scenario { nodes: 5, seed, ..Scenario::default() });
         run_for(&mut sim, 1_000);
@@ -115,7 +115,7 @@ fn a_quick_restart_is_noticed_and_loses_nothing_that_others_had() {
 }
 
 #[test]
-fn one_who_leaves_is_left_and_not_down() {
+fn graceful_leave_is_marked_left_not_down() {
     let mut sim = start(Scenario { nodes: 12, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Leave { node: 5 });
@@ -131,7 +131,7 @@ fn one_who_leaves_is_left_and_not_down() {
 /// The peers that the node is connected to crash. It writes and leaves before it can detect that. It must
 /// still find a handoff target, and be marked as left instead of down.
 #[test]
-fn one_who_leaves_while_its_links_are_dying_hands_over_to_others() {
+fn leaving_node_hands_off_to_other_members_when_its_peers_crash() {
     for seed in 1..=5 {
         let mut sim = start(Scenario { nodes: 60, seed, ..Scenario::default() });
         run_for(&mut sim, 1_000);
@@ -153,7 +153,7 @@ fn one_who_leaves_while_its_links_are_dying_hands_over_to_others() {
 /// All nodes but one crash. The survivor reconnects to them after their restart, although it is not one of
 /// their seeds.
 #[test]
-fn a_cluster_that_nearly_died_finds_itself_again() {
+fn cluster_reforms_after_all_but_one_node_crash() {
     let mut sim = start(Scenario { nodes: 10, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     set(&mut sim, 9, "color", "red");
@@ -166,7 +166,7 @@ fn a_cluster_that_nearly_died_finds_itself_again() {
 }
 
 #[test]
-fn a_quiet_cluster_takes_nobody_for_dead() {
+fn idle_cluster_has_no_false_suspicions() {
     let mut sim = start(Scenario { nodes: 30, ..Scenario::default() });
     run_for(&mut sim, 30_000);
     assert!(members_agree(&sim));

@@ -32,7 +32,7 @@ fn cut_and_heal(scenario: Scenario, inside: Vec<u32>, cut_ms: u64) -> (Sim, u64)
 }
 
 #[test]
-fn every_node_is_equal_within_two_intervals_of_a_heal() {
+fn nodes_converge_within_two_intervals_after_a_partition_heals() {
     for (nodes, seeds) in [(2, 20), (3, 20), (10, 10), (100, 1)] {
         for seed in 1..=seeds {
             for cut_ms in [1_500, 4_000, 12_000] {
@@ -51,7 +51,7 @@ fn every_node_is_equal_within_two_intervals_of_a_heal() {
 /// A partitioned node marks a member as alive again when it receives that member's handshake, which contains
 /// no services.
 #[test]
-fn a_heal_withdraws_no_service() {
+fn healing_a_partition_withdraws_no_service() {
     for seed in 1..=20 {
         let mut sim = start(Scenario { nodes: 5, seed, ..Scenario::default() });
         for node in 0..5 {
@@ -75,7 +75,7 @@ fn a_heal_withdraws_no_service() {
 
 /// With these seeds, one node misses a refutation that all other nodes receive or do not need.
 #[test]
-fn nobody_stays_alone_in_holding_a_living_member_down() {
+fn node_that_misses_a_refutation_still_converges() {
     for seed in [1, 2] {
         let mut sim = start(Scenario { nodes: 100, seed, ..Scenario::default() });
         run_for(&mut sim, 2_500);
@@ -87,7 +87,7 @@ fn nobody_stays_alone_in_holding_a_living_member_down() {
 }
 
 #[test]
-fn random_gossip_without_a_tree_heals_too() {
+fn random_gossip_converges_after_a_partition_heals() {
     for seed in 1..=5 {
         let tuning = Tuning { strategy: Strategy::Random, ..Tuning::default() };
         let mut sim = start(Scenario { nodes: 10, seed, tuning, ..Scenario::default() });
@@ -103,7 +103,7 @@ fn random_gossip_without_a_tree_heals_too() {
 }
 
 #[test]
-fn a_cut_parts_the_groups_and_nothing_else() {
+fn partition_cuts_only_paths_between_groups() {
     let mut sim = start(Scenario { nodes: 6, ..Scenario::default() });
     apply(&mut sim, Act::Partition { groups: vec![vec![0, 1], vec![2]] });
     assert!(!sim.is_cut(0, 1) && sim.is_cut(0, 2) && sim.is_cut(1, 5) && sim.is_cut(2, 3));
@@ -120,7 +120,7 @@ fn a_cut_parts_the_groups_and_nothing_else() {
 }
 
 #[test]
-fn what_is_under_way_across_a_cut_is_shown_as_lost() {
+fn frames_in_flight_across_a_partition_are_marked_lost() {
     let mut sim = start(Scenario { nodes: 10, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     set(&mut sim, 0, "color", "red");
@@ -142,7 +142,7 @@ fn what_is_under_way_across_a_cut_is_shown_as_lost() {
 /// The two ends of a cut path still exchange updates through other nodes, and membership converges after the
 /// path is restored.
 #[test]
-fn a_single_cut_link_does_not_keep_news_from_anyone() {
+fn single_cut_link_does_not_block_delivery() {
     let mut sim = start(Scenario { nodes: 8, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::CutLink { a: 0, b: 1 });
@@ -155,7 +155,7 @@ fn a_single_cut_link_does_not_keep_news_from_anyone() {
 
 /// The dial rate to unreachable members must not grow during a long partition.
 #[test]
-fn a_long_partition_does_not_end_in_everyone_dialling_everyone() {
+fn dial_rate_stays_bounded_during_a_long_partition() {
     let mut sim = start(Scenario { nodes: 40, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Partition { groups: vec![(0..20).collect()] });

@@ -24,7 +24,7 @@ fn all_know(sim: &Sim, count: u32) -> bool {
 
 /// foca #15.
 #[test]
-fn a_node_that_lost_everyone_finds_everyone_again() {
+fn isolated_node_rejoins_after_marking_all_members_down() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let tuning = Tuning { strategy, ..Tuning::default() };
         let mut sim = start(Scenario { tuning, ..named("a-node-that-lost-everyone", 12) });
@@ -42,7 +42,7 @@ fn a_node_that_lost_everyone_finds_everyone_again() {
 
 /// foca #15, second part.
 #[test]
-fn a_lost_join_does_not_leave_a_list_short() {
+fn member_lists_are_complete_despite_lost_join_messages() {
     for seed in 1..=5 {
         let network = Network { loss_ppm: 300_000, ..Network::default() };
         let scenario = named("a-lost-join", 20);
@@ -53,7 +53,7 @@ fn a_lost_join_does_not_leave_a_list_short() {
 
 /// hashicorp/memberlist #311.
 #[test]
-fn a_mass_restart_does_not_make_incarnations_fight() {
+fn incarnations_stabilise_after_a_mass_restart() {
     const NODES: u32 = 100;
     for data in [false, true] {
         let mut sim = start(named("a-mass-restart", NODES));
@@ -80,7 +80,7 @@ fn a_mass_restart_does_not_make_incarnations_fight() {
 
 /// hashicorp/memberlist #253.
 #[test]
-fn those_who_left_are_reaped_and_joins_go_on() {
+fn left_members_are_removed_and_can_rejoin() {
     let tuning = Tuning { forget_us: Duration::from_secs(30), ..Tuning::default() };
     let mut sim = start(Scenario { tuning, ..named("left-and-reaped", 40) });
     run_for(&mut sim, 2_000);
@@ -97,7 +97,7 @@ fn those_who_left_are_reaped_and_joins_go_on() {
 
 /// hashicorp/memberlist #157 and #171.
 #[test]
-fn the_same_name_at_a_new_address_is_the_same_member() {
+fn same_name_at_a_new_address_is_the_same_member() {
     for pause in [0, 20_000] {
         let mut sim = start(named("same-name-new-address", 10));
         run_for(&mut sim, 2_000);
@@ -121,7 +121,7 @@ fn the_same_name_at_a_new_address_is_the_same_member() {
 
 /// chitchat #119: a small write must not be delayed by the transfer of a large state.
 #[test]
-fn a_node_that_returns_to_ten_megabytes_is_alive_and_up_to_date_meanwhile() {
+fn node_stays_alive_and_receives_new_writes_during_a_large_repair() {
     let network = Network { bandwidth_bytes_per_s: 2_000_000, ..Network::default() };
     let mut sim = start(Scenario { network, ..named("ten-megabytes-behind", 4) });
     let value = "x".repeat(50_000);
@@ -146,7 +146,7 @@ fn a_node_that_returns_to_ten_megabytes_is_alive_and_up_to_date_meanwhile() {
 
 /// quickwit #6653: the size of chitchat's digest with more than 500 nodes.
 #[test]
-fn more_than_five_hundred_writers_fit_into_one_small_digest() {
+fn digest_stays_small_with_over_500_writers() {
     const NODES: u32 = 520;
     let mut sim = start(named("five-hundred-writers", NODES));
     sim.keep_trace(0);
@@ -165,7 +165,7 @@ fn more_than_five_hundred_writers_fit_into_one_small_digest() {
 
 /// chitchat #161 and #23.
 #[test]
-fn dead_incarnations_are_not_gossiped_for_ever() {
+fn old_incarnations_do_not_increase_idle_traffic() {
     let tuning = Tuning { forget_us: Duration::from_secs(20), ..Tuning::default() };
     let mut sim = start(Scenario { tuning, ..named("dead-incarnations", 6) });
     let quiet_bytes = |sim: &mut Sim| {
@@ -192,7 +192,7 @@ fn dead_incarnations_are_not_gossiped_for_ever() {
 
 /// iroh-gossip #131, #99 and #96.
 #[test]
-fn what_is_too_large_is_refused_in_words_and_what_is_not_arrives() {
+fn oversized_value_is_rejected_and_large_value_is_delivered() {
     let mut sim = start(named("oversize", 5));
     run_for(&mut sim, 1_000);
     let largest = "x".repeat(VALUE_BYTES_MAX - 64);
@@ -209,7 +209,7 @@ fn what_is_too_large_is_refused_in_words_and_what_is_not_arrives() {
 
 /// iroh-gossip #47.
 #[test]
-fn a_flood_over_narrow_links_leaves_every_node_responsive() {
+fn write_flood_on_slow_links_leaves_all_nodes_responsive() {
     let network = Network { bandwidth_bytes_per_s: 50_000, ..Network::default() };
     let mut sim = start(Scenario { network, ..named("backpressure", 8) });
     run_for(&mut sim, 2_000);
@@ -228,7 +228,7 @@ fn a_flood_over_narrow_links_leaves_every_node_responsive() {
 
 /// iroh-gossip #155.
 #[test]
-fn a_link_that_broke_and_came_back_carries_on() {
+fn replication_resumes_after_a_reconnect() {
     for down in [500, 5_000, 60_000] {
         let mut sim = start(named("reconnect", 2));
         run_for(&mut sim, 2_000);
@@ -243,7 +243,7 @@ fn a_link_that_broke_and_came_back_carries_on() {
 
 /// consul #5567, serf #269.
 #[test]
-fn members_that_flap_cause_no_storm() {
+fn flapping_members_cause_no_message_storm() {
     let quiet = {
         let mut sim = start(named("flapping-quiet", 50));
         run_for(&mut sim, 60_000);
@@ -269,7 +269,7 @@ fn members_that_flap_cause_no_storm() {
 
 /// alertmanager #1412.
 #[test]
-fn a_large_state_reaches_a_newcomer_whole() {
+fn joining_node_receives_a_large_state_completely() {
     let mut sim = start(named("large-state", 4));
     apply(&mut sim, Act::Crash { node: 3 });
     let value = "x".repeat(60_000);
@@ -284,7 +284,7 @@ fn a_large_state_reaches_a_newcomer_whole() {
 
 /// scalecube #263.
 #[test]
-fn news_comes_to_rest_however_slow_the_links() {
+fn dissemination_terminates_on_high_latency_links() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let network = Network { latency: Latency::Fixed(ms(3_000)), ..Network::default() };
         let tuning = Tuning { strategy, ..Tuning::default() };
@@ -302,7 +302,7 @@ fn news_comes_to_rest_however_slow_the_links() {
 /// hashicorp/consul #5928: each member finds the only relay that can reach the node and keeps using it for
 /// indirect probes, so the suspicions stop.
 #[test]
-fn a_node_that_only_one_can_reach_is_suspected_no_more_after_a_while() {
+fn suspicions_stop_for_a_node_reachable_through_one_peer() {
     for seed in 1..=3 {
         let mut sim = start(Scenario { seed, ..named("one-way-in", 12) });
         run_for(&mut sim, 3_000);
@@ -320,7 +320,7 @@ fn a_node_that_only_one_can_reach_is_suspected_no_more_after_a_while() {
 
 /// hashicorp/consul #5928.
 #[test]
-fn writes_reach_a_node_that_hears_all_and_is_heard_by_one_and_come_from_there() {
+fn writes_flow_both_ways_for_a_node_that_can_send_to_only_one_peer() {
     for seed in 1..=12 {
         let mut sim = start(Scenario { seed, ..named("half-cut", 12) });
         run_for(&mut sim, 3_000);

@@ -26,7 +26,7 @@ fn payload(sim: &Sim) -> u64 {
 }
 
 #[test]
-fn in_the_steady_state_every_node_gets_a_write_about_once() {
+fn steady_state_delivers_each_write_about_once_per_node() {
     for seed in [1, 2] {
         let config = SteadyConfig { seed, nodes: 60, broadcasts: 10, ..SteadyConfig::default() };
         let one = steady::run(&config).expect("valid");
@@ -49,7 +49,7 @@ fn in_the_steady_state_every_node_gets_a_write_about_once() {
 }
 
 #[test]
-fn the_tree_heals_when_a_node_dies_in_the_middle_of_a_broadcast() {
+fn tree_recovers_from_crashes_during_a_broadcast() {
     for seed in 1..=6 {
         let mut sim = grown(Scenario { nodes: 60, seed, tuning: tuning(0), ..Scenario::default() });
         let sender = seed as u32;
@@ -76,7 +76,7 @@ fn the_tree_heals_when_a_node_dies_in_the_middle_of_a_broadcast() {
 }
 
 #[test]
-fn every_write_of_many_writers_arrives_though_frames_are_lost() {
+fn concurrent_writes_are_delivered_despite_loss() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 150_000, ..Network::default() };
         let mut sim = grown(Scenario { nodes: 30, seed, tuning: tuning(1), network, ..Scenario::default() });
@@ -94,7 +94,7 @@ fn every_write_of_many_writers_arrives_though_frames_are_lost() {
 }
 
 #[test]
-fn cut_links_are_gone_round_and_partitions_heal() {
+fn broadcasts_bypass_cut_links_and_recover_from_partitions() {
     for seed in [1, 2] {
         let mut sim = grown(Scenario { nodes: 50, seed, tuning: tuning(1), ..Scenario::default() });
         for node in 0..50 {
@@ -122,7 +122,7 @@ fn cut_links_are_gone_round_and_partitions_heal() {
 }
 
 #[test]
-fn newcomers_are_in_the_tree_at_once() {
+fn joining_nodes_enter_the_tree_immediately() {
     let mut sim = start(Scenario { nodes: 40, start: Start::Join, tuning: tuning(1), ..Scenario::default() });
     within(&mut sim, 10_000, "all known", |sim| {
         (0..40).all(|node| engine(sim, node).members().active_count() == 40)
@@ -141,7 +141,7 @@ fn newcomers_are_in_the_tree_at_once() {
 }
 
 #[test]
-fn half_of_the_nodes_may_fail_at_once() {
+fn broadcasts_survive_the_failure_of_half_the_nodes() {
     let result = failures::run(&FailuresConfig::default()).expect("valid");
     assert_eq!((result.failed, result.right_after.len(), result.healed.len()), (50, 5, 5));
     assert!(result.right_after.iter().all(|part| *part > 0.8), "{result:?}");
@@ -152,7 +152,7 @@ fn half_of_the_nodes_may_fail_at_once() {
 }
 
 #[test]
-fn the_same_seed_is_the_same_run() {
+fn seed_determines_the_trace_hash() {
     let run = |seed| {
         let network = Network { loss_ppm: 50_000, ..Network::default() };
         let mut sim = start(Scenario { nodes: 30, seed, tuning: tuning(1), network, ..Scenario::default() });
@@ -169,7 +169,7 @@ fn the_same_seed_is_the_same_run() {
 }
 
 #[test]
-fn strategies_change_while_running() {
+fn strategy_can_be_changed_at_run_time() {
     let mut sim = grown(Scenario { nodes: 30, tuning: tuning(1), ..Scenario::default() });
     for strategy in
         [Strategy::Hybrid, Strategy::Plumtree, Strategy::Tree, Strategy::Plumtree, Strategy::Random]
@@ -185,7 +185,7 @@ fn strategies_change_while_running() {
 /// Runs the full protocol, including repair, with 10% loss and crashes during the writes. Every surviving
 /// node must get every write that reached any survivor.
 #[test]
-fn fifty_nodes_converge_though_frames_are_lost_and_nodes_crash() {
+fn fifty_nodes_converge_despite_loss_and_crashes() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 100_000, ..Network::default() };
         let mut sim = grown(Scenario { nodes: 50, seed, tuning: tuning(1), network, ..Scenario::default() });
@@ -205,7 +205,7 @@ fn fifty_nodes_converge_though_frames_are_lost_and_nodes_crash() {
 
 /// A shortage of tokens delays pushes, announcements and grafts, but drops none of them.
 #[test]
-fn a_limiter_that_is_far_too_tight_delays_and_loses_nothing() {
+fn tight_rate_limit_delays_writes_but_loses_none() {
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 8, reserve: 2 };
     let tuning = Tuning { limiter, ..tuning(1) };
     let mut sim = grown(Scenario { nodes: 30, tuning, ..Scenario::default() });

@@ -6,7 +6,7 @@ use rumormill_core::{Duration, Status, Tuning};
 use rumormill_sim::{Act, ActError, Latency, Network, Scenario, Sim, Timed};
 
 #[test]
-fn a_slow_node_does_everything_late_and_in_order() {
+fn slow_node_handles_inputs_late_and_in_order() {
     let latency = Latency::Fixed(ms(10));
     let network = Network { latency, ..Network::default() };
     let mut sim = start(Scenario { nodes: 4, network, ..Scenario::default() });
@@ -31,7 +31,7 @@ fn a_slow_node_does_everything_late_and_in_order() {
 }
 
 #[test]
-fn a_node_that_was_paused_comes_back_with_all_that_it_had() {
+fn paused_node_resumes_with_its_data_and_catches_up() {
     for seed in 1..=5 {
         let mut sim = start(Scenario { nodes: 8, seed, ..Scenario::default() });
         run_for(&mut sim, 1_000);
@@ -63,7 +63,7 @@ fn a_node_that_was_paused_comes_back_with_all_that_it_had() {
 }
 
 #[test]
-fn a_paused_node_can_crash_and_what_waited_for_it_is_gone() {
+fn crash_of_a_paused_node_drops_its_queued_frames() {
     let mut sim = start(Scenario { nodes: 4, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Pause { node: 2 });
@@ -81,7 +81,7 @@ fn a_paused_node_can_crash_and_what_waited_for_it_is_gone() {
 /// A process that stops reading applies backpressure to its senders, so the data queued for it is limited by
 /// its buffers.
 #[test]
-fn nobody_fills_the_buffers_of_a_paused_node_without_end() {
+fn paused_node_applies_backpressure() {
     let tuning = Tuning { probe_us: Duration::from_secs(3_600), ..Tuning::default() };
     let mut sim = start(Scenario { nodes: 2, tuning, ..Scenario::default() });
     run_for(&mut sim, 1_000);
@@ -100,7 +100,7 @@ fn nobody_fills_the_buffers_of_a_paused_node_without_end() {
 }
 
 #[test]
-fn nothing_written_is_lost_while_nodes_come_and_go_with_their_data() {
+fn churn_with_persistent_data_loses_no_writes() {
     for seed in 1..=3 {
         let churn = Act::Churn {
             nodes: Vec::new(),
@@ -132,7 +132,7 @@ fn nothing_written_is_lost_while_nodes_come_and_go_with_their_data() {
 
 /// A TTL keeps running while a process is paused, also for a write that is waiting in its socket buffer.
 #[test]
-fn a_lock_that_ended_while_a_node_slept_is_free_when_it_wakes() {
+fn value_that_expired_during_a_pause_is_not_readable_after_resume() {
     let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });
     run_for(&mut sim, 3_000);
     apply(&mut sim, Act::Pause { node: 1 });

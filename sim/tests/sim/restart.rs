@@ -17,7 +17,7 @@ fn everywhere(sim: &Sim, sum: i64) -> bool {
 }
 
 #[test]
-fn with_its_data_a_node_has_all_that_it_had_and_is_a_new_writer() {
+fn restart_with_data_keeps_all_writes_and_uses_a_new_writer() {
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
     run_for(&mut sim, 500);
     apply(&mut sim, Act::Partition { groups: vec![vec![2]] });
@@ -37,7 +37,7 @@ fn with_its_data_a_node_has_all_that_it_had_and_is_a_new_writer() {
 }
 
 #[test]
-fn without_its_data_it_is_a_new_writer_and_what_others_had_of_it_still_counts() {
+fn restart_without_data_uses_a_new_writer_and_keeps_replicated_increments() {
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
     run_for(&mut sim, 500);
     increment(&mut sim, 2, 3);
@@ -55,7 +55,7 @@ fn without_its_data_it_is_a_new_writer_and_what_others_had_of_it_still_counts() 
 }
 
 #[test]
-fn a_node_that_moved_is_found_at_its_new_address_and_not_at_the_old_one() {
+fn moved_node_is_reached_at_its_new_address() {
     let mut sim = start(Scenario { nodes: 8, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Crash { node: 7 });

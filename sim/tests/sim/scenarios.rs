@@ -12,7 +12,7 @@ fn refusal(json: serde_json::Value) -> String {
 }
 
 #[test]
-fn nonsense_is_refused_and_the_words_say_what_is_allowed() {
+fn invalid_scenarios_are_rejected_with_the_allowed_values() {
     let cases = [
         (serde_json::json!({"nodes": 0}), "1 to 10000"),
         (serde_json::json!({"nodes": NODES_MAX + 1}), "1 to 10000"),
@@ -81,7 +81,7 @@ fn act(act: serde_json::Value) -> serde_json::Value {
 
 /// Parses actions as a user would write them, with optional fields omitted.
 #[test]
-fn every_act_reads_as_it_is_written_and_is_written_as_it_reads() {
+fn actions_round_trip_through_json() {
     let text = r#"[
         {"set": {"node": 0, "key": "k", "value": {"any": ["json"]}}},
         {"set-for": {"node": 0, "key": "k", "value": 1, "ttl_us": 5}},
@@ -117,7 +117,7 @@ fn every_act_reads_as_it_is_written_and_is_written_as_it_reads() {
 }
 
 #[test]
-fn the_edges_of_what_is_allowed_run() {
+fn scenarios_with_boundary_values_run_to_the_end() {
     let one = Scenario { nodes: 1, ..Scenario::default() };
     let slow = Network { latency: Latency::Fixed(LATENCY_MAX), ..Network::default() };
     let none = Tuning {
@@ -144,7 +144,7 @@ fn the_edges_of_what_is_allowed_run() {
 }
 
 #[test]
-fn names_order_as_indices_do() {
+fn default_names_sort_in_index_order() {
     for nodes in [1, 2, 10, 11, 100, 101, 1_000, NODES_MAX] {
         let scenario = Scenario { nodes, ..Scenario::default() };
         let last = nodes - 1;
@@ -158,7 +158,7 @@ fn names_order_as_indices_do() {
 }
 
 #[test]
-fn acts_that_are_not_possible_now_say_why_and_change_nothing() {
+fn inapplicable_actions_return_an_error_and_have_no_effect() {
     let mut sim = start(Scenario::default());
     run_for(&mut sim, 100);
     sim.apply(Act::Crash { node: 2 }).expect("it is up");
@@ -180,7 +180,7 @@ fn acts_that_are_not_possible_now_say_why_and_change_nothing() {
 }
 
 #[test]
-fn nodes_have_the_names_that_are_given() {
+fn nodes_use_the_configured_names() {
     let named = serde_json::from_value(serde_json::json!({"nodes": 3, "names": ["a", "c", "d"]}));
     let sim = Sim::new(named.expect("a scenario")).expect("it makes sense");
     assert_eq!(sim.iter().map(|node| node.id.as_str()).collect::<Vec<_>>(), ["a", "c", "d"]);

@@ -22,7 +22,7 @@ fn hybrid_reaches_a_hundred_nodes_in_two_hops_with_one_message_each() {
 }
 
 #[test]
-fn a_tree_reaches_a_hundred_nodes_in_seven_hops_with_198_messages() {
+fn tree_reaches_a_hundred_nodes_in_seven_hops_with_198_messages() {
     for strategy in [Strategy::Tree, Strategy::Hybrid] {
         for result in runs(SpreadConfig { strategy, runs: 20, ..SpreadConfig::default() }) {
             assert_eq!(result.informed, 100, "{result:?}");
@@ -38,7 +38,7 @@ fn a_tree_reaches_a_hundred_nodes_in_seven_hops_with_198_messages() {
 }
 
 #[test]
-fn wider_trees_are_as_deep_and_as_dear_as_theory_says() {
+fn tree_hops_and_messages_stay_within_theoretical_bounds() {
     for arity in [2, 3, 4, 8] {
         for nodes in [1, 2, 3, 10, 64, 65] {
             let config =
@@ -55,7 +55,7 @@ fn wider_trees_are_as_deep_and_as_dear_as_theory_says() {
 /// The mean number of rounds is close to log2 n + ln n. The theorem leaves an additive constant open, and the
 /// tolerance of two rounds is empirical.
 #[test]
-fn random_push_takes_the_rounds_of_theory() {
+fn random_push_rounds_match_theory() {
     for (nodes, seeds) in [(10, 40), (100, 20), (1_000, 2)] {
         let expected = theory::push_rounds(nodes);
         let results = runs(random(nodes, Mode::Push, seeds));
@@ -67,7 +67,7 @@ fn random_push_takes_the_rounds_of_theory() {
 }
 
 #[test]
-fn both_ways_is_faster_than_one_and_close_to_theory() {
+fn push_pull_beats_push_and_pull_and_matches_theory() {
     let mean = |mode| {
         let results = runs(random(100, mode, 10));
         assert!(results.iter().all(|result| result.informed == 100));
@@ -79,7 +79,7 @@ fn both_ways_is_faster_than_one_and_close_to_theory() {
 }
 
 #[test]
-fn a_lossy_tree_leaves_nodes_out_and_hybrid_mends_it() {
+fn under_loss_tree_misses_nodes_and_hybrid_reaches_all() {
     let config = SpreadConfig { loss_ppm: 200_000, runs: 5, ..SpreadConfig::default() };
     let tree = runs(SpreadConfig { strategy: Strategy::Tree, ..config.clone() });
     assert!(tree.iter().any(|result| result.informed < 100), "{tree:?}");
@@ -93,7 +93,7 @@ fn a_lossy_tree_leaves_nodes_out_and_hybrid_mends_it() {
 }
 
 #[test]
-fn a_result_reads_as_scripts_expect_it() {
+fn result_has_stable_json_fields() {
     let result = &runs(random(10, Mode::Push, 1))[0];
     let json = serde_json::to_value(result).expect("encodes");
     let fields: Vec<&str> = json.as_object().expect("an object").keys().map(String::as_str).collect();
@@ -123,7 +123,7 @@ fn a_result_reads_as_scripts_expect_it() {
 }
 
 #[test]
-fn a_change_that_never_gets_through_ends_all_the_same() {
+fn experiment_terminates_when_the_write_is_never_delivered() {
     let lost = SpreadConfig { nodes: 5, loss_ppm: 1_000_000, ..SpreadConfig::default() };
     let fast = SpreadConfig { interval_us: Duration::from_millis(100), ..lost };
     for strategy in [Strategy::Tree, Strategy::Random, Strategy::Hybrid, Strategy::Plumtree] {

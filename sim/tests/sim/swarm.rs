@@ -84,7 +84,7 @@ const REGRESSIONS: [&str; 35] = [
 ];
 
 #[test]
-fn what_the_swarm_once_found_is_not_found_again() {
+fn regression_scenarios_violate_no_property() {
     for text in REGRESSIONS {
         let scenario: Scenario = serde_json::from_str(text).expect("a scenario");
         let checked = check(&scenario).expect("that makes sense");
@@ -116,7 +116,7 @@ fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
 }
 
 #[test]
-fn nobody_is_called_dead_by_one_who_could_reach_it_when_a_cut_heals() {
+fn healing_partition_marks_no_reachable_member_down() {
     for seed in 0..8 {
         let checked = check_until_settled(&swarm::cut_scenario(seed)).expect("a swarm makes sense");
         assert_eq!(checked.violation, None, "seed {seed}");
@@ -134,7 +134,7 @@ fn every_property_holds_with_thousands_of_keys() {
 }
 
 #[test]
-fn a_seed_is_one_scenario_that_makes_sense_and_survives_a_file() {
+fn generated_scenarios_are_valid_deterministic_and_serializable() {
     for seed in 0..300 {
         let scenario = swarm::scenario(seed);
         scenario.check().expect("a swarm makes sense");
@@ -146,7 +146,7 @@ fn a_seed_is_one_scenario_that_makes_sense_and_survives_a_file() {
 }
 
 #[test]
-fn a_run_that_is_watched_is_the_same_run() {
+fn checkers_do_not_affect_the_run() {
     for seed in [3, 7, 8, 20, 33] {
         let scenario = swarm::scenario(seed);
         let mut sim: Sim = start(scenario.clone());

@@ -25,7 +25,7 @@ fn concurrent_edits_settle_with_messages_linear_in_nodes_and_edits() {
 }
 
 #[test]
-fn halves_that_meet_again_are_equal_within_two_intervals_for_few_bytes_a_write() {
+fn healed_partition_converges_within_two_intervals_with_little_traffic() {
     for strategy in REPAIRED {
         for writes in [200, 2_000] {
             let healed = split::run(30, writes, Duration::from_secs(5), strategy, 1);
@@ -38,7 +38,7 @@ fn halves_that_meet_again_are_equal_within_two_intervals_for_few_bytes_a_write()
 }
 
 #[test]
-fn a_quiet_cluster_sends_little_and_no_more_the_larger_it_is() {
+fn idle_traffic_per_node_is_low_and_independent_of_cluster_size() {
     for strategy in REPAIRED {
         let [small, large] = [20, 100].map(|nodes| idle::run(nodes, strategy, Duration::from_secs(10), 1));
         assert!(large.bytes < 150.0, "{strategy}: {large:?}");
@@ -48,7 +48,7 @@ fn a_quiet_cluster_sends_little_and_no_more_the_larger_it_is() {
 }
 
 #[test]
-fn members_that_are_slow_far_or_hard_to_reach_cost_the_others_little() {
+fn impaired_members_cause_little_traffic_and_no_false_deaths() {
     let watched = |processes| detection::run(Tuning::default(), 0, processes, 1);
     let calm = watched(Processes::Steady);
     assert_eq!((calm.suspicions, calm.deaths), (0, 0));
@@ -72,7 +72,7 @@ fn members_that_are_slow_far_or_hard_to_reach_cost_the_others_little() {
 }
 
 #[test]
-fn every_update_arrives_everywhere() {
+fn every_write_reaches_every_node() {
     for strategy in REPAIRED {
         for loss_ppm in [0, 50_000] {
             let arrival = arrival::run(20, 1_000, strategy, loss_ppm, 1);
@@ -85,13 +85,13 @@ fn every_update_arrives_everywhere() {
 /// A node sends to 13 peers and has 128 tokens per second, so each of the two hops is delayed by at most 0.1
 /// s.
 #[test]
-fn updates_that_wait_for_the_limiter_wait_for_no_repair() {
+fn throttled_writes_do_not_wait_for_repair() {
     let arrival = arrival::run(50, 3_000, Strategy::Hybrid, 0, 1);
     assert!(arrival.took.is_some_and(|took| took < Duration::from_millis(300)), "{arrival:?}");
 }
 
 #[test]
-fn ten_that_join_at_once_hear_of_each_other_from_the_first() {
+fn ten_simultaneous_joiners_learn_all_members_from_the_seed() {
     let formed = formation::run(10, 1, |_, _| {});
     assert!(formed.took.is_some_and(|took| took < Duration::from_millis(100)), "{formed:?}");
 }
@@ -99,14 +99,14 @@ fn ten_that_join_at_once_hear_of_each_other_from_the_first() {
 /// When 1,000 nodes shared two CPUs, unnecessary links and member lists left them no time to respond to each
 /// other.
 #[test]
-fn three_hundred_that_join_at_once_make_few_links_and_say_little() {
+fn three_hundred_simultaneous_joiners_need_few_dials_and_little_traffic() {
     let formed = formation::run(300, 1, |_, _| {});
     assert!(formed.took.is_some_and(|took| took < Duration::from_secs(3)), "{formed:?}");
     assert!(formed.dials < 10.0 && formed.bytes < 28_000.0, "{formed:?}");
 }
 
 #[test]
-fn the_page_holds_every_table_with_as_many_cells_as_columns() {
+fn document_contains_every_table_with_one_cell_per_column() {
     let tables = tables::all();
     let cells = |table: &tables::Table| vec![vec!["1".to_owned(); table.columns.len()]; table.rows.len()];
     let measured: Vec<_> = tables.iter().map(|table| (table, cells(table))).collect();
