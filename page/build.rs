@@ -7,7 +7,7 @@ use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
-    let folder = |name| PathBuf::from(env::var_os(name).expect("cargo sets it"));
+    let folder = |name| PathBuf::from(env::var_os(name).expect("Cargo sets this variable"));
     let package = folder("CARGO_MANIFEST_DIR");
     let mut page = package.join("files");
     if env::var_os("CARGO_FEATURE_DIST").is_some() {
@@ -27,7 +27,7 @@ fn add(folder: &Path, within: &str, list: &mut String) -> io::Result<()> {
     let mut paths = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     paths.sort();
     for path in &paths {
-        let name = path.file_name().expect("an entry has a name").display();
+        let name = path.file_name().expect("a directory entry has a file name").display();
         if path.is_dir() {
             add(path, &format!("{within}{name}/"), list)?;
             continue;
@@ -36,7 +36,7 @@ fn add(folder: &Path, within: &str, list: &mut String) -> io::Result<()> {
         let packed = folder.join(format!("{name}.br"));
         if path.extension() != Some("gz".as_ref()) && !packed.is_file() {
             writeln!(list, "    (\"{within}{name}\", include_bytes!({path:?})),")
-                .expect("a string takes all");
+                .expect("writing to a String cannot fail");
         }
     }
     Ok(())

@@ -71,7 +71,7 @@ pub struct StatusView {
 /// Deserializes a `Tuning` and ignores unknown fields, which a newer node may send.
 fn known_fields<'de, D: Deserializer<'de>>(tuning: D) -> Result<Tuning, D::Error> {
     let mut fields = serde_json::Map::deserialize(tuning)?;
-    let known = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
+    let known = serde_json::to_value(Tuning::default()).expect("Tuning is serializable");
     fields.retain(|name, _| known.get(name).is_some());
     serde_json::from_value(fields.into()).map_err(serde::de::Error::custom)
 }

@@ -367,14 +367,14 @@ mod tests {
             "node": "a", "cluster": "c", "generation": 1, "incarnation": 1, "status": "alive", "address": null,
             "version": "9", "pid": 1, "protection": "key", "uptime_ms": 1, "members": {}, "tuning": tuning, "more": [],
             "store": { "keys": 0, "bytes": 0, "version": 0, "hash": "" },
-            "totals": serde_json::to_value(crate::Totals::default()).expect("it encodes"),
+            "totals": serde_json::to_value(crate::Totals::default()).expect("Totals is serializable"),
         });
-        let status: StatusView = serde_json::from_value(status).expect("the rest is known");
+        let status: StatusView = serde_json::from_value(status).expect("unknown fields are ignored");
         assert_eq!((status.tuning.fanout, status.tuning.arity), (2, rumormill_core::Tuning::default().arity));
         let message = json!({ "trace": { "dropped": 0, "records": [
             { "at": 1, "node": "a", "event": { "dreamt": {} } }, { "at": 2, "node": "a", "event": "crashed" },
         ] } });
-        let message = serde_json::from_str(&message.to_string()).expect("one of them is known");
+        let message = serde_json::from_str(&message.to_string()).expect("unknown events are skipped");
         let ServerMessage::Trace { records, .. } = message else { panic!("{message:?}") };
         assert_eq!(records.len(), 1);
     }

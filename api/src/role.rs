@@ -46,7 +46,7 @@ pub struct UnknownRole(String);
 
 impl fmt::Display for UnknownRole {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "'{}' is no role; there are metrics, read, write and admin", self.0)
+        write!(f, "unknown role '{}'; expected metrics, read, write or admin", self.0)
     }
 }
 

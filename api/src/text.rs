@@ -14,11 +14,7 @@ pub struct NoText {
 
 impl fmt::Display for NoText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "line {} holds letters in a coding that is not known here: save the file as UTF-8",
-            self.line
-        )
+        write!(f, "line {} is not valid UTF-8 or UTF-16; save the file as UTF-8", self.line)
     }
 }
 

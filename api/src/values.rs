@@ -109,7 +109,7 @@ macro_rules! bodies {
                 match (fields.add, fields.remove) {
                     (Some(element), None) => Ok(Self::Add(element)),
                     (None, Some(element)) => Ok(Self::Remove(element)),
-                    _ => Err("write either \"add\" or \"remove\", with one element"),
+                    _ => Err("expected exactly one of the fields \"add\" and \"remove\""),
                 }
             }
         }
@@ -163,7 +163,7 @@ pub mod exact {
 
     impl From<serde_json::Value> for Json {
         fn from(value: serde_json::Value) -> Self {
-            Self(to_raw_value(&value).expect("JSON encodes"))
+            Self(to_raw_value(&value).expect("a JSON value is serializable"))
         }
     }
 

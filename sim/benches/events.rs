@@ -24,7 +24,7 @@ fn play(mut sim: Sim) -> u64 {
     for turn in 0..SPAN.as_millis() as u32 / 100 {
         sim.run_until(begun + Duration::from_millis(100) * u64::from(turn), u32::MAX);
         let write = Act::Set { node: turn * 7 % nodes, key: "key".into(), value: turn.into() };
-        sim.apply(write).expect("nothing crashes here");
+        sim.apply(write).expect("no node crashes in this benchmark");
     }
     sim.run_until(begun + SPAN, u32::MAX);
     sim.totals().events - before

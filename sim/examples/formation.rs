@@ -10,7 +10,7 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let mut numbers = std::env::args().skip(1).map(|argument| argument.parse().ok());
     let Some(Some(nodes @ 1..=rumormill_sim::scenario::NODES_MAX)) = numbers.next() else {
-        eprintln!("error: say how many nodes: formation NODES [SEED]");
+        eprintln!("error: missing or invalid number of nodes; usage: formation NODES [SEED]");
         return ExitCode::from(2);
     };
     let seed = numbers.next().flatten().unwrap_or(1);
@@ -18,7 +18,7 @@ fn main() -> ExitCode {
     let progress = |now: Instant, known| {
         if now >= due {
             due = now + Duration::from_secs(1);
-            eprintln!("after {} s a node knows {known} of {nodes}", now.as_micros() / 1_000_000);
+            eprintln!("{} s: nodes know {known} of {nodes} members on average", now.as_micros() / 1_000_000);
         }
     };
     println!("{:#?}", formation::run(nodes, seed.into(), progress));

@@ -41,7 +41,7 @@ fn main() -> ExitCode {
             println!("{} seeds, {failed} failed, {:?}", seed - first, started.elapsed());
         }
         let scenario = draw(seed);
-        let checked = check_until_settled(&scenario).expect("a swarm's scenario makes sense");
+        let checked = check_until_settled(&scenario).expect("generated scenarios are valid");
         events += checked.events;
         settled += u64::from(checked.settled);
         let Some(violation) = checked.violation else { continue };
@@ -50,7 +50,7 @@ fn main() -> ExitCode {
         if let Some(directory) = directory {
             let smaller = shrink::shrink(&scenario, shrink::RUNS_MAX);
             let scenario = smaller.map_or(scenario, |smaller| smaller.scenario);
-            let text = serde_json::to_string_pretty(&scenario).expect("scenarios encode");
+            let text = serde_json::to_string_pretty(&scenario).expect("scenarios are serializable");
             let path = format!("{directory}/{}.json", scenario.name);
             if let Err(error) = std::fs::write(&path, text) {
                 eprintln!("{path}: {error}");

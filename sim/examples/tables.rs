@@ -12,14 +12,14 @@ use std::time::Instant;
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
     let Some(file) = arguments.next() else {
-        eprintln!("error: say which file to write: tables FILE [TABLE...]");
+        eprintln!("error: missing output file; usage: tables FILE [TABLE...]");
         return ExitCode::from(2);
     };
     let names: Vec<String> = arguments.collect();
     let mut chosen = tables::all();
     let known: Vec<&str> = chosen.iter().map(|table| table.name).collect();
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
-        eprintln!("error: there is no table `{unknown}`; there are: {}", known.join(", "));
+        eprintln!("error: unknown table `{unknown}`; expected one of: {}", known.join(", "));
         return ExitCode::from(2);
     }
     chosen.retain(|table| names.is_empty() || names.iter().any(|name| name == table.name));
@@ -50,7 +50,7 @@ fn measure(chosen: &[Table]) -> String {
                 while let Some(&(at, row)) = work.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let start = Instant::now();
                     let cells = chosen[at].rows[row]();
-                    let mut done = done.lock().expect("no thread panics while it holds this");
+                    let mut done = done.lock().expect("no worker panics while holding the lock");
                     let took = start.elapsed().as_secs_f64();
                     eprintln!(
                         "{:3}/{} {}: {} ({took:.1} s)",
@@ -64,7 +64,7 @@ fn measure(chosen: &[Table]) -> String {
             });
         }
     });
-    let mut done = done.into_inner().expect("all threads have ended well");
+    let mut done = done.into_inner().expect("no worker panicked");
     done.sort();
     let rows = |at| done.iter().filter(|((of, _), _)| *of == at).map(|(_, cells)| cells.clone()).collect();
     let measured: Vec<(&Table, Vec<Vec<String>>)> =

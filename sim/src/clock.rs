@@ -124,8 +124,8 @@ mod tests {
         clock.set(3_600 * SECOND, at(10));
         assert_eq!(clock.now(at(10)), right(at(3_610)));
         clock.set(-60 * SECOND, at(20));
-        assert_eq!(clock.now(at(20)), right(at(3_620)), "never back");
-        assert_eq!(clock.now(at(21)), right(at(3_621)), "and never still");
+        assert_eq!(clock.now(at(20)), right(at(3_620)), "the process clock must not jump backwards");
+        assert_eq!(clock.now(at(21)), right(at(3_621)), "the process clock must keep running");
         assert_eq!(clock.error(at(21)), (-60 * SECOND, 0));
         clock.start();
         assert_eq!(clock.now(at(100)), right(at(40)));
@@ -141,7 +141,10 @@ mod tests {
                 let when = clock.when(deadline);
                 assert!(clock.now(when) >= deadline, "{ppm} ppm, {ahead} us");
                 let before = when - Duration::from_micros(1);
-                assert!(ahead == 0 || clock.now(before) < deadline, "{ppm} ppm, {ahead} us: not before");
+                assert!(
+                    ahead == 0 || clock.now(before) < deadline,
+                    "{ppm} ppm, {ahead} us: reached too early"
+                );
             }
         }
     }

@@ -110,7 +110,7 @@ impl Journal {
                 None => disk.remove(&key),
             };
         }
-        Store::load(disk, writer, limits).expect("a store reads what it saved")
+        Store::load(disk, writer, limits).expect("a store can load its own saved data")
     }
 
     /// Performs the periodic commit if it is due. Call this before the engine handles an event, so that the

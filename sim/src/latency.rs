@@ -113,7 +113,7 @@ impl Latency {
             Self::LongTail { median_us, p99_us } => (median_us, p99_us),
         };
         if low > high {
-            return Some("the shorter latency must not be above the longer one");
+            return Some("the minimum or median latency must not be above the maximum or p99");
         }
         let within = (LATENCY_MIN..=LATENCY_MAX).contains(&low) && high <= LATENCY_MAX;
         (!within).then_some("a latency must be 1 microsecond to 60 seconds")
@@ -146,7 +146,7 @@ mod tests {
         assert!((9_500..=10_500).contains(&median), "{median}");
         assert!((72_000..=90_000).contains(&p99), "{p99}");
         assert!(draws[0] >= 1_090, "{}", draws[0]);
-        assert!(draws[19_999] > 120_000, "the tail goes on: {}", draws[19_999]);
+        assert!(draws[19_999] > 120_000, "the tail must extend beyond p99: {}", draws[19_999]);
     }
 
     #[test]

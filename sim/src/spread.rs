@@ -128,7 +128,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     let mut sim = Sim::new(config.scenario())?;
     for act in stand {
         act.check(config.nodes)?;
-        sim.apply(act.clone()).expect("an act about all nodes is always possible");
+        sim.apply(act.clone()).expect("a topology action cannot fail");
         // Let the nodes adapt to the new topology.
         sim.run_until(sim.now() + config.interval_us * APART_INTERVALS, u32::MAX);
     }
@@ -140,7 +140,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     let node = dice.below(u64::from(config.nodes)) as u32;
     let before = Spent::of(&sim);
     let change = Act::Set { node, key: "rumor".into(), value: true.into() };
-    sim.apply(change).expect("nothing crashes in this experiment, and any store takes this value");
+    sim.apply(change).expect("no node crashes in this experiment, and the value is valid");
     let changed_at = sim.now();
 
     let check_every = Duration::from_micros((config.latency_us.as_micros() / 4).max(1));

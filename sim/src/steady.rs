@@ -145,7 +145,7 @@ pub(crate) struct Heard {
 pub(crate) fn broadcast(sim: &mut Sim, node: u32, gap: Duration) -> Heard {
     let value = sim.now().as_micros().into();
     let write = Act::Set { node, key: "rumor".into(), value };
-    sim.apply(write).expect("the node is up, and any store takes this value");
+    sim.apply(write).expect("the node is running and the value is valid");
     sim.run_until(sim.now() + gap, u32::MAX);
     let watch = sim.latest().expect("there was a write");
     let last = watch.iter().flatten().map(|learned| learned.at).max().unwrap_or(watch.at);

@@ -98,7 +98,7 @@ mod tests {
         assert_eq!(kept[0].event, TraceEvent::Skipped(7));
         assert_eq!(kept[0].at, Instant::from_micros(7));
         assert_eq!(kept.len(), 4);
-        assert!(small.take().is_empty(), "taken once");
+        assert!(small.take().is_empty(), "records are returned only once");
         assert_eq!(large.take().len(), 10);
     }
 

@@ -27,7 +27,7 @@ impl Checker for Acknowledged {
                 let lost = view.ledger.keeps(keeper.index).first_beyond(view.ledger.holds(other.index));
                 if let Some(write) = lost {
                     let write = view.ledger.say(write, view.sim);
-                    return Err(format!("{} had {write}, and {} does not have it", keeper.id, other.id));
+                    return Err(format!("{} had {write}, but it is missing on {}", keeper.id, other.id));
                 }
             }
         }

@@ -39,7 +39,7 @@ fn went_back(last: &Members, now: &Members, may_be_wrong: bool) -> Option<String
         // The node may have marked the member as down, and revoked that, since the previous check.
         Some(is) if may_be_wrong && was.status <= Status::Down && is.incarnation == was.incarnation => None,
         Some(is) => Some(format!(
-            "held {} to be {} in incarnation {} and then {} in incarnation {}",
+            "changed {} from {} in incarnation {} back to {} in incarnation {}",
             was.id, was.status, was.incarnation.0, is.status, is.incarnation.0
         )),
     })

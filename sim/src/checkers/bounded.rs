@@ -21,11 +21,11 @@ impl Checker for Bounded {
             let sizes = [
                 ("links", engine.link_count(), links_max),
                 ("members", engine.members().len() as u32, nodes),
-                ("peers that it owes something", engine.pending_peers(), nodes),
-                ("members that owe it an answer", engine.unanswered().count() as u32, nodes),
+                ("peers with pending messages", engine.pending_peers(), nodes),
+                ("members with outstanding requests", engine.unanswered().count() as u32, nodes),
             ];
             if let Some((what, found, most)) = sizes.into_iter().find(|(_, found, most)| found > most) {
-                return Err(format!("{} has {found} {what}, and at most {most} are allowed", node.id));
+                return Err(format!("{} has {found} {what}, but the limit is {most}", node.id));
             }
         }
         Ok(())

@@ -18,7 +18,7 @@ impl Checker for Dead {
             let Some(engine) = node.engine else { continue };
             for dead in view.sim.iter().filter(|other| !other.up) {
                 if let Some(status) = engine.members().status(dead.id).filter(|status| status.is_active()) {
-                    return Err(format!("{} is not up, and {} holds it to be {status}", dead.id, node.id));
+                    return Err(format!("{} is not running, but {} lists it as {status}", dead.id, node.id));
                 }
             }
         }

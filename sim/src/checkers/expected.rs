@@ -112,17 +112,14 @@ impl<'a> Books<'a> {
         });
         match (found, latest) {
             (None, None) => None,
-            (Some((found, _)), None) => {
-                Some(Mismatch::Undead(format!("reads {found:?} and should read nothing")))
+            (Some((found, _)), None) => Some(Mismatch::Undead(format!("is {found:?}, expected no value"))),
+            (None, Some((_, dot, value, _))) => {
+                Some(Mismatch::Lost(format!("has no value, expected {value:?} from {}", dot.writer.node)))
             }
-            (None, Some((_, dot, value, _))) => Some(Mismatch::Lost(format!(
-                "reads nothing and should read {value:?} by {}",
-                dot.writer.node
-            ))),
             (Some((found, author)), Some((_, dot, value, _))) => (found != *value || *author != dot.writer)
                 .then(|| {
                     let (is, should) = (&author.node, &dot.writer.node);
-                    Mismatch::Lost(format!("reads {found:?} by {is} and should read {value:?} by {should}"))
+                    Mismatch::Lost(format!("is {found:?} from {is}, expected {value:?} from {should}"))
                 }),
         }
     }
@@ -144,10 +141,10 @@ impl<'a> Books<'a> {
             return None;
         }
         let say = |values: &[(&Value, &Writer)]| {
-            let each = values.iter().map(|(value, writer)| format!("{value:?} by {}", writer.node));
+            let each = values.iter().map(|(value, writer)| format!("{value:?} from {}", writer.node));
             if values.is_empty() { "nothing".into() } else { each.collect::<Vec<_>>().join(" and ") }
         };
-        let text = format!("reads {} and should read {}", say(&found), say(&expected));
+        let text = format!("contains {}, expected {}", say(&found), say(&expected));
         let lost = expected.iter().any(|value| !found.contains(value));
         Some(if lost { Mismatch::Lost(text) } else { Mismatch::Undead(text) })
     }
@@ -161,10 +158,12 @@ impl<'a> Books<'a> {
         };
         let lost = expected.difference(&found).next();
         let undead = found.difference(&expected).next();
-        lost.map(|element| Mismatch::Lost(format!("is a set without {element:?}, which no remove had seen")))
-            .or(undead.map(|element| {
-                Mismatch::Undead(format!("is a set with {element:?}, which was removed or never added"))
-            }))
+        lost.map(|element| {
+            Mismatch::Lost(format!("is missing the element {element:?}, which was not removed"))
+        })
+        .or(undead.map(|element| {
+            Mismatch::Undead(format!("contains the element {element:?}, which was removed or never added"))
+        }))
     }
 
     /// Compares a counter with the sum of the seen increments that no seen delete covers.
@@ -185,13 +184,11 @@ impl<'a> Books<'a> {
         };
         match (found, expected) {
             (found, expected) if found == expected => None,
-            (Some(sum), None) => Some(Mismatch::Undead(format!("counts {sum} and should be deleted"))),
+            (Some(sum), None) => Some(Mismatch::Undead(format!("is {sum}, expected a deleted counter"))),
             (None, Some(expected)) => {
-                Some(Mismatch::Miscounted(format!("counts nothing and should count {expected}")))
+                Some(Mismatch::Miscounted(format!("has no value, expected {expected}")))
             }
-            (found, expected) => {
-                Some(Mismatch::Miscounted(format!("counts {found:?} and should count {expected:?}")))
-            }
+            (found, expected) => Some(Mismatch::Miscounted(format!("is {found:?}, expected {expected:?}"))),
         }
     }
 }

@@ -111,6 +111,6 @@ impl Checker for Falsely {
             }
         }
         let Some((id, by)) = held.first() else { return Ok(()) };
-        Err(format!("{id} is up and always answered, and {by} held it to be down"))
+        Err(format!("{id} was always running and reachable, but {by} marked it as down"))
     }
 }

@@ -82,7 +82,7 @@ impl Forgotten {
                 .find(|node| node.engine.is_some_and(|engine| engine.members().member(id).is_some()));
             if let Some(holder) = holder.filter(|_| now >= due) {
                 let gone_for = now.since(down_since);
-                return Err(format!("{id} has been gone for {gone_for}, and {} remembers it", holder.id));
+                return Err(format!("{id} stopped {gone_for} ago, but {} still lists it", holder.id));
             }
         }
         Ok(())
@@ -98,7 +98,7 @@ impl Graveyard {
         }
         match self.gone.get(id) {
             Some(gone) if status.is_active() && incarnation <= gone => Err(format!(
-                "held {id} to be gone in life {} and now to be {status} in life {}",
+                "marked {id} as down or left in incarnation {}, but now lists it as {status} in incarnation {}",
                 gone.0, incarnation.0
             )),
             _ => Ok(()),

@@ -19,13 +19,13 @@ impl Checker for Hashes {
             let Some(engine) = node.engine else { continue };
             let store = engine.state();
             if store.mended() > 0 {
-                return Err(format!("{} had seen the same as another and held something else", node.id));
+                return Err(format!("{} had the same hash as a peer but different contents", node.id));
             }
             let (other, theirs) = *first.entry(store.version().hash.0).or_insert((node.id, store));
             // Skip keys with a TTL, which each node expires by its own clock.
             let lasting = |entry: &Entry<'_>| !view.ledger.expires(&entry.key);
             if !store.iter().filter(lasting).eq(theirs.iter().filter(lasting)) {
-                return Err(format!("{other} and {} have the same hash and do not read the same", node.id));
+                return Err(format!("{other} and {} have the same hash but different contents", node.id));
             }
         }
         Ok(())

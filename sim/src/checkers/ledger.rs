@@ -137,7 +137,7 @@ impl Ledger {
             let dot = Dot { writer: store.writer().clone(), sequence };
             self.number(&dot)?;
             let Some(place) = store.place(&dot.writer, sequence).cloned() else {
-                return Err(format!("write {sequence} of {} stands nowhere", dot.writer.node));
+                return Err(format!("write {sequence} of {} has no entry in the store", dot.writer.node));
             };
             let (seen, forgot) = Default::default();
             let Some(did) = done(act, store, &key, sim.now()) else { continue };
@@ -170,7 +170,7 @@ impl Ledger {
             return Ok(());
         } else if version.writes < holder.version.writes {
             let (node, before, now) = (sim.node(node).id, holder.version.writes, version.writes);
-            return Err(format!("{node} had seen {before} writes without a gap, and now {now}"));
+            return Err(format!("the contiguous writes seen by {node} dropped from {before} to {now}"));
         }
         holder.version = version;
         let Holder { holds, keeps, missing, .. } = holder;
@@ -200,7 +200,7 @@ impl Ledger {
         };
         let (node, at) = (sim.node(op.node).id, op.at.since(Instant::ZERO));
         format!(
-            "the {did} the {} '{key}' at {node} after {at} (its write {})",
+            "the {did} the {} '{key}' on {node} at {at} (sequence number {})",
             op.place.kind(),
             op.dot.sequence
         )
@@ -209,10 +209,7 @@ impl Ledger {
     fn number(&mut self, dot: &Dot) -> Result<(), String> {
         let last = self.last.entry(dot.writer.clone()).or_default();
         if dot.sequence <= *last {
-            return Err(format!(
-                "{} numbered a write {} after its write {last}",
-                dot.writer.node, dot.sequence
-            ));
+            return Err(format!("{} used sequence number {} after {last}", dot.writer.node, dot.sequence));
         }
         *last = dot.sequence;
         Ok(())

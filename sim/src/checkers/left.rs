@@ -38,7 +38,7 @@ impl Checker for Left {
             for gone in &self.0 {
                 let held = engine.members().status(gone);
                 if let Some(status) = held.filter(|status| *status != Status::Left) {
-                    return Err(format!("{gone} has left, and {} holds it to be {status}", node.id));
+                    return Err(format!("{gone} has left, but {} lists it as {status}", node.id));
                 }
             }
         }

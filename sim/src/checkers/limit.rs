@@ -145,7 +145,7 @@ impl Limit {
                 let over = sent.level > u64::from(capacity) * 1_000_000;
                 let level = sent.level.div_ceil(1_000_000);
                 if over {
-                    Err(format!("{node} has {level} messages out of a bucket of {capacity}"))
+                    Err(format!("{node} used {level} tokens from a bucket of {capacity}"))
                 } else {
                     Ok(())
                 }
@@ -160,7 +160,7 @@ impl Limit {
                 let over = sent.level > u64::from(tokens);
                 let level = sent.level;
                 if over {
-                    Err(format!("{node} sends {level} messages in a window of {tokens}"))
+                    Err(format!("{node} sent {level} messages in a window that allows {tokens}"))
                 } else {
                     Ok(())
                 }

@@ -32,9 +32,8 @@ impl Checker for Live {
                 }
                 let since = *self.0.entry(pair).or_insert(now);
                 if now.since(since) >= view.calm.mistakes_last(view.sim.nodes()) {
-                    let held =
-                        held.map_or("does not know it".into(), |held| format!("holds it to be {held}"));
-                    return Err(format!("{} is up, and {} {held}", other.id, node.id));
+                    let held = held.map_or("does not list it".into(), |held| format!("lists it as {held}"));
+                    return Err(format!("{} is running, but {} {held}", other.id, node.id));
                 }
             }
         }

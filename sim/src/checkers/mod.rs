@@ -105,21 +105,21 @@ impl Property {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Acknowledged => "no acknowledged write is lost",
-            Self::Backwards => "nothing that was seen or numbered goes back",
-            Self::Bounded => "queues, tables and lists stay below their bounds",
-            Self::Convergence => "all nodes end with the same",
+            Self::Backwards => "seen writes, sequence numbers and member records never regress",
+            Self::Bounded => "queues, tables and lists stay within their limits",
+            Self::Convergence => "all replicas converge",
             Self::Counters => "a counter is the sum of its increments",
-            Self::Dead => "no dead member is believed alive for longer than the bound",
-            Self::Deleted => "what was deleted stays deleted",
-            Self::Falsely => "no live member is held to be down by one who could always reach it",
-            Self::Forgotten => "who is gone is forgotten, and what was forgotten does not come back",
-            Self::Left => "who said goodbye is held to have left",
-            Self::Hashes => "equal hashes mean equal readings",
-            Self::Limit => "no node sends more than its limiter allows",
-            Self::Quiet => "a cluster at rest sends no more than its rounds take",
-            Self::Live => "no live member is believed dead at the end",
-            Self::Services => "services do as their nodes say, and are down where those are gone",
-            Self::Survived => "what a node had that was told to stop is with others when it has stopped",
+            Self::Dead => "every stopped member is detected within the time bound",
+            Self::Deleted => "deleted data does not reappear",
+            Self::Falsely => "no running member is marked as down by a node that could always reach it",
+            Self::Forgotten => "stopped members are eventually removed and do not reappear",
+            Self::Left => "a member that left gracefully is marked as left",
+            Self::Hashes => "stores with equal hashes have equal contents",
+            Self::Limit => "no node exceeds its rate limit",
+            Self::Quiet => "an idle cluster sends only the traffic of its gossip rounds",
+            Self::Live => "all running members are eventually considered active",
+            Self::Services => "service records converge, and services of stopped members are down",
+            Self::Survived => "a node that leaves gracefully hands off its data",
         }
     }
 }
@@ -143,7 +143,7 @@ pub struct Violation {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not so after {}: {}: {}", self.at_us, self.property, self.what)
+        write!(f, "property violated at {}: {}: {}", self.at_us, self.property, self.what)
     }
 }
 
@@ -163,7 +163,7 @@ impl View<'_> {
     fn mismatch(&self, wanted: impl Fn(&Mismatch) -> Option<&String>) -> Result<(), String> {
         let mut found = self.mismatches.iter();
         let found = found.find_map(|(node, key, mismatch)| Some((*node, key, wanted(mismatch)?)));
-        found.map_or(Ok(()), |(node, key, what)| Err(format!("'{key}' at {} {what}", self.sim.node(node).id)))
+        found.map_or(Ok(()), |(node, key, what)| Err(format!("'{key}' on {} {what}", self.sim.node(node).id)))
     }
 
     /// Returns `true` if the cluster has been undisturbed for at least the bound selected by `due`.

@@ -152,13 +152,12 @@ impl Run {
             while self.sim.run_until(next, EVENTS_MAX) == EVENTS_MAX {
                 let events = self.sim.totals().events - before;
                 if events > storm {
-                    let what =
-                        format!("{events} events within a second: the nodes answer each other without end");
+                    let what = format!("message loop: {events} events in one second");
                     return Err(self.violation(Property::Bounded, what));
                 }
                 self.take_records()?;
                 if let Some((node, due)) = self.sim.stuck() {
-                    let what = format!("{} does the same again and again: {due:?}", self.sim.node(node).id);
+                    let what = format!("{} is stuck in a timer loop: {due:?}", self.sim.node(node).id);
                     return Err(self.violation(Property::Bounded, what));
                 }
             }
@@ -208,7 +207,8 @@ impl Run {
             return Ok(());
         }
         let since = since.since(Instant::ZERO);
-        let what = format!("at rest since {since}, and {sent} messages were sent; {most} would be many");
+        let what =
+            format!("{sent} messages were sent since the cluster settled at {since}; the limit is {most}");
         Err(self.violation(Property::Quiet, what))
     }
 

@@ -28,11 +28,13 @@ fn wrong(at: &NodeView<'_>, of: &NodeView<'_>) -> Option<String> {
     let Some(own) = record(of, of) else {
         let mut services = at.engine?.services().filter(|(node, _)| *node == of.id);
         let up = services.find(|(_, service)| service.health != Health::Down)?.1;
-        return Some(format!("{} is gone, and {} holds its '{}' to be {}", of.id, at.id, up.name, up.health));
+        return Some(format!(
+            "{} is not running, but {} lists its service '{}' as {}",
+            of.id, at.id, up.name, up.health
+        ));
     };
     let (held, own) = ((held.tags(), held.services()), (own.tags(), own.services()));
-    (held != own)
-        .then(|| format!("{} holds the services of {} to be {held:?}; they are {own:?}", at.id, of.id))
+    (held != own).then(|| format!("{} lists the services of {} as {held:?}, expected {own:?}", at.id, of.id))
 }
 
 /// Returns the record of `of` in the member list of `at`, if `at` is running and has one.

@@ -126,7 +126,7 @@ impl Checker for Survived {
                     .find(|at| owed.contains(*at) && !holds.contains(*at) && is_there(at))
             {
                 let lacks = view.ledger.say(lacks, view.sim);
-                return Err(format!("{id} says that it is ready, and lacks {lacks}"));
+                return Err(format!("{id} reports that it is ready, but is missing {lacks}"));
             }
         }
         let all: Vec<&Bits> = ready.iter().filter_map(holds).collect();
@@ -166,7 +166,7 @@ impl Checker for Survived {
         // The handoff target may have stopped just afterwards. If no peer responds at all, the node does not
         // count its tombstones as unreplicated.
         if left_behind == 0 && self.last_gone_at <= told.at && view.calm.loses_only_by_cuts() {
-            return Err(format!("{id} left and said that others have all it had, and nobody has {lost}"));
+            return Err(format!("{id} reported a complete handoff, but no other node has {lost}"));
         }
         let stays = |id: &&NodeId| {
             let is_same = self.up.get(*id).is_some_and(|up| up.since <= told.at);
@@ -174,7 +174,7 @@ impl Checker for Survived {
         };
         match told.takers.iter().find(stays) {
             Some(taker) if left_behind > 0 && view.calm.is_faultless() => Err(format!(
-                "{id} left with {lost}, which nobody else has, though {taker} was ready and stayed"
+                "{id} left without handing off {lost}, although {taker} was ready and kept running"
             )),
             _ => Ok(()),
         }

@@ -33,7 +33,7 @@ pub fn run(nodes: u32, updates: u32, strategy: Strategy, loss_ppm: u32, seed: u6
     for n in 0..updates {
         let node = dice.below(nodes.into()) as u32;
         let write = Act::Set { node, key: format!("u{n}"), value: n.into() };
-        sim.apply(write).expect("every node is up, and any store takes this value");
+        sim.apply(write).expect("all nodes are running and the value is valid");
         sim.run_until(sim.now() + Duration::from_millis(1), u32::MAX);
     }
     let took = until(&mut sim, Duration::from_secs(120), Sim::is_converged);

@@ -33,14 +33,14 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
         for node in written.len() as u32..due.min(nodes.into()) as u32 {
             let key = format!("of-{node}");
             let write = Act::Set { node, key: key.clone(), value: "x".repeat(48).into() };
-            sim.apply(write).expect("the node is up, and any store takes this value");
+            sim.apply(write).expect("the node is running and the value is valid");
             let number = written.len() as u32;
             (0..nodes).filter(|other| *other != node).for_each(|other| lacking[other as usize].push(number));
             written.push((Key::new(&key).expect("a short key"), now));
         }
         sim.run_until(now + LOOK, u32::MAX);
         for (node, lacks) in sim.iter().zip(&mut lacking) {
-            let state = node.engine.expect("nobody stops").state();
+            let state = node.engine.expect("no node stops").state();
             lacks.retain(|write| {
                 let (key, at) = &written[*write as usize];
                 let has = state.register(key).is_some();

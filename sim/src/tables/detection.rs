@@ -105,17 +105,17 @@ fn count_false_positives(sim: &mut Sim, processes: Processes, found: &mut Detect
     if let Processes::Far { count, latency } = processes {
         let latency = Some(Latency::Fixed(latency));
         for (a, b) in (0..count).flat_map(|a| (count..NODES).map(move |b| (a, b))) {
-            sim.apply(Act::DelayLink { a, b, latency }).expect("both are members");
+            sim.apply(Act::DelayLink { a, b, latency }).expect("both nodes exist");
         }
     }
     if processes == Processes::HalfCut {
-        (1..NODES - 1).for_each(|b| sim.apply(Act::CutLink { a: 0, b }).expect("both are members"));
+        (1..NODES - 1).for_each(|b| sim.apply(Act::CutLink { a: 0, b }).expect("both nodes exist"));
     }
     while sim.now() < end {
         if let Processes::Blocked { count, pause } = processes {
-            (0..count).for_each(|node| sim.apply(Act::Pause { node }).expect("it runs"));
+            (0..count).for_each(|node| sim.apply(Act::Pause { node }).expect("the node is running"));
             sim.run_until(sim.now() + pause, u32::MAX);
-            (0..count).for_each(|node| sim.apply(Act::Resume { node }).expect("it is paused"));
+            (0..count).for_each(|node| sim.apply(Act::Resume { node }).expect("the node is paused"));
         }
         sim.run_until(sim.now() + Duration::from_secs(2), u32::MAX);
         false_positives.read(sim, &healthy);
@@ -167,7 +167,7 @@ fn measure_detection(sim: &mut Sim, found: &mut Detection) {
 pub(super) fn notice(sim: &mut Sim, act: Act, victim: u32) -> (Option<Duration>, Vec<Duration>) {
     let id = sim.node(victim).id.clone();
     sim.take_trace();
-    sim.apply(act).expect("it is up");
+    sim.apply(act).expect("the node is running");
     let crashed = sim.now();
     sim.run_until(crashed + Duration::from_secs(120), u32::MAX);
     let mut since = BTreeMap::new();

@@ -27,7 +27,7 @@ pub fn run(nodes: u32, edits: u32, strategy: Strategy, seed: u64) -> Settled {
     let before = caused(&sim);
     for node in 0..edits {
         let edit = Act::Set { node, key: "shared".into(), value: node.into() };
-        sim.apply(edit).expect("every node is up, and any store takes this value");
+        sim.apply(edit).expect("all nodes are running and the value is valid");
     }
     let took = until(&mut sim, Duration::from_secs(300), |sim| sim.is_converged() && !sim.owes_payload());
     // Include the remaining messages of rounds that started before convergence.

@@ -25,7 +25,7 @@ pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Fa
     let mut sim = Sim::new(Scenario { name: "far".into(), nodes, tuning, ..Scenario::default() })
         .expect("a valid scenario");
     sim.set_hashing(false);
-    sim.apply(stand).expect("the act fits the nodes");
+    sim.apply(stand).expect("the topology is valid for this cluster");
     sim.keep_trace(0);
     sim.run_until(sim.now() + Duration::from_secs(60), u32::MAX);
     sim.keep_trace(u32::MAX);
@@ -36,7 +36,7 @@ pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Fa
         sim.take_trace();
         let node = writers[turn as usize % writers.len()];
         let write = Act::Set { node, key: "rumor".into(), value: turn.into() };
-        sim.apply(write).expect("the node is up, and any store takes this value");
+        sim.apply(write).expect("the node is running and the value is valid");
         sim.run_until(sim.now() + Duration::from_secs(1), u32::MAX);
         let watch = sim.latest().expect("there was a write");
         let learned = watch.iter().flatten().filter(|learned| learned.hops > 0);

@@ -28,10 +28,10 @@ fn has_false_death(nodes: u32, longest: Duration, seed: u64) -> bool {
     sim.set_hashing(false);
     let away: BTreeSet<NodeId> = cut_off.iter().map(|&node| sim.node(node).id.clone()).collect();
     sim.run_until(sim.now() + Duration::from_secs(5), u32::MAX);
-    sim.apply(Act::Partition { groups: vec![cut_off] }).expect("they are members");
+    sim.apply(Act::Partition { groups: vec![cut_off] }).expect("the nodes exist");
     sim.keep_trace(u32::MAX);
     sim.run_until(sim.now() + lasts, u32::MAX);
-    sim.apply(Act::Heal).expect("always possible");
+    sim.apply(Act::Heal).expect("healing cannot fail");
     sim.run_until(sim.now() + Duration::from_secs(30), u32::MAX);
     sim.take_trace().iter().any(|record| match (&record.node, &record.event) {
         (Some(by), TraceEvent::Node(Event::Member { id, status: Status::Down, .. })) => {

@@ -26,7 +26,7 @@ pub fn run(nodes: u32, strategy: Strategy, span: Duration, seed: u64) -> Idle {
     sim.set_hashing(false);
     for node in 0..nodes.min(100) {
         let write = Act::Set { node, key: format!("key-{node}"), value: node.into() };
-        sim.apply(write).expect("every node is up, and any store takes this value");
+        sim.apply(write).expect("all nodes are running and the value is valid");
     }
     sim.run_until(sim.now() + Duration::from_secs(60), u32::MAX);
     let (before, greeted) = (sim.totals(), sim.sent_of_kind(MessageKind::Hello).bytes);

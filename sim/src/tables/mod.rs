@@ -82,7 +82,7 @@ pub fn page(measured: &[(&Table, Vec<Vec<String>>)]) -> String {
     );
     for (table, rows) in measured {
         let Table { title, about, columns, .. } = table;
-        write!(page, "\n## {title}\n\n{about}\n\n").expect("a string takes any text");
+        write!(page, "\n## {title}\n\n{about}\n\n").expect("writing to a String cannot fail");
         line(&mut page, columns.iter().copied());
         line(&mut page, columns.iter().map(|_| "---"));
         for row in rows {
@@ -94,7 +94,7 @@ pub fn page(measured: &[(&Table, Vec<Vec<String>>)]) -> String {
 
 fn line<'a>(page: &mut String, cells: impl Iterator<Item = &'a str>) {
     let cells: Vec<&str> = cells.collect();
-    writeln!(page, "| {} |", cells.join(" | ")).expect("a string takes any text");
+    writeln!(page, "| {} |", cells.join(" | ")).expect("writing to a String cannot fail");
 }
 
 /// Returns the total traffic of the message kinds that writes cause.

@@ -44,13 +44,13 @@ fn run(nodes: u32, trouble: Trouble) -> Cost {
     let before = sim.sent_of_kind(MessageKind::Members);
     match trouble {
         Trouble::Crash => troubled.iter().for_each(|node| {
-            sim.apply(Act::Crash { node: *node }).expect("it is up");
+            sim.apply(Act::Crash { node: *node }).expect("the node is running");
         }),
         Trouble::Churn => {
             let (up_us, down_us) = (Duration::from_secs(10), Duration::from_secs(2));
             let until_us = sim.now().since(rumormill_core::Instant::ZERO) + Duration::from_secs(60);
             let churn = Act::Churn { nodes: troubled.clone(), up_us, down_us, data: true, until_us };
-            sim.apply(churn).expect("the nodes are there");
+            sim.apply(churn).expect("the nodes exist");
         }
         _ => {}
     }
@@ -59,14 +59,14 @@ fn run(nodes: u32, trouble: Trouble) -> Cost {
         let next = troubled.get(turn / 3).filter(|_| matches!(trouble, Trouble::Rolling));
         if let Some(&node) = next {
             match turn % 3 {
-                0 => sim.apply(Act::Leave { node }).expect("it is up"),
-                1 => sim.apply(Act::Restart { node, data: true, moved: false }).expect("it has left"),
+                0 => sim.apply(Act::Leave { node }).expect("the node is running"),
+                1 => sim.apply(Act::Restart { node, data: true, moved: false }).expect("the node has left"),
                 _ => {}
             }
         }
         let writer = (turn as u32 * 7) % nodes / 10 * 10;
         let write = Act::Set { node: writer, key: format!("k{turn}"), value: true.into() };
-        sim.apply(write).expect("who writes stays up");
+        sim.apply(write).expect("the writing node keeps running");
         sim.run_until(sim.now() + Duration::from_secs(1), u32::MAX);
         let watch = sim.latest().expect("there was a write");
         let stay = (0..nodes).filter(|node| node % 10 != 5);

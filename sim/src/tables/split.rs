@@ -25,19 +25,19 @@ pub fn run(nodes: u32, writes: u32, apart: Duration, strategy: Strategy, seed: u
     sim.set_hashing(false);
     settle(&mut sim);
     let half = nodes / 2;
-    sim.apply(Act::Partition { groups: vec![(0..half).collect()] }).expect("the groups are of this cluster");
+    sim.apply(Act::Partition { groups: vec![(0..half).collect()] }).expect("the groups are valid");
     let heal_at = sim.now() + apart;
     let pause = Duration::from_micros(apart.as_micros() / 2 / u64::from(writes.max(1)));
     for n in 0..writes {
         for (side, node) in [("left", n % half), ("right", half + n % (nodes - half))] {
             let write = Act::Set { node, key: format!("{side}-{n}"), value: n.into() };
-            sim.apply(write).expect("every node is up, and any store takes this value");
+            sim.apply(write).expect("all nodes are running and the value is valid");
         }
         sim.run_until(sim.now() + pause, u32::MAX);
     }
     sim.run_until(heal_at, u32::MAX);
     let before = caused(&sim);
-    sim.apply(Act::Heal).expect("there is a cut");
+    sim.apply(Act::Heal).expect("healing cannot fail");
     let took = until(&mut sim, Duration::from_secs(60), Sim::is_converged);
     Healed { took, bytes: since(caused(&sim), before).bytes }
 }

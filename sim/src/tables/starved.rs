@@ -24,7 +24,7 @@ fn watch(nodes: u32, tuning: Tuning, seed: u64) -> FalsePositives {
     let by = Some(Latency::Uniform { min_us: ms(500), max_us: ms(2_500) });
     let is_healthy = |node: &NodeView<'_>| !starved.contains(&node.index);
     let healthy: BTreeSet<NodeId> = sim.iter().filter(is_healthy).map(|node| node.id.clone()).collect();
-    starved.iter().for_each(|&node| sim.apply(Act::ReadLate { node, by }).expect("it is a member"));
+    starved.iter().for_each(|&node| sim.apply(Act::ReadLate { node, by }).expect("the node exists"));
     sim.run_until(sim.now() + Duration::from_secs(120), u32::MAX);
     let mut false_positives = FalsePositives::default();
     false_positives.read(&mut sim, &healthy);

@@ -18,11 +18,11 @@ fn clock_an_hour_ahead_does_not_block_later_writes() {
     set(&mut sim, 1, "color", "red");
     within(&mut sim, 5_000, "informed", |sim| sim.informed() == 5);
     within(&mut sim, 5_000, "converged", Sim::is_converged);
-    assert!(engines(&sim).all(|engine| read(engine, "color") == "red"), "a write that had seen it wins");
+    assert!(engines(&sim).all(|engine| read(engine, "color") == "red"), "a causally later write must win");
     set(&mut sim, 2, "other", "blue");
     set(&mut sim, 4, "more", "from the future");
     run_for(&mut sim, 3_000);
-    assert!(all_alive(&sim), "and nobody took anybody for dead");
+    assert!(all_alive(&sim), "all members must stay alive");
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn increments_count_once_despite_duplication_reordering_and_loss() {
             assert!(totals.duplicated > tenth && totals.lost > tenth / 2, "seed {seed}: {totals:?}");
             assert!(
                 engines(&sim).all(|engine| engine.stats().closed(CloseCode::Malformed) == 0),
-                "none was a bad one"
+                "no link may be closed as malformed"
             );
         }
     }
@@ -66,13 +66,13 @@ fn link_delay_does_not_affect_other_links() {
         set(sim, 0, "color", sim.now().as_micros());
         within(sim, 2_000, "informed", |sim| sim.informed() == 3);
         let watch = sim.latest().expect("there was a write");
-        [1, 2].map(|node| watch.learned(node).expect("it is informed").at.since(watch.at))
+        [1, 2].map(|node| watch.learned(node).expect("the node has the write").at.since(watch.at))
     };
     assert_eq!(learned(&mut sim), [ms(10), ms(10)]);
     apply(&mut sim, Act::DelayLink { a: 1, b: 0, latency: Some(Latency::Fixed(ms(300))) });
     let [far, near] = learned(&mut sim);
     assert_eq!(near, ms(10));
-    assert!(far > ms(10), "around through node 2, or straight: {far}");
+    assert!(far > ms(10), "expected a delay, directly or through node 2: {far}");
     apply(&mut sim, Act::DelayLink { a: 0, b: 1, latency: None });
     run_for(&mut sim, 1_000);
     assert_eq!(learned(&mut sim), [ms(10), ms(10)]);
@@ -113,7 +113,7 @@ fn flapping_link_stays_up_after_its_end_time() {
         turns += u32::from(sim.is_cut(0, 1) != was_cut);
         was_cut = sim.is_cut(0, 1);
     }
-    assert!(turns >= 20, "{turns} turns in 19 s");
+    assert!(turns >= 20, "{turns} state changes in 19 s");
     let restored = |trace: &[rumormill_core::TraceRecord]| {
         trace.iter().filter(|record| matches!(record.event, TraceEvent::Mended(_))).count()
     };

@@ -38,16 +38,16 @@ fn trace_hashes_are_the_same_on_every_target() {
     }
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/sim/trace_hashes.txt");
     if std::env::var_os("RUMORMILL_BLESS").is_some() {
-        std::fs::write(file, &found).expect("the repository can be written");
+        std::fs::write(file, &found).expect("the repository is writable");
         return;
     }
     let expected = include_str!("trace_hashes.txt");
-    assert_eq!(found, expected, "if the engine was meant to change, run this once with RUMORMILL_BLESS=1");
+    assert_eq!(found, expected, "if the change is intended, run once with RUMORMILL_BLESS=1");
 }
 
 #[test]
 fn reading_the_trace_does_not_affect_the_run() {
-    let scenario = find("crash-and-restart").expect("it comes along");
+    let scenario = find("crash-and-restart").expect("a built-in scenario");
     let expected = hash(scenario.clone());
     let mut sim = start(scenario.clone());
     let end = sim.now() + scenario.until_us;
@@ -79,8 +79,8 @@ fn interactive_run_replays_from_its_recording() {
         run_for(&mut by_hand, 3_000);
 
         let recorded = by_hand.recorded();
-        let text = serde_json::to_string(&recorded).expect("scenarios encode");
-        let shared: Scenario = serde_json::from_str(&text).expect("and decode");
+        let text = serde_json::to_string(&recorded).expect("scenarios are serializable");
+        let shared: Scenario = serde_json::from_str(&text).expect("scenarios are deserializable");
         assert_eq!(shared, recorded);
         let mut replayed = Sim::new(shared).expect("valid");
         replayed.run_until(by_hand.now(), u32::MAX);
@@ -132,6 +132,6 @@ fn clone_shares_unmodified_nodes() {
         sim.step();
     }
     let unshared: Vec<u32> = sim.unshared(&copy).map(|node| node.index).collect();
-    assert!((1..=10).contains(&unshared.len()), "at most two nodes take part in an event: {unshared:?}");
+    assert!((1..=10).contains(&unshared.len()), "an event involves at most two nodes: {unshared:?}");
     assert!(copy.unshared(&sim).map(|node| node.index).eq(unshared));
 }

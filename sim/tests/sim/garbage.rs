@@ -32,12 +32,12 @@ fn deleted_keys_do_not_reappear_after_tombstones_are_purged() {
         (4..10).for_each(|n| delete(&mut sim, 5, &format!("key-{n:02}")));
         set(&mut sim, 7, "key-07", "written again");
         set(&mut sim, 2, "key-05", "written again");
-        let took = within(&mut sim, 60_000, "forgotten on both sides", |sim| deletes(sim) == 0);
-        println!("seed {seed}: forgotten on both sides after {took}");
+        let took = within(&mut sim, 60_000, "purged on both sides", |sim| deletes(sim) == 0);
+        println!("seed {seed}: purged on both sides after {took}");
         apply(&mut sim, Act::Heal);
         apply(&mut sim, Act::Restart { node: 0, data: true, moved: false });
         apply(&mut sim, Act::Restart { node: 19, data: true, moved: false });
-        within(&mut sim, 20_000, "equal after all are back", |sim| {
+        within(&mut sim, 20_000, "converged after all nodes returned", |sim| {
             sim.is_converged() && engines(sim).all(|engine| engine.members().active_count() == 20)
         });
         let stands = |n: u32| n >= 10 || n == 5 || n == 7;

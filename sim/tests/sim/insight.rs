@@ -62,7 +62,7 @@ fn contents_of_in_flight_frames_can_be_inspected() {
     assert_eq!(ids.len(), 2, "one to each child");
     for id in ids {
         assert!(sim.carries(id, watch));
-        let carried = sim.contents(id).expect("it is under way");
+        let carried = sim.contents(id).expect("the frame is in flight");
         assert_eq!((carried[0].key.as_str(), carried[0].what.as_str()), ("color", "= \"red\""));
     }
     assert!(sim.contents(u64::MAX).is_none());
@@ -89,8 +89,8 @@ fn contents_of_landed_frames_are_retained() {
     let ids: Vec<u64> = sim.in_flight().filter(|flight| flight.writes > 0).map(|flight| flight.id).collect();
     run_for(&mut sim, 500);
     for &id in &ids {
-        assert!(sim.in_flight().all(|flight| flight.id != id), "it has arrived");
-        assert_eq!(sim.contents(id).expect("it is remembered")[0].what, "= \"red\"");
+        assert!(sim.in_flight().all(|flight| flight.id != id), "the frame must have arrived");
+        assert_eq!(sim.contents(id).expect("the frame is retained")[0].what, "= \"red\"");
     }
     let kept = sim.landed_bytes();
     assert!(kept > 0);
@@ -110,8 +110,8 @@ fn retained_frame_contents_are_limited_in_size() {
     assert!((3_000_000..=4_000_000).contains(&sim.landed_bytes()), "{}", sim.landed_bytes());
     let with_writes: Vec<u64> =
         sim.landed().filter(|flight| flight.writes > 0).map(|flight| flight.id).collect();
-    assert!(sim.contents(with_writes[0]).is_none(), "the first are forgotten first");
-    assert!(sim.contents(*with_writes.last().expect("some came")).is_some());
+    assert!(sim.contents(with_writes[0]).is_none(), "the oldest contents are dropped first");
+    assert!(sim.contents(*with_writes.last().expect("some frames arrived")).is_some());
 }
 
 #[test]
@@ -124,12 +124,12 @@ fn each_delivery_of_a_write_is_recorded_with_traffic_totals() {
     let steps = sim.take_steps();
     assert_eq!(steps.iter().map(|step| step.informed).collect::<Vec<_>>(), (2..=20).collect::<Vec<_>>());
     assert!(steps.iter().all(|step| step.up == 20) && steps.is_sorted_by_key(|step| step.at));
-    let learned = sim.latest().expect("it was written").iter().flatten().map(|learned| learned.at);
+    let learned = sim.latest().expect("there was a write").iter().flatten().map(|learned| learned.at);
     assert_eq!(steps.last().map(|step| step.at), learned.max());
     let last = steps.last().expect("there are steps").totals;
     let arrived = last.payload_arrived - before.payload_arrived;
     assert!((19..=last.payload_messages - before.payload_messages).contains(&arrived), "{arrived}");
-    assert!(sim.take_steps().is_empty(), "told once");
+    assert!(sim.take_steps().is_empty(), "steps are returned only once");
 }
 
 #[test]
@@ -138,14 +138,15 @@ fn pending_probes_and_suspicion_deadlines_are_reported() {
     apply(&mut sim, Act::Crash { node: 7 });
     let gone = sim.node(7).id.clone();
     let awaits = |sim: &Sim| (0..7).find(|node| engine(sim, *node).pending_probes().any(|it| *it.id == gone));
-    within(&mut sim, 10_000, "asked", |sim| awaits(sim).is_some());
-    let asker = awaits(&sim).expect("it was asked");
-    let awaited = engine(&sim, asker).pending_probes().find(|it| *it.id == gone).expect("it owes an answer");
+    within(&mut sim, 10_000, "probed", |sim| awaits(sim).is_some());
+    let asker = awaits(&sim).expect("the node was probed");
+    let awaited =
+        engine(&sim, asker).pending_probes().find(|it| *it.id == gone).expect("the probe is pending");
     // The engine's times are on its own clock.
     let clock = |sim: &Sim| sim.node(asker).clock;
     assert!(awaited.since <= clock(&sim) && awaited.since < awaited.suspected_at);
     within(&mut sim, 20_000, "suspected", |sim| engine(sim, asker).suspicions().next().is_some());
-    let doubt = engine(&sim, asker).suspicions().next().expect("it is suspected");
+    let doubt = engine(&sim, asker).suspicions().next().expect("the node is suspected");
     assert_eq!(*doubt.id, gone);
     let left_ms = doubt.ends_at.since(clock(&sim)).as_millis();
     assert!(left_ms > 0);

@@ -10,7 +10,7 @@ use rumormill_sim::{Act, Scenario, Sim};
 fn most_within(limiter: LimiterConfig, trace: &[TraceRecord]) -> u64 {
     let mut limit = Limit::new(limiter);
     for record in trace {
-        limit.count(record).expect("nobody sends too much");
+        limit.count(record).expect("no node exceeds the limit");
     }
     limit.most()
 }
@@ -42,12 +42,12 @@ fn bucket_limit_is_enforced_and_deferred_writes_arrive() {
         write_a_lot(&mut sim);
         // `tree` has no repair, so some nodes never see writes that were superseded in transit, and their
         // hashes differ.
-        within(&mut sim, 60_000, "of one mind", |sim| {
+        within(&mut sim, 60_000, "in agreement", |sim| {
             read_the_same(sim) && (sim.is_converged() || !strategy.repairs())
         });
         assert!(readings_agree(&sim).contains(&("writes".into(), "400".into())));
         let most = most_within(limiter, &sim.take_trace());
-        assert!(most > 12, "{strategy}: nobody came near the limit: {most}");
+        assert!(most > 12, "{strategy}: no node reached the limit: {most}");
         assert!(sim.totals().throttled > 20, "{strategy}: {:?}", sim.totals());
     }
 }
@@ -91,7 +91,7 @@ fn zero_limit_sends_nothing_and_marks_no_member_down() {
 
         let free = Tuning { limiter: LimiterConfig::Unlimited, ..Tuning::default() };
         apply(&mut sim, Act::Tune(free));
-        within(&mut sim, 2_000, "informed, once tokens are there", |sim| sim.informed() == 10);
+        within(&mut sim, 2_000, "informed after the limit was lifted", |sim| sim.informed() == 10);
     }
 }
 

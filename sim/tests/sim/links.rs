@@ -28,7 +28,7 @@ fn simultaneous_dials_leave_one_link_and_lose_no_frames() {
     run_for(&mut sim, 20_000);
     assert!(
         engines(&sim).all(|engine| engine.link_count() == 1 && engine.stats().dials == 1),
-        "and stays gone"
+        "the spare link must not be dialled again"
     );
 }
 
@@ -62,7 +62,7 @@ fn dial_is_refused_by_a_crashed_host_and_times_out_in_a_partition() {
     let mut sim = start(scenario);
     apply(&mut sim, Act::Partition { groups: vec![vec![0]] });
     let cut = down(&mut sim);
-    assert_eq!(cut[0], (ms(1_000), "connection timed out".into()), "the first dial met the cut");
+    assert_eq!(cut[0], (ms(1_000), "connection timed out".into()), "the first dial must time out");
 }
 
 #[test]
@@ -72,11 +72,14 @@ fn link_count_stays_within_the_limit() {
     for _ in 0..200 {
         run_for(&mut sim, 100);
         let most = engines(&sim).map(|engine| engine.link_count()).max().expect("nodes are up");
-        assert!(most <= 12, "{most} links: six dialled and as many welcome");
+        assert!(most <= 12, "{most} links; the limit is six outgoing and six incoming");
     }
     set(&mut sim, 11, "color", "red");
     within(&mut sim, 5_000, "informed", |sim| sim.informed() == 60);
-    assert!(engines(&sim).all(|engine| engine.members().active_count() == 60), "nobody is taken for dead");
+    assert!(
+        engines(&sim).all(|engine| engine.members().active_count() == 60),
+        "all members must stay active"
+    );
 }
 
 /// Idle links to earlier random partners are closed without being treated as failures. The links of the

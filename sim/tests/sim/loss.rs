@@ -54,7 +54,7 @@ fn cluster_recovers_from_total_loss() {
     run_for(&mut sim, 20_000);
     assert_eq!(sim.informed(), 1);
     apply(&mut sim, Act::Network(Network::default()));
-    within(&mut sim, 20_000, "informed once the network is good", |sim| sim.informed() == 6);
+    within(&mut sim, 20_000, "informed after the loss ended", |sim| sim.informed() == 6);
     within(&mut sim, 20_000, "all alive", |sim| {
         engines(sim).all(|engine| engine.members().active_count() == 6)
     });
@@ -71,7 +71,7 @@ fn writes_are_announced_only_while_rumors_are_lost() {
         took.push(within(&mut sim, 10_000, "informed", |sim| sim.informed() == 50));
     }
     took.sort();
-    assert!(took[10] <= ms(200), "a lost rumor waits for no round: {took:?}");
+    assert!(took[10] <= ms(200), "recovery of a lost rumor must not wait for a round: {took:?}");
 
     apply(&mut sim, Act::Network(Network::default()));
     run_for(&mut sim, 15_000);
@@ -96,6 +96,6 @@ fn long_repair_sends_most_batches_once() {
         apply(&mut sim, Act::Restart { node: 1, data: false, moved: false });
         within(&mut sim, 15_000, "repaired", Sim::is_converged);
         let pages = sim.sent_of_kind(MessageKind::Delta).messages;
-        assert!((PAGES..PAGES * 2).contains(&pages), "{pages} pages, {duplicate_ppm} ppm duplicated");
+        assert!((PAGES..PAGES * 2).contains(&pages), "{pages} batches, {duplicate_ppm} ppm duplicated");
     }
 }

@@ -12,7 +12,7 @@ fn member_lists_converge_after_a_join_storm() {
                 let scenario = Scenario { nodes, seed, tuning, start: Start::Join, ..Scenario::default() };
                 let mut sim = start(scenario);
                 set(&mut sim, 0, "color", "red");
-                within(&mut sim, 10_000, "of one mind on the members", members_agree);
+                within(&mut sim, 10_000, "in agreement on the members", members_agree);
                 within(&mut sim, 10_000, "informed", |sim| sim.informed() == nodes);
                 assert!(engines(&sim).all(|engine| engine.members().len() as u32 == nodes));
             }
@@ -29,7 +29,7 @@ fn member_lists_converge_quickly_after_joins_in_waves() {
         apply(&mut sim, Act::Crash { node });
     }
     for first in (wave..nodes).step_by(wave as usize) {
-        within(&mut sim, 1_000, "known to the first", |sim| engine(sim, 0).members().active_count() == first);
+        within(&mut sim, 1_000, "known to the seed", |sim| engine(sim, 0).members().active_count() == first);
         for node in first..first + wave {
             apply(&mut sim, Act::Restart { node, data: false, moved: false });
         }
@@ -50,15 +50,11 @@ fn burst_of_member_updates_is_batched_in_a_large_cluster() {
         apply(&mut sim, Act::Publish { node: change * 3, service, health, reason, ttl_ms: None });
         run_for(&mut sim, u64::from(change % 5 == 0));
     }
-    within(&mut sim, 2_000, "of one mind on the members", members_agree);
+    within(&mut sim, 2_000, "in agreement on the members", members_agree);
     let messages = sim.sent_of_kind(MessageKind::Members).messages - before;
     println!("{messages} messages for {changes} changes on {nodes} nodes");
     let most = u64::from(nodes * changes) / 2;
-    assert!(
-        messages < most,
-        "{messages} messages where one for each change and node were {}",
-        nodes * changes
-    );
+    assert!(messages < most, "{messages} messages; one per change and node would be {}", nodes * changes);
 }
 
 #[test]
@@ -72,14 +68,14 @@ fn crashed_node_is_marked_down_and_alive_again_after_restart() {
 
         apply(&mut sim, Act::Crash { node: 7 });
         let others = |sim: &Sim| sim.iter().filter(|node| node.up).map(|node| node.index).collect::<Vec<_>>();
-        within(&mut sim, 6_000, "down at all", |sim| {
+        within(&mut sim, 6_000, "down on all nodes", |sim| {
             others(sim).into_iter().all(|at| status_at(sim, at, 7) == Some(Status::Down))
         });
         set(&mut sim, 3, "color", "green");
         run_for(&mut sim, 1_000);
 
         apply(&mut sim, Act::Restart { node: 7, data: false, moved: false });
-        within(&mut sim, 1_000, "alive at all", |sim| {
+        within(&mut sim, 1_000, "alive on all nodes", |sim| {
             others(sim).into_iter().all(|at| status_at(sim, at, 7) == Some(Status::Alive))
         });
         assert_eq!(sim.node(7).generation, Generation(2));
@@ -89,9 +85,9 @@ fn crashed_node_is_marked_down_and_alive_again_after_restart() {
         let readings = readings_agree(&sim);
         assert!(
             readings.contains(&("visits".into(), "7".into())),
-            "an earlier life still counts: {readings:?}"
+            "increments of an earlier generation must count: {readings:?}"
         );
-        within(&mut sim, 1_000, "of one mind on the members", members_agree);
+        within(&mut sim, 1_000, "in agreement on the members", members_agree);
     }
 }
 
@@ -107,7 +103,7 @@ fn quick_restart_is_detected_and_loses_no_replicated_data() {
         run_for(&mut sim, 50);
         apply(&mut sim, Act::Restart { node: 0, data: false, moved: false });
         within(&mut sim, 2_000, "converged again", |sim| sim.is_converged() && sim.informed() == 5);
-        within(&mut sim, 2_000, "of one mind on the members", members_agree);
+        within(&mut sim, 2_000, "in agreement on the members", members_agree);
         assert!(engines(&sim).all(|engine| {
             engine.members().member(sim.node(0).id).map(|member| member.incarnation) == Some(Incarnation(2))
         }));
@@ -119,13 +115,13 @@ fn graceful_leave_is_marked_left_not_down() {
     let mut sim = start(Scenario { nodes: 12, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Leave { node: 5 });
-    within(&mut sim, 2_000, "left at all", |sim| {
+    within(&mut sim, 2_000, "left on all nodes", |sim| {
         !sim.node(5).up && (0..12).filter(|at| *at != 5).all(|at| status_at(sim, at, 5) == Some(Status::Left))
     });
     run_for(&mut sim, 10_000);
     assert!((0..12).filter(|at| *at != 5).all(|at| status_at(&sim, at, 5) == Some(Status::Left)));
     apply(&mut sim, Act::Restart { node: 5, data: false, moved: false });
-    within(&mut sim, 2_000, "of one mind on the members", members_agree);
+    within(&mut sim, 2_000, "in agreement on the members", members_agree);
 }
 
 /// The peers that the node is connected to crash. It writes and leaves before it can detect that. It must
@@ -146,7 +142,7 @@ fn leaving_node_hands_off_to_other_members_when_its_peers_crash() {
         within(&mut sim, 5_000, "informed", |sim| sim.informed() as usize == others(sim).len());
         let is_left =
             |sim: &Sim| others(sim).into_iter().all(|at| status_at(sim, at, 5) == Some(Status::Left));
-        within(&mut sim, 2_000, "left at all", is_left);
+        within(&mut sim, 2_000, "left on all nodes", is_left);
     }
 }
 
@@ -161,7 +157,7 @@ fn cluster_reforms_after_all_but_one_node_crash() {
     (0..9).for_each(|node| apply(&mut sim, Act::Crash { node }));
     within(&mut sim, 60_000, "alone", |sim| engine(sim, 9).members().active_count() == 1);
     (0..9).for_each(|node| apply(&mut sim, Act::Restart { node, data: false, moved: false }));
-    within(&mut sim, 30_000, "of one mind on the members", members_agree);
+    within(&mut sim, 30_000, "in agreement on the members", members_agree);
     within(&mut sim, 3_000, "informed", |sim| sim.informed() == 10);
 }
 

@@ -21,9 +21,9 @@ fn cut_and_heal(scenario: Scenario, inside: Vec<u32>, cut_ms: u64) -> (Sim, u64)
         set(&mut sim, node, "color", format!("of {node}"));
     }
     run_for(&mut sim, cut_ms - cut_ms / 2);
-    assert!(!sim.is_converged(), "nothing passes a cut");
+    assert!(!sim.is_converged(), "writes must not cross the partition");
     apply(&mut sim, Act::Heal);
-    let took = within(&mut sim, HEALED_MS, "equal after the heal", Sim::is_converged);
+    let took = within(&mut sim, HEALED_MS, "converged after healing", Sim::is_converged);
     let readings = readings_agree(&sim);
     let of = |key: &str| readings.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
     assert_eq!(of("both"), Some("3"), "counted exactly");
@@ -39,10 +39,10 @@ fn nodes_converge_within_two_intervals_after_a_partition_heals() {
                 let scenario = Scenario { nodes, seed, ..Scenario::default() };
                 let half = (0..nodes).step_by(2).collect();
                 let (mut sim, _) = cut_and_heal(scenario.clone(), half, cut_ms);
-                within(&mut sim, 4_000, "of one mind on the members", members_agree);
+                within(&mut sim, 4_000, "in agreement on the members", members_agree);
                 let one = vec![(seed as u32 * 7) % nodes];
                 let (mut sim, _) = cut_and_heal(scenario, one, cut_ms);
-                within(&mut sim, 4_000, "of one mind on the members", members_agree);
+                within(&mut sim, 4_000, "in agreement on the members", members_agree);
             }
         }
     }
@@ -82,7 +82,7 @@ fn node_that_misses_a_refutation_still_converges() {
         apply(&mut sim, Act::Partition { groups: vec![(0..100).step_by(2).collect()] });
         run_for(&mut sim, 12_000);
         apply(&mut sim, Act::Heal);
-        within(&mut sim, 5_000, "of one mind on the members", members_agree);
+        within(&mut sim, 5_000, "in agreement on the members", members_agree);
     }
 }
 
@@ -107,13 +107,13 @@ fn partition_cuts_only_paths_between_groups() {
     let mut sim = start(Scenario { nodes: 6, ..Scenario::default() });
     apply(&mut sim, Act::Partition { groups: vec![vec![0, 1], vec![2]] });
     assert!(!sim.is_cut(0, 1) && sim.is_cut(0, 2) && sim.is_cut(1, 5) && sim.is_cut(2, 3));
-    assert!(!sim.is_cut(3, 5), "those in no group are together");
+    assert!(!sim.is_cut(3, 5), "unlisted nodes form one group");
     apply(&mut sim, Act::CutLink { a: 5, b: 3 });
     assert!(sim.is_cut(3, 5) && sim.is_cut(5, 3) && !sim.is_cut(4, 5));
     apply(&mut sim, Act::Partition { groups: vec![vec![4]] });
     assert!(
         sim.is_cut(4, 0) && !sim.is_cut(0, 2) && sim.is_cut(3, 5),
-        "another partition, the same cut link"
+        "a new partition must keep the cut link"
     );
     apply(&mut sim, Act::Heal);
     assert!(!sim.has_cuts() && (0..6).all(|a| (0..6).all(|b| !sim.is_cut(a, b))));
@@ -129,7 +129,7 @@ fn frames_in_flight_across_a_partition_are_marked_lost() {
     assert!(!under_way.is_empty() && under_way.iter().all(|frame| frame.lost.is_none()));
     apply(&mut sim, Act::Partition { groups: vec![vec![0]] });
     for frame in under_way {
-        let now = sim.in_flight().find(|now| now.id == frame.id).expect("still shown");
+        let now = sim.in_flight().find(|now| now.id == frame.id).expect("a lost frame stays listed");
         assert_eq!(now.lost, Some(rumormill_core::event::Fate::Cut));
         assert_eq!(now.arrives_at, frame.arrives_at);
     }
@@ -150,7 +150,7 @@ fn single_cut_link_does_not_block_delivery() {
     set(&mut sim, 0, "color", "red");
     within(&mut sim, 3_000, "informed", |sim| sim.informed() == 8);
     apply(&mut sim, Act::Heal);
-    within(&mut sim, 3_000, "of one mind on the members", members_agree);
+    within(&mut sim, 3_000, "in agreement on the members", members_agree);
 }
 
 /// The dial rate to unreachable members must not grow during a long partition.
@@ -159,7 +159,7 @@ fn dial_rate_stays_bounded_during_a_long_partition() {
     let mut sim = start(Scenario { nodes: 40, ..Scenario::default() });
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Partition { groups: vec![(0..20).collect()] });
-    within(&mut sim, 25_000, "sure that the others are down", |sim| {
+    within(&mut sim, 25_000, "marked down across the partition", |sim| {
         (1..20).all(|node| status_at(sim, 0, node + 20) == Some(Status::Down))
     });
     // Nodes try to reconnect to each down member for ten minutes.

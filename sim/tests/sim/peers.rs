@@ -31,7 +31,7 @@ fn isolated_node_rejoins_after_marking_all_members_down() {
         run_for(&mut sim, 2_000);
         apply(&mut sim, Act::Partition { groups: vec![vec![4]] });
         within(&mut sim, 60_000, "alone", |sim| engine(sim, 4).members().active_count() == 1);
-        within(&mut sim, 60_000, "given up", |sim| status_at(sim, 0, 4) == Some(Status::Down));
+        within(&mut sim, 60_000, "marked down", |sim| status_at(sim, 0, 4) == Some(Status::Down));
         set(&mut sim, 4, "color", "red");
         run_for(&mut sim, 120_000);
         apply(&mut sim, Act::Heal);
@@ -64,16 +64,16 @@ fn incarnations_stabilise_after_a_mass_restart() {
         for node in 0..NODES {
             apply(&mut sim, restart(node, data));
         }
-        within(&mut sim, 10_000, "of one mind", |sim| all_know(sim, NODES) && members_agree(sim));
+        within(&mut sim, 10_000, "in agreement", |sim| all_know(sim, NODES) && members_agree(sim));
         let lives = |sim: &Sim| -> Vec<u64> {
             engine(sim, 0).members().iter().map(|member| member.incarnation.0).collect()
         };
         let before = lives(&sim);
         run_for(&mut sim, 30_000);
-        assert_eq!(lives(&sim), before, "nobody has anything to deny");
+        assert_eq!(lives(&sim), before, "no further refutations are expected");
         assert!(
             engines(&sim).map(|engine| engine.stats().refutations).sum::<u64>() <= u64::from(NODES),
-            "once each"
+            "at most one refutation per node"
         );
     }
 }
@@ -136,10 +136,10 @@ fn node_stays_alive_and_receives_new_writes_during_a_large_repair() {
     run_for(&mut sim, 1_000);
     set(&mut sim, 0, "small", "change");
     let key = rumormill_core::store::Key::new("small").expect("valid");
-    within(&mut sim, 2_000, "told of the small change", |sim| {
+    within(&mut sim, 2_000, "updated with the small write", |sim| {
         engine(sim, 2).state().register(&key).is_some()
     });
-    assert!(engine(&sim, 2).state().len() < 200, "the large state is still under way");
+    assert!(engine(&sim, 2).state().len() < 200, "the repair must still be in progress");
     within(&mut sim, 30_000, "up to date", Sim::is_converged);
     assert_eq!(status_at(&sim, 0, 2), Some(Status::Alive));
 }
@@ -183,11 +183,11 @@ fn old_incarnations_do_not_increase_idle_traffic() {
         apply(&mut sim, restart(node, false));
         run_for(&mut sim, 1_000);
     }
-    within(&mut sim, 30_000, "of one mind", |sim| sim.is_converged() && members_agree(sim));
+    within(&mut sim, 30_000, "in agreement", |sim| sim.is_converged() && members_agree(sim));
     run_for(&mut sim, 30_000);
     let after = quiet_bytes(&mut sim);
-    assert!(engines(&sim).all(|engine| engine.members().len() == 6), "a life is not a member");
-    assert!(after < before * 2, "{before} bytes in quiet before sixty restarts, {after} after");
+    assert!(engines(&sim).all(|engine| engine.members().len() == 6), "restarts must not add members");
+    assert!(after < before * 2, "idle traffic: {before} bytes before 60 restarts, {after} after");
 }
 
 /// iroh-gossip #131, #99 and #96.
@@ -220,7 +220,7 @@ fn write_flood_on_slow_links_leaves_all_nodes_responsive() {
     }
     assert!(
         engines(&sim).all(|engine| engine.members().active_count() == 8),
-        "200 kB/s of writes over 50 kB/s, and nobody is taken for dead"
+        "all members must stay active with 200 kB/s of writes on 50 kB/s links"
     );
     within(&mut sim, 30_000, "converged", Sim::is_converged);
     within(&mut sim, 15_000, "alive", all_alive);
@@ -264,7 +264,10 @@ fn flapping_members_cause_no_message_storm() {
     let extra = storm.messages.saturating_sub(quiet.messages) / flaps;
     assert!(extra < 50 * 50, "{extra} messages for each return of one of 50 members");
     within(&mut sim, 30_000, "calm", |sim| all_know(sim, sim.up()) && members_agree(sim));
-    assert!((0..40).all(|node| status_at(&sim, 0, node) == Some(Status::Alive)), "the steady ones were");
+    assert!(
+        (0..40).all(|node| status_at(&sim, 0, node) == Some(Status::Alive)),
+        "stable members must be alive"
+    );
 }
 
 /// alertmanager #1412.
@@ -295,7 +298,7 @@ fn dissemination_terminates_on_high_latency_links() {
         run_for(&mut sim, 20_000);
         let payload = sim.totals().payload_messages;
         run_for(&mut sim, 120_000);
-        assert_eq!(sim.totals().payload_messages, payload, "{strategy}: nothing is left to say");
+        assert_eq!(sim.totals().payload_messages, payload, "{strategy}: payload traffic must stop");
     }
 }
 

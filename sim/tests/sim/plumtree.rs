@@ -71,7 +71,7 @@ fn tree_recovers_from_crashes_during_a_broadcast() {
         set(&mut sim, sender, "color", "green");
         within(&mut sim, 1_000, "informed", |sim| sim.informed() == sim.up());
         run_for(&mut sim, 500);
-        assert_eq!(payload(&sim) - before, u64::from(sim.up()) - 1, "seed {seed}: a tree again");
+        assert_eq!(payload(&sim) - before, u64::from(sim.up()) - 1, "seed {seed}: the tree must be restored");
     }
 }
 
@@ -112,7 +112,7 @@ fn broadcasts_bypass_cut_links_and_recover_from_partitions() {
         run_for(&mut sim, 3_000);
         assert!(!sim.is_converged());
         apply(&mut sim, Act::Heal);
-        within(&mut sim, 4_000, "converged after the heal", Sim::is_converged);
+        within(&mut sim, 4_000, "converged after healing", Sim::is_converged);
         within(&mut sim, 20_000, "all known again", |sim| {
             (0..50).all(|node| engine(sim, node).members().active_count() == 50)
         });
@@ -135,9 +135,9 @@ fn joining_nodes_enter_the_tree_immediately() {
     apply(&mut sim, Act::Restart { node: 5, data: false, moved: false });
     run_for(&mut sim, 1_000);
     set(&mut sim, 5, "color", "green");
-    within(&mut sim, 500, "informed by the newcomer", |sim| sim.informed() == 40);
+    within(&mut sim, 500, "informed by the restarted node", |sim| sim.informed() == 40);
     set(&mut sim, 39, "color", "blue");
-    within(&mut sim, 500, "informed, the newcomer too", |sim| sim.informed() == 40);
+    within(&mut sim, 500, "informed, including the restarted node", |sim| sim.informed() == 40);
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn tight_rate_limit_delays_writes_but_loses_none() {
         apply(&mut sim, Act::Increment { node: turn % 30, key: "n".into(), by: 1 });
         run_for(&mut sim, 10);
     }
-    assert!(sim.totals().throttled > 0, "the limit was felt");
+    assert!(sim.totals().throttled > 0, "some sends must be throttled");
     within(&mut sim, 30_000, "converged", Sim::is_converged);
     assert!(readings_agree(&sim).contains(&("n".into(), "90".into())));
 }

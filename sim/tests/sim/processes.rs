@@ -18,11 +18,11 @@ fn slow_node_handles_inputs_late_and_in_order() {
     });
     let lag = sim.latest().map(|watch| watch.at).expect("there was a write");
     within(&mut sim, 2_000, "informed", |sim| sim.informed() == 4);
-    let learned = sim.latest().and_then(|watch| watch.learned(3)).expect("it is informed");
+    let learned = sim.latest().and_then(|watch| watch.learned(3)).expect("the node has the write");
     assert!(learned.at.since(lag) >= ms(210), "{:?}", learned.at.since(lag));
     assert!(counted(&sim, 40));
     run_for(&mut sim, 20_000);
-    assert!(all_alive(&sim), "slow is not dead");
+    assert!(all_alive(&sim), "a slow node must stay alive");
     apply(&mut sim, Act::Slow { node: 3, delay_us: Duration::ZERO });
     run_for(&mut sim, 1_000);
     increment(&mut sim, 0);
@@ -41,7 +41,7 @@ fn paused_node_resumes_with_its_data_and_catches_up() {
         assert_eq!(
             sim.apply(Act::Increment { node: 5, key: "n".into(), by: 1 }),
             Err(ActError::Paused(5)),
-            "nobody answers"
+            "a paused node must reject writes"
         );
         let before = engine(&sim, 5).stats().clone();
         (0..20).for_each(|_| {
@@ -51,10 +51,10 @@ fn paused_node_resumes_with_its_data_and_catches_up() {
         assert_eq!(
             engine(&sim, 5).stats().rounds,
             before.rounds,
-            "seed {seed}: a stopped process does nothing"
+            "seed {seed}: a paused process must not run rounds"
         );
         assert_eq!(engine(&sim, 5).stats().received_total(), before.received_total());
-        assert_ne!(status_at(&sim, 1, 5), Some(Status::Alive), "seed {seed}: silence was noticed");
+        assert_ne!(status_at(&sim, 1, 5), Some(Status::Alive), "seed {seed}: the pause must be detected");
         apply(&mut sim, Act::Resume { node: 5 });
         assert_eq!(sim.apply(Act::Resume { node: 5 }), Err(ActError::NotPaused(5)));
         within(&mut sim, 10_000, "counted", |sim| counted(sim, 21));
@@ -71,7 +71,7 @@ fn crash_of_a_paused_node_drops_its_queued_frames() {
     run_for(&mut sim, 500);
     let lost = sim.totals().lost;
     apply(&mut sim, Act::Crash { node: 2 });
-    assert!(sim.totals().lost > lost, "frames had arrived that nobody will read");
+    assert!(sim.totals().lost > lost, "unread frames must be counted as lost");
     apply(&mut sim, Act::Restart { node: 2, data: true, moved: false });
     assert!(!sim.node(2).paused);
     within(&mut sim, 10_000, "counted", |sim| counted(sim, 10));
@@ -145,5 +145,5 @@ fn value_that_expired_during_a_pause_is_not_readable_after_resume() {
         run_for(&mut sim, 50);
         assert_eq!(engine(&sim, 1).state().register(&key("lock")), None, "{:?}", sim.now());
     }
-    assert!(engine(&sim, 1).state().register(&key("k")).is_some(), "a repair has brought the rest");
+    assert!(engine(&sim, 1).state().register(&key("k")).is_some(), "repair must deliver the other key");
 }

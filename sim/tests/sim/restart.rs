@@ -26,12 +26,15 @@ fn restart_with_data_keeps_all_writes_and_uses_a_new_writer() {
     apply(&mut sim, Act::Crash { node: 2 });
     apply(&mut sim, Act::Heal);
     run_for(&mut sim, 3_000);
-    assert!(engines(&sim).all(|engine| engine.state().version().writes == 0), "only its disk has the three");
+    assert!(
+        engines(&sim).all(|engine| engine.state().version().writes == 0),
+        "only the crashed node has the increments"
+    );
     restart(&mut sim, 2, true, false);
     increment(&mut sim, 2, 10);
     assert_ne!(engine(&sim, 2).state().writer(), &writer);
     assert_eq!(engine(&sim, 2).state().version().writes, 4);
-    assert_eq!(sim.node(2).generation.0, 2, "in a later run");
+    assert_eq!(sim.node(2).generation.0, 2, "the generation must increase");
     within(&mut sim, 5_000, "counted", |sim| everywhere(sim, 13));
     within(&mut sim, 5_000, "converged", Sim::is_converged);
 }
@@ -50,7 +53,7 @@ fn restart_without_data_uses_a_new_writer_and_keeps_replicated_increments() {
     within(&mut sim, 5_000, "counted", |sim| everywhere(sim, 13));
     apply(&mut sim, Act::Crash { node: 2 });
     restart(&mut sim, 2, false, false);
-    assert_eq!(engine(&sim, 2).state().version().writes, 0, "the disk of its lives before is empty");
+    assert_eq!(engine(&sim, 2).state().version().writes, 0, "the node must start without data");
     within(&mut sim, 5_000, "counted", |sim| everywhere(sim, 13));
 }
 
@@ -75,5 +78,5 @@ fn moved_node_is_reached_at_its_new_address() {
     apply(&mut sim, Act::Crash { node: 7 });
     restart(&mut sim, 7, true, true);
     let address = engine(&sim, 7).config().address.clone();
-    assert_eq!(address.expect("it can be dialled").as_str(), "ws://n7-3.sim/gossip");
+    assert_eq!(address.expect("the node has an address").as_str(), "ws://n7-3.sim/gossip");
 }

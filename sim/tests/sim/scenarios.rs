@@ -6,7 +6,7 @@ use rumormill_sim::{Act, ActError, Latency, Network, Scenario, Sim, Timed};
 
 fn refusal(json: serde_json::Value) -> String {
     match serde_json::from_value::<Scenario>(json) {
-        Ok(scenario) => Sim::new(scenario).expect_err("it makes no sense").to_string(),
+        Ok(scenario) => Sim::new(scenario).expect_err("the scenario is invalid").to_string(),
         Err(error) => error.to_string(),
     }
 }
@@ -71,7 +71,7 @@ fn invalid_scenarios_are_rejected_with_the_allowed_values() {
     ];
     for (json, words) in cases {
         let refusal = refusal(json.clone());
-        assert!(refusal.contains(words), "{json}: '{refusal}' does not say '{words}'");
+        assert!(refusal.contains(words), "{json}: '{refusal}' does not contain '{words}'");
     }
 }
 
@@ -110,10 +110,10 @@ fn actions_round_trip_through_json() {
         {"tune": {"fanout": 2}},
         {"network": {"loss_ppm": 5, "duplicate_ppm": 6, "reorder_ppm": 7, "bandwidth_bytes_per_s": 8}}
     ]"#;
-    let acts: Vec<Act> = serde_json::from_str(text).expect("each is an act");
+    let acts: Vec<Act> = serde_json::from_str(text).expect("all actions are valid");
     assert!(acts.iter().all(|act| act.check(3) == Ok(())));
-    let written = serde_json::to_string(&acts).expect("acts are data");
-    assert_eq!(serde_json::from_str::<Vec<Act>>(&written).expect("what was written reads"), acts);
+    let written = serde_json::to_string(&acts).expect("actions are serializable");
+    assert_eq!(serde_json::from_str::<Vec<Act>>(&written).expect("actions are deserializable"), acts);
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn scenarios_with_boundary_values_run_to_the_end() {
     ];
     for scenario in scenarios {
         let mut sim = start(scenario);
-        sim.apply(Act::Set { node: 0, key: "k".into(), value: 1.into() }).expect("it is up");
+        sim.apply(Act::Set { node: 0, key: "k".into(), value: 1.into() }).expect("the node is running");
         sim.run_to_end();
         assert_eq!(sim.now(), at(30_000));
         assert!(sim.informed() >= 1 && sim.up() == sim.nodes());
@@ -161,17 +161,17 @@ fn default_names_sort_in_index_order() {
 fn inapplicable_actions_return_an_error_and_have_no_effect() {
     let mut sim = start(Scenario::default());
     run_for(&mut sim, 100);
-    sim.apply(Act::Crash { node: 2 }).expect("it is up");
+    sim.apply(Act::Crash { node: 2 }).expect("the node is running");
     let before = sim.trace_hash();
     assert_eq!(sim.apply(Act::Crash { node: 2 }), Err(ActError::NotUp(2)));
     assert_eq!(sim.apply(Act::Restart { node: 1, data: false, moved: false }), Err(ActError::Up(1)));
     let set = Act::Set { node: 2, key: "k".into(), value: 1.into() };
     assert_eq!(sim.apply(set), Err(ActError::NotUp(2)));
-    sim.apply(Act::Increment { node: 0, key: "n".into(), by: 1 }).expect("it is up");
+    sim.apply(Act::Increment { node: 0, key: "n".into(), by: 1 }).expect("the node is running");
     let wrong = sim.apply(Act::Set { node: 0, key: "n".into(), value: 1.into() });
     assert!(matches!(wrong, Err(ActError::Write(_))), "{wrong:?}");
     assert_eq!(sim.acts_done().len(), 2);
-    assert_ne!(sim.trace_hash(), before, "the increment did something");
+    assert_ne!(sim.trace_hash(), before, "the increment must change the trace");
 
     let twice = Timed { at_us: Duration::from_secs(1), act: Act::Crash { node: 0 } };
     let mut sim = start(Scenario { acts: vec![twice.clone(), twice.clone()], ..Scenario::default() });
@@ -182,7 +182,7 @@ fn inapplicable_actions_return_an_error_and_have_no_effect() {
 #[test]
 fn nodes_use_the_configured_names() {
     let named = serde_json::from_value(serde_json::json!({"nodes": 3, "names": ["a", "c", "d"]}));
-    let sim = Sim::new(named.expect("a scenario")).expect("it makes sense");
+    let sim = Sim::new(named.expect("a scenario")).expect("the scenario is valid");
     assert_eq!(sim.iter().map(|node| node.id.as_str()).collect::<Vec<_>>(), ["a", "c", "d"]);
     assert!(sim.iter().all(|node| sim.index_of(node.id) == Some(node.index)));
 }

@@ -24,14 +24,14 @@ pub(crate) fn within(sim: &mut Sim, millis: u64, what: &str, holds: impl Fn(&Sim
     while !holds(sim) {
         let took = sim.now().since(start);
         let Scenario { seed, nodes, .. } = sim.scenario();
-        assert!(took < ms(millis), "seed {seed}, {nodes} nodes: after {took} not yet {what}");
+        assert!(took < ms(millis), "seed {seed}, {nodes} nodes: still not {what} after {took}");
         run_for(sim, 5);
     }
     sim.now().since(start)
 }
 
 pub(crate) fn apply(sim: &mut Sim, act: Act) {
-    sim.apply(act).expect("possible now");
+    sim.apply(act).expect("the action is applicable");
 }
 
 pub(crate) fn set(sim: &mut Sim, node: u32, key: &str, value: impl Into<serde_json::Value>) {
@@ -43,7 +43,7 @@ pub(crate) fn engines(sim: &Sim) -> impl Iterator<Item = &Engine<Store>> {
 }
 
 pub(crate) fn engine(sim: &Sim, node: u32) -> &Engine<Store> {
-    sim.node(node).engine.expect("it is up")
+    sim.node(node).engine.expect("the node is running")
 }
 
 /// Returns the status of node `of` in the member list of node `at`.
@@ -77,5 +77,5 @@ pub(crate) fn all_alive(sim: &Sim) -> bool {
 pub(crate) fn readings_agree(sim: &Sim) -> Vec<(String, String)> {
     assert_eq!(first_difference(sim, |_| true), None);
     let first = sim.iter().find(|node| node.up).expect("a node is up");
-    readings(sim, first.index).expect("it is up")
+    readings(sim, first.index).expect("the node is running")
 }

@@ -87,7 +87,7 @@ const REGRESSIONS: [&str; 35] = [
 fn regression_scenarios_violate_no_property() {
     for text in REGRESSIONS {
         let scenario: Scenario = serde_json::from_str(text).expect("a scenario");
-        let checked = check(&scenario).expect("that makes sense");
+        let checked = check(&scenario).expect("the scenario is valid");
         assert_eq!(checked.violation, None, "{}", scenario.name);
     }
 }
@@ -99,18 +99,18 @@ const SEEDS: u64 = 300;
 fn every_property_holds_in_the_first_seeds_of_the_swarm() {
     let mut settled = 0;
     for seed in 0..SEEDS {
-        let checked = check_until_settled(&swarm::scenario(seed)).expect("a swarm makes sense");
+        let checked = check_until_settled(&swarm::scenario(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         settled += u64::from(checked.settled);
     }
-    assert!(settled * 10 >= SEEDS * 9, "what is due in the end was judged in {settled} of {SEEDS}");
+    assert!(settled * 10 >= SEEDS * 9, "only {settled} of {SEEDS} runs settled");
 }
 
 #[test]
 fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
     for seed in 0..SEEDS {
         let scenario = swarm::power_scenario(seed);
-        let checked = check_until_settled(&scenario).expect("a swarm makes sense");
+        let checked = check_until_settled(&scenario).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
 }
@@ -118,7 +118,7 @@ fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
 #[test]
 fn healing_partition_marks_no_reachable_member_down() {
     for seed in 0..8 {
-        let checked = check_until_settled(&swarm::cut_scenario(seed)).expect("a swarm makes sense");
+        let checked = check_until_settled(&swarm::cut_scenario(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
 }
@@ -127,7 +127,8 @@ fn healing_partition_marks_no_reachable_member_down() {
 fn every_property_holds_with_thousands_of_keys() {
     // The lowest seeds that each take well under a second in an optimised build.
     for seed in [3, 6, 7, 16, 18, 19] {
-        let checked = check_until_settled(&swarm::large_scenario(seed)).expect("a swarm makes sense");
+        let checked =
+            check_until_settled(&swarm::large_scenario(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         assert!(checked.settled && checked.writes > 500, "seed {seed}: {checked:?}");
     }
@@ -137,10 +138,10 @@ fn every_property_holds_with_thousands_of_keys() {
 fn generated_scenarios_are_valid_deterministic_and_serializable() {
     for seed in 0..300 {
         let scenario = swarm::scenario(seed);
-        scenario.check().expect("a swarm makes sense");
+        scenario.check().expect("generated scenarios are valid");
         assert_eq!(swarm::scenario(seed), scenario);
-        let text = serde_json::to_string(&scenario).expect("scenarios encode");
-        let again: Scenario = serde_json::from_str(&text).expect("and decode");
+        let text = serde_json::to_string(&scenario).expect("scenarios are serializable");
+        let again: Scenario = serde_json::from_str(&text).expect("scenarios are deserializable");
         assert_eq!(again, scenario, "seed {seed}");
     }
 }
@@ -151,7 +152,7 @@ fn checkers_do_not_affect_the_run() {
         let scenario = swarm::scenario(seed);
         let mut sim: Sim = start(scenario.clone());
         sim.run_to_end();
-        let checked = check(&scenario).expect("it makes sense");
+        let checked = check(&scenario).expect("the scenario is valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         assert!(checked.settled && checked.writes > 0, "seed {seed}: {checked:?}");
         // In a checked run, a rejected action does not count as an event.

@@ -32,7 +32,7 @@ fn healed_partition_converges_within_two_intervals_with_little_traffic() {
             assert!(healed.took.is_some_and(|took| took <= Duration::from_secs(2)), "{strategy}: {healed:?}");
             // Divide by the writes of both sides and by the 15 nodes that are missing each write.
             let each = healed.bytes / u64::from(writes * 2 * 15);
-            assert!(each < 120, "{strategy}, {writes} writes: {each} bytes for each and node");
+            assert!(each < 120, "{strategy}, {writes} writes: {each} bytes per write and node");
         }
     }
 }
@@ -61,7 +61,7 @@ fn impaired_members_cause_little_traffic_and_no_false_deaths() {
         let found = watched(troubled);
         assert!(
             found.messages <= calm.messages * 2,
-            "{troubled:?}: {} messages, {} in a calm cluster",
+            "{troubled:?}: {} messages, {} in a healthy cluster",
             found.messages,
             calm.messages
         );
