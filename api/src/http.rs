@@ -149,6 +149,7 @@ pub struct StoreView {
 /// Progress of an anti-entropy repair, in which a new or returning node fetches missing writes from a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[doc(alias = "anti-entropy")]
 pub struct RepairView {
     /// The peer that sends the missing writes.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]

@@ -77,6 +77,7 @@ macro_rules! messages {
                 dropped: u64,
             },
             /// The response to a request.
+            #[doc(alias = "response")]
             Answer {
                 /// ID of the request.
                 id: u64,
@@ -84,6 +85,7 @@ macro_rules! messages {
                 reply: Reply,
             },
             /// The node is shutting down. This is the last message.
+            #[doc(alias = "shutdown")]
             Goodbye {
                 /// Name of the node.
                 node: NodeId,
@@ -250,6 +252,7 @@ fn known_records<'de, D: Deserializer<'de>>(records: D) -> Result<Vec<TraceRecor
 
 /// An entry that was deleted or has expired.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(alias = "deleted", alias = "expired")]
 pub struct Gone {
     /// Key of the entry.
     pub key: String,

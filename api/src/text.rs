@@ -7,6 +7,7 @@ use std::fmt;
 
 /// The error returned when input is neither valid UTF-8 nor valid UTF-16.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "EncodingError")]
 pub struct NoText {
     /// Line that contains the first invalid byte, counted from 1.
     pub line: usize,

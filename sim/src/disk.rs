@@ -47,6 +47,7 @@ pub struct Journal {
 
 /// The data that a node recovers from its disk.
 #[derive(Debug, Clone)]
+#[doc(alias = "recovered")]
 pub struct Found {
     /// The recovered store. Empty if the disk was new or corrupt.
     pub store: Store,

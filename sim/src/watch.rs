@@ -7,6 +7,7 @@ use rumormill_core::{Cause, Engine, Instant, MessageKind, Store};
 
 /// Describes how a node received a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(alias = "delivery", alias = "receipt")]
 pub struct Learned {
     /// Simulated time of receipt.
     pub at: Instant,

@@ -1,5 +1,5 @@
-//! Frames on the simulated network: when one leaves, when it arrives, how often
-//! and whether at all. How links come and go is not known here.
+//! Frame transmission on the simulated network: departure and arrival times, loss, duplication, reordering
+//! and backpressure.
 
 use super::Wires;
 use crate::queue::{Queue, What};
@@ -9,38 +9,38 @@ use rumormill_core::event::Fate;
 use rumormill_core::rng::Rng;
 use rumormill_core::{Cause, Duration, Instant, LinkId, MessageKind};
 
-/// How many bytes wait for a reader before the writer has to: what Linux gives
-/// a socket at first (tcp_rmem).
+/// Number of unread bytes at which a sender is blocked. This is the initial size of a socket's receive buffer
+/// on Linux (`tcp_rmem`).
 pub(crate) const RECEIVE_BUFFER_BYTES: u64 = 128 * 1024;
 
-/// A frame under way.
+/// A frame in flight.
 #[derive(Debug, Clone)]
 pub(crate) struct Flight {
     pub(crate) link: u64,
     pub(crate) from: u32,
     pub(crate) to: u32,
-    /// The end of the link that it goes to.
+    /// Index of the receiving end of the link.
     pub(crate) end: u8,
     pub(crate) tag: Tag,
     pub(crate) sent_at: Instant,
     pub(super) written_at: Instant,
     pub(crate) arrives_at: Instant,
     pub(crate) lost: Option<Fate>,
-    /// Is it the second of a frame that arrives twice?
+    /// Whether this is the second copy of a duplicated frame.
     pub(crate) copy: bool,
     pub(crate) frame: Bytes,
 }
 
-/// What becomes of a frame that was handed to the network.
+/// The result of sending a frame.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sent {
-    /// As how many it is under way.
+    /// Number of copies in flight.
     pub(crate) copies: u32,
-    /// When it has left; none: when the receiver has read some.
+    /// Time at which the write completes. `None` if it is blocked until the receiver reads.
     pub(crate) written_at: Option<Instant>,
 }
 
-/// What the sender says of a frame.
+/// Metadata of a frame, as reported by the sending engine.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Tag {
     pub(crate) number: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Tag {
 }
 
 impl Wires {
-    /// Sends a frame from an end of a link; none if the link is not there.
+    /// Sends a frame from one end of a link. Returns `None` if the link does not exist.
     pub(crate) fn send(
         &mut self,
         (link, from_end): (u64, u8),
@@ -114,7 +114,8 @@ impl Wires {
         self.flights.insert(self.flights_made, flight);
     }
 
-    /// When a frame of so many bytes leaves, and when its sender is told so.
+    /// Reserves bandwidth for a frame. Returns its departure time, and the time at which the write completes
+    /// unless the receive buffer is full.
     fn write(&mut self, link: u64, end: u8, bytes: u64, now: Instant) -> (Instant, Option<Instant>) {
         let bandwidth = self.network.bandwidth_bytes_per_s;
         let Some(made) = self.links.get_mut(&link) else { return (now, Some(now)) };
@@ -131,14 +132,14 @@ impl Wires {
         (leaves_at, (!held_up).then_some(leaves_at))
     }
 
-    /// Frames to an end wait there for being read.
+    /// Adds unread bytes to the receive buffer of an end.
     pub(crate) fn leave_unread(&mut self, link: u64, end: u8, bytes: usize) {
         if let Some(made) = self.links.get_mut(&link) {
             made.unread_bytes[usize::from(end)] += bytes as u64;
         }
     }
 
-    /// They were read: whoever waits to write may.
+    /// Removes bytes from the receive buffer of an end, and completes blocked writes if there is space again.
     pub(crate) fn read(&mut self, link: u64, end: u8, bytes: usize, now: Instant, queue: &mut Queue) {
         let Some(made) = self.links.get_mut(&link) else { return };
         let at = usize::from(end);
@@ -150,7 +151,7 @@ impl Wires {
         }
     }
 
-    /// When something sent on a link arrives: not before what was sent earlier.
+    /// Returns the arrival time at an end, delayed if necessary to preserve the order on the link.
     pub(super) fn arrival(&mut self, link: u64, end: u8, at: Instant, lost: bool) -> Instant {
         let Some(made) = self.links.get_mut(&link) else { return at };
         let last = &mut made.last_arrival[usize::from(end)];
@@ -161,7 +162,8 @@ impl Wires {
         arrives
     }
 
-    /// Takes an arriving frame out. It is lost if its end does not listen.
+    /// Removes an arriving frame from the network. The frame is marked as lost if its receiving end is
+    /// closed.
     pub(crate) fn land(&mut self, flight: u64) -> Option<(Flight, LinkId)> {
         let mut flight = self.flights.remove(&flight)?;
         let end = self.links.get(&flight.link).map(|link| link.ends[usize::from(flight.end)]);
@@ -172,7 +174,7 @@ impl Wires {
         Some((flight, end.map_or(LinkId::Accepted(0), |end| end.id)))
     }
 
-    /// Takes a frame out that is under way. It still shows until it would have arrived.
+    /// Marks a frame in flight as dropped. It stays listed until its arrival time.
     pub(crate) fn drop_frame(&mut self, frame: u64) -> Result<(), ActError> {
         let flight = self.flights.get_mut(&frame).filter(|flight| flight.lost.is_none());
         let flight = flight.ok_or(ActError::NotUnderWay(frame))?;
@@ -183,8 +185,7 @@ impl Wires {
         Ok(())
     }
 
-    /// Frames under way to a host that has crashed will not be taken, and what
-    /// it had not written yet will not be sent.
+    /// Marks as lost all frames to a crashed host, and the frames from it that were not fully written.
     pub(crate) fn lose_frames_of(&mut self, node: u32, now: Instant) {
         let gone =
             |flight: &&mut Flight| flight.to == node || (flight.from == node && flight.written_at > now);

@@ -1,30 +1,24 @@
-//! The simulated network: links, and with them frames under way (`frames`) and
-//! the ways that are open (`paths`), and the dice that decide how long a frame
-//! takes and whether it is lost. It knows no engines: who is told what, and
-//! when the ends act on it, is the simulator's business.
+//! The simulated network: links, frames in flight (`frames`), reachability and latency (`paths`), and the
+//! random number generators for latency and loss. It does not know about engines. The simulator delivers its
+//! events to them.
 //!
-//! The rules, which follow what TCP does under a WebSocket:
-//! - A link is opened by a request and an answer, each taking one latency. A
-//!   host that is down refuses after that round trip; into a cut a request
-//!   times out after [`CONNECT_TIMEOUT`], and so does one to a process that
-//!   does not get round to it.
-//! - Frames on a link keep their order in each direction. With a bandwidth, a
-//!   frame leaves when the one before has been written, and its sender learns
-//!   that it has been written then. A receiver that does not read holds the
-//!   sender up once [`frames::RECEIVE_BUFFER_BYTES`] wait for it.
-//! - A frame lost, doubled or overtaken by chance is treated as a datagram
-//!   would be: it stands for whatever a driver, a proxy or a full buffer may
-//!   do. Greetings and the closing of links are exempt, or no link would ever
-//!   be more than luck.
-//! - A frame that is under way when its path is cut, or sent into a cut, is
-//!   lost. TCP never skips a frame, so the link is lost with it: it breaks at
-//!   both ends [`LINK_TIMEOUT`] later, or right after the heal if that is
-//!   sooner. A link on which nothing is sent survives a cut.
-//! - Where only one way is cut, frames the other way arrive, but nobody can
-//!   confirm them, so the link is lost all the same. A request for a link that
-//!   gets through, and whose answer does not, leaves half a link behind.
-//! - A host that crashes resets its links, and what it had not written yet is
-//!   lost; a cut hides a reset, and a close, until the timeout.
+//! The model follows the behaviour of a WebSocket over TCP:
+//! - Opening a link takes one round trip. A stopped host refuses the connection after that round trip. A
+//!   request across a cut path, or to a process that does not handle it in time, times out after
+//!   [`CONNECT_TIMEOUT`].
+//! - Frames on a link stay in order in each direction. With limited bandwidth, a frame is sent after the
+//!   previous one, and the sender is notified when the write completes. A sender is blocked once the receiver
+//!   has [`frames::RECEIVE_BUFFER_BYTES`] of unread data.
+//! - Random loss, duplication and reordering treat a frame like a datagram. They model faults of drivers,
+//!   proxies and full buffers. Handshakes and link closes are exempt, so that links can be established
+//!   reliably.
+//! - A frame is lost if its path is cut when it is sent or while it is in flight. TCP cannot skip data, so
+//!   the link then breaks at both ends after [`LINK_TIMEOUT`], or when the path is restored if that is
+//!   sooner. An idle link survives a cut.
+//! - If only one direction is cut, frames in the other direction arrive but cannot be acknowledged, so the
+//!   link breaks too. If a connection request arrives and its response does not, the link is left half-open.
+//! - A crashed host resets its links, and its unwritten frames are lost. On a cut path, the peer does not
+//!   notice a reset or a close until the timeout.
 
 mod frames;
 mod paths;
@@ -41,43 +35,42 @@ use rumormill_core::wire::Refusal;
 use rumormill_core::{Duration, Instant, LinkId};
 use std::collections::BTreeMap;
 
-/// How long a request for a link waits for an answer out of a cut: the time
-/// after which TCP repeats a request (RFC 6298, §2).
+/// Timeout of an unanswered connection request. It equals TCP's initial retransmission timeout (RFC 6298,
+/// §2).
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a link that lost frames at a cut pretends to be up. A guess: nodes
-/// set short timeouts, TCP's own would be minutes.
+/// Time until a link that lost frames on a cut path is reported as broken. It models the short timeouts that
+/// nodes configure. TCP's default would be minutes.
 pub(crate) const LINK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// One end of a link.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct End {
     pub(crate) node: u32,
-    /// What the engine at this end calls the link.
+    /// The ID of the link in this end's engine.
     pub(crate) id: LinkId,
-    /// Does the engine at this end count on the link?
+    /// Whether this end's engine considers the link open.
     pub(crate) open: bool,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
-    /// The end that dialled, then the other, which has no name and is not open
-    /// before it accepts.
+    /// The dialling end and the accepting end. The latter has no ID and is not open until it accepts.
     pub(crate) ends: [End; 2],
     pub(crate) dialed_at: Instant,
-    /// Does the end that dialled know that it is open?
+    /// Whether the dialling end has received the acceptance.
     pub(crate) up: bool,
-    /// When the last frame to each end arrives: none overtakes it.
+    /// Arrival time of the last frame to each end. Later frames do not arrive before it.
     last_arrival: [Instant; 2],
-    /// Until when the way to each end is busy with what was handed to it.
+    /// The time until which the bandwidth towards each end is in use.
     busy_until: [Instant; 2],
-    /// How many bytes wait at each end for being read.
+    /// Number of unread bytes at each end.
     unread_bytes: [u64; 2],
-    /// How many frames to each end wait for that before they are written.
+    /// Number of writes towards each end that are blocked by its full receive buffer.
     held_up: [u32; 2],
-    /// Lost a frame at a cut.
+    /// Whether the link lost a frame on a cut path and will therefore break.
     doomed: bool,
-    /// What the end that closed it said.
+    /// The close reason, if an end closed the link.
     closed: Option<Refusal>,
 }
 
@@ -96,8 +89,8 @@ pub(crate) struct Wires {
 }
 
 impl Wires {
-    /// A network without cuts. Each kind of chance has dice of its own, so
-    /// that a lossless run and a lossy one share their latencies.
+    /// Creates a network without cuts. Each kind of random decision has its own generator, so that changing
+    /// the loss rate does not change the sampled latencies.
     pub(crate) fn new(network: Network, seed: u64) -> Self {
         let dice = |what| Rng::new(rumormill_core::hash::part(what, &[seed]));
         Self {
@@ -126,8 +119,8 @@ impl Wires {
         self.flights.get(&id)
     }
 
-    /// Sends the request for a link. Without a host to send it to, the answer
-    /// is a refusal after what a look-up would take.
+    /// Sends a connection request and returns the number of the new link. If the address belongs to no host,
+    /// the request is refused after one latency, which models a failed lookup.
     pub(crate) fn dial(
         &mut self,
         from: u32,
@@ -161,7 +154,7 @@ impl Wires {
         link
     }
 
-    /// The request arrived, and the host takes it or not.
+    /// Responds to a connection request. `accepted` is the link ID at the accepting end, or `None` to refuse.
     pub(crate) fn answer(&mut self, link: u64, accepted: Option<LinkId>, now: Instant, queue: &mut Queue) {
         let Some([dialer, other]) = self.links.get(&link).map(|made| made.ends) else { return };
         let back = now + self.latency(other.node, dialer.node);
@@ -176,22 +169,22 @@ impl Wires {
         }
     }
 
-    /// The answer is there.
+    /// Records that the acceptance has reached the dialling end.
     pub(crate) fn accept(&mut self, link: u64) {
         if let Some(made) = self.links.get_mut(&link) {
             made.up = true;
         }
     }
 
-    /// The answer will not come, or not before the dialling end has given up.
+    /// Schedules the timeout of a connection request that will not be answered in time.
     pub(crate) fn time_out(&mut self, link: u64, now: Instant, queue: &mut Queue) {
         let Some(made) = self.links.get(&link) else { return };
         let at = (made.dialed_at + CONNECT_TIMEOUT).max(now);
         queue.push(at, What::Refused { link, timed_out: true });
     }
 
-    /// An end closes a link and says why, or its host crashes: that end is
-    /// gone at once, the other one learns of it.
+    /// Closes one end of a link immediately and schedules the notification of the other end. `said` is the
+    /// close reason, or `None` if the host crashed.
     pub(crate) fn shut(
         &mut self,
         (link, end): (u64, u8),
@@ -206,12 +199,12 @@ impl Wires {
         let Some(made) = self.links.get_mut(&link) else { return };
         made.closed = said;
         if why == Why::Reset {
-            // What was not written yet is not waited for.
+            // A reset does not wait for unwritten frames.
             let sent = self.flights.values().filter(|flight| flight.link == link && flight.end == other);
             let written = sent.filter(|flight| flight.written_at <= now).map(|flight| flight.arrives_at);
             made.last_arrival[usize::from(other)] = written.max().unwrap_or(now);
         }
-        // Before the request was answered there is no other end to tell.
+        // The other end needs no notification if it has not accepted the link.
         if made.ends[usize::from(other)].open {
             let at = self.arrival(link, other, now + travel, false);
             queue.push(at, What::Broken { link, end: other, why });
@@ -219,8 +212,8 @@ impl Wires {
         self.end(link, end);
     }
 
-    /// An end is to learn that its link is no more. That end, and what the
-    /// other one said, if the news gets through now.
+    /// Closes an end whose link has terminated, and returns that end with the peer's close reason. Returns
+    /// `None` if the end is already closed, or if a cut path delays the notification.
     pub(crate) fn break_end(
         &mut self,
         (link, end, why): (u64, u8, Why),
@@ -241,7 +234,7 @@ impl Wires {
         Some((told, said))
     }
 
-    /// The dialling end learns that its request failed.
+    /// Closes the dialling end after a failed request. Returns that end if it was still open.
     pub(crate) fn refuse(&mut self, link: u64) -> Option<End> {
         let made = self.links.get(&link).filter(|made| !made.up)?;
         let dialer = made.ends[0];
@@ -249,7 +242,7 @@ impl Wires {
         dialer.open.then_some(dialer)
     }
 
-    /// An end does not count on the link any more; with the second one it goes.
+    /// Marks an end as closed, and removes the link once both ends are closed.
     fn end(&mut self, link: u64, end: u8) {
         let Some(made) = self.links.get_mut(&link) else { return };
         made.ends[usize::from(end)].open = false;
@@ -258,7 +251,7 @@ impl Wires {
         }
     }
 
-    /// Cuts, as the act has it, and loses what is under way across the cut.
+    /// Applies a partition or cut, and marks the frames in flight on the affected paths as lost.
     pub(crate) fn cut(&mut self, act: &Act, nodes: u32, now: Instant, queue: &mut Queue) {
         match act {
             Act::Partition { groups } => self.paths.partition(groups, nodes),
@@ -285,25 +278,24 @@ impl Wires {
         }
     }
 
-    /// Ends the partition and all cuts; links that lost frames break now.
+    /// Ends the partition and all cuts. Links that lost frames break after one latency.
     pub(crate) fn heal(&mut self, now: Instant, queue: &mut Queue) {
         self.paths.heal();
         self.break_doomed(now, queue);
     }
 
-    /// Ends what was cut between two nodes; links that lost frames break now.
+    /// Restores the path between two nodes. Links that lost frames break after one latency.
     pub(crate) fn mend(&mut self, a: u32, b: u32, now: Instant, queue: &mut Queue) {
         self.paths.mend(a, b);
         self.break_doomed(now, queue);
     }
 
-    /// A node reads frames so much after they came from now on, or at once.
+    /// Sets or clears the delay with which a node reads incoming frames.
     pub(crate) fn read_late(&mut self, node: u32, by: Option<Latency>) {
         self.paths.read_late(node, by);
     }
 
-    /// Frames between two nodes take a time of their own from now on, or not
-    /// any more.
+    /// Sets or clears the latency override between two nodes.
     pub(crate) fn delay(&mut self, a: u32, b: u32, latency: Option<Latency>) {
         self.paths.delay(a, b, latency);
     }

@@ -1,6 +1,4 @@
-//! Which way through the network is open, and how long it is: partitions, cuts
-//! (each way by itself), and links with a latency of their own. What travels
-//! is not known here.
+//! Reachability and latency between pairs of nodes: partitions, directed cuts, zones and latency overrides.
 
 use crate::latency::Latency;
 use rumormill_core::ordered::{Map, Set};
@@ -8,20 +6,20 @@ use rumormill_core::{Duration, hash};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Paths {
-    /// The group of each node; empty without a partition.
+    /// The partition group of each node. Empty if there is no partition.
     groups: Vec<u32>,
-    /// From whom to whom nothing passes.
+    /// Blocked directions, as pairs of sender and receiver.
     cuts: Set<(u32, u32)>,
-    /// By the lesser node and the greater.
+    /// Latency overrides, keyed by the sorted pair of nodes.
     latencies: Map<(u32, u32), Latency>,
-    /// How many nodes each zone has, but for the last, and how long it takes from one to another.
+    /// Number of nodes in each zone. The remaining nodes form one further zone.
     zones: Vec<u32>,
     between_zones: Option<Latency>,
-    /// Each two nodes have a latency of their own between these.
+    /// The range from which the constant latency of each pair of nodes is drawn.
     distances: Option<(Duration, Duration)>,
-    /// Who reads frames so much after they came.
+    /// The delay with which a node reads incoming frames.
     late: Map<u32, Latency>,
-    /// Who stands so much further from all others.
+    /// Additional latency of all frames to and from a node.
     away: Map<u32, Duration>,
 }
 
@@ -35,17 +33,18 @@ impl Paths {
         !self.cuts.is_empty() || !self.groups.is_empty()
     }
 
-    /// From whom to whom nothing passes, in order; the parts of a partition are no such ways.
+    /// Returns the blocked directions as sorted pairs of sender and receiver, excluding those blocked only by
+    /// a partition.
     pub(crate) fn cuts(&self) -> impl Iterator<Item = (u32, u32)> {
         self.cuts.iter().copied()
     }
 
-    /// The lesser node of each link with a latency of its own, and the greater.
+    /// Returns the latency overrides, with the lower node index first.
     pub(crate) fn delayed(&self) -> impl Iterator<Item = (u32, u32, Latency)> {
         self.latencies.iter().map(|(&(a, b), latency)| (a, b, *latency))
     }
 
-    /// How long a frame travels between two nodes, if not as everywhere.
+    /// Returns the latency between two nodes if it differs from the network's default.
     pub(super) fn latency(&self, a: u32, b: u32) -> Option<Latency> {
         let link = (a.min(b), a.max(b));
         let own = self.latencies.get(&link).copied();
@@ -57,7 +56,7 @@ impl Paths {
         })
     }
 
-    /// In which zone a node is, if there are any.
+    /// Returns the zone of a node, or `None` if there are no zones.
     pub(crate) fn zone(&self, node: u32) -> Option<usize> {
         let mut first = 0;
         let ends = self.zones.iter().map(|size| {
@@ -79,12 +78,12 @@ impl Paths {
         self.away.insert(node, by);
     }
 
-    /// How much longer frames to and from a node take.
+    /// Returns the additional latency of frames to and from a node.
     pub(super) fn away(&self, node: u32) -> Duration {
         self.away.get(&node).copied().unwrap_or_default()
     }
 
-    /// How long after it came a node reads a frame, if not at once.
+    /// Returns the delay with which a node reads incoming frames, if it has one.
     pub(super) fn late(&self, node: u32) -> Option<Latency> {
         self.late.get(&node).copied()
     }
@@ -109,7 +108,7 @@ impl Paths {
         self.cuts.insert((from, to));
     }
 
-    /// Ends what was cut between two nodes, but no partition.
+    /// Removes the cuts between two nodes. A partition is unaffected.
     pub(super) fn mend(&mut self, a: u32, b: u32) {
         self.cuts.remove(&(a, b));
         self.cuts.remove(&(b, a));

@@ -1,5 +1,5 @@
-//! What may be done to a cluster from outside, as data: writes, faults, and
-//! their ends. Here it is said and checked; `sim::acts` does it.
+//! Actions that can be applied to a cluster: client writes, faults and recoveries. This module defines and
+//! validates them, and `sim::acts` executes them.
 
 use super::{Network, ScenarioError};
 use crate::latency::Latency;
@@ -9,292 +9,285 @@ use rumormill_core::store::{Key, Value};
 use rumormill_core::{Health, Service};
 use serde::{Deserialize, Serialize};
 
-/// Most that a slow node may lag behind: as the longest latency.
+/// Maximum processing delay of a slow node. It equals the maximum latency.
 pub const SLOW_MAX: Duration = Duration::from_secs(60);
 
-/// Most that a clock may be off, either way: ten years. Dead batteries set
-/// clocks back by decades, but ten years already exceed every bound there is.
+/// Maximum clock offset in either direction: ten years. A dead clock battery can cause larger errors, but ten
+/// years already exceed every time limit of the protocol.
 pub const SKEW_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
 
-/// Most that a clock may run too fast or too slow, in parts per million: half
-/// of its pace. Real quartz stays below 500 ppm (NTP's bound, RFC 5905); more
-/// stands for virtual machines that are starved.
+/// Maximum clock drift in either direction, in parts per million (50%). Real oscillators stay below 500 ppm
+/// (the limit of NTP, RFC 5905). Larger values model virtual machines that are starved of CPU time.
 pub const DRIFT_PPM_MAX: u32 = 500_000;
 
-/// Shortest mean time for which something that goes up and down stays so: a
-/// bound on the number of turns. A guess, below any timeout.
+/// Minimum mean duration of the up and down phases of flapping and churn. It limits the number of state
+/// changes, and is shorter than any timeout.
 pub const TURN_MIN: Duration = Duration::from_millis(1);
 
-/// Something done to the cluster from outside. Nodes are named by their index.
+/// An action applied to the cluster from outside, such as a write or a fault. Nodes are identified by their
+/// index.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[doc(alias = "action", alias = "fault")]
 pub enum Act {
-    /// A client sets a register at a node.
+    /// Sets a last-writer-wins register.
     Set {
-        /// The node that is asked.
+        /// The node that accepts the write.
         node: u32,
-        /// The key.
+        /// Key of the register.
         key: String,
-        /// The value.
+        /// The new value.
         value: serde_json::Value,
     },
-    /// A client sets a register that ends by itself.
+    /// Sets a last-writer-wins register with a TTL.
     SetFor {
-        /// The node that is asked.
+        /// The node that accepts the write.
         node: u32,
-        /// The key.
+        /// Key of the register.
         key: String,
-        /// The value.
+        /// The new value.
         value: serde_json::Value,
-        /// How long it can be read, in microseconds.
+        /// TTL of the value, in microseconds.
         ttl_us: Duration,
     },
-    /// A client writes to a multi-value register, in place of all that the
-    /// node has seen there.
+    /// Writes to a multi-value register, replacing all values that the node has seen.
     Put {
-        /// The node that is asked.
+        /// The node that accepts the write.
         node: u32,
-        /// The key.
+        /// Key of the register.
         key: String,
-        /// The value.
+        /// The new value.
         value: serde_json::Value,
     },
-    /// A client adds to a counter at a node.
+    /// Adds to a counter.
     Increment {
-        /// The node that is asked.
+        /// The node that accepts the write.
         node: u32,
-        /// The counter's key.
+        /// Key of the counter.
         key: String,
-        /// How much; negative subtracts.
+        /// Amount to add. A negative amount subtracts.
         by: i64,
     },
-    /// A client adds a value to a set.
+    /// Adds an element to a set.
     Add {
-        /// The node that is asked.
+        /// The node that accepts the write.
         node: u32,
-        /// The set's key.
+        /// Key of the set.
         key: String,
-        /// The value.
+        /// The element to add.
         value: serde_json::Value,
     },
-    /// A client removes a value from a set.
+    /// Removes an element from a set.
     Remove {
-        /// The node that is asked.
+        /// The node that accepts the write.
         node: u32,
-        /// The set's key.
+        /// Key of the set.
         key: String,
-        /// The value.
+        /// The element to remove.
         value: serde_json::Value,
     },
-    /// A client deletes whatever can be read under a key.
+    /// Deletes the entries of all kinds under a key.
     Delete {
-        /// The node that is asked.
+        /// The node that accepts the write.
         node: u32,
-        /// The key.
+        /// The key to delete.
         key: String,
     },
-    /// A node stops without a word. Its disk keeps its data.
+    /// Stops a node without notifying its peers. Its data stays on disk.
     Crash {
-        /// Which.
+        /// The node to crash.
         node: u32,
     },
-    /// A node that is not up starts again, as a later incarnation that joins
-    /// through the first nodes.
+    /// Restarts a stopped node with a new generation. It uses the first nodes of the cluster as seeds.
     Restart {
-        /// Which.
+        /// The node to restart.
         node: u32,
-        /// With the data that is on its disk? Otherwise it begins anew, and
-        /// that data is gone.
+        /// Whether the node keeps the data on its disk. Otherwise that data is discarded.
         #[serde(default)]
         data: bool,
-        /// At another address than before?
+        /// Whether the node restarts at a new address.
         #[serde(default)]
         moved: bool,
     },
-    /// A copy is made of a node's data.
+    /// Takes a backup of the data of a running node.
     Backup {
-        /// Whose.
+        /// The node to back up.
         node: u32,
     },
-    /// A node that is not up has its latest copy on its disk again, however old
-    /// it is.
+    /// Replaces the disk of a stopped node with its latest backup, regardless of the backup's age.
     Restore {
-        /// Which.
+        /// The node to restore.
         node: u32,
     },
-    /// A node says goodbye and stops.
+    /// Makes a node leave the cluster gracefully and stop.
     Leave {
-        /// Which.
+        /// The node that leaves.
         node: u32,
     },
-    /// A node's process is stopped: it handles nothing until it is resumed.
+    /// Pauses a node's process. It handles no input until it is resumed.
     Pause {
-        /// Which.
+        /// The node to pause.
         node: u32,
     },
-    /// A paused node goes on, with all that has waited for it.
+    /// Resumes a paused node, which then handles its queued input.
     Resume {
-        /// Which.
+        /// The node to resume.
         node: u32,
     },
-    /// A node handles all that reaches it, its timers too, that much later.
+    /// Delays all input of a node, including its timers.
     Slow {
-        /// Which.
+        /// The node to slow down.
         node: u32,
-        /// How much later, in microseconds; 0 ends it.
+        /// Delay in microseconds. 0 ends the fault.
         delay_us: Duration,
     },
-    /// A node reads each frame so much after it came; its timers are on time. So it is with a process that gets too little
-    /// of its machine to keep up.
+    /// Delays the incoming frames of a node but not its timers. This models a process that is starved of CPU
+    /// time.
     ReadLate {
-        /// Which.
+        /// The affected node.
         node: u32,
-        /// How much later; none ends it.
+        /// Distribution of the delay. `None` ends the fault.
         #[serde(default)]
         by: Option<Latency>,
     },
-    /// A node's clock is set to the true time and so much. A running engine
-    /// is never told an earlier time than before: a clock that is set back
-    /// shows when the node starts again.
+    /// Sets a machine's clock to the true time plus an offset. The time of a running engine never decreases,
+    /// so a backward jump takes effect only after a restart.
     Clock {
-        /// Whose.
+        /// The node whose clock is set.
         node: u32,
-        /// How far it is ahead, in microseconds; negative is behind.
+        /// Offset from the true time, in microseconds. Positive if the clock is ahead.
         skew_us: i64,
     },
-    /// A node's clock goes at another pace from now on.
+    /// Changes the drift of a machine's clock.
     Drift {
-        /// Whose.
+        /// The node whose clock drifts.
         node: u32,
-        /// How much too fast, in parts per million; negative is too slow.
+        /// Drift in parts per million. Positive if the clock runs fast.
         ppm: i32,
     },
-    /// The network falls apart into these groups; nodes that are in none form
-    /// the last one. Takes the place of an earlier partition.
+    /// Partitions the network, replacing any earlier partition. Nodes that are not listed form one further
+    /// group.
     Partition {
-        /// The groups.
+        /// Groups of nodes that can reach only each other.
         groups: Vec<Vec<u32>>,
     },
-    /// Nothing passes between two nodes any more, either way.
+    /// Blocks the traffic between two nodes in both directions.
     CutLink {
-        /// One end.
+        /// One end of the link.
         a: u32,
-        /// The other.
+        /// The other end of the link.
         b: u32,
     },
-    /// Nothing passes from one node to the other any more; back it does.
+    /// Blocks the traffic between two nodes in one direction.
     CutOneWay {
-        /// What this node sends …
+        /// The sending node.
         from: u32,
-        /// … never reaches this one.
+        /// The node that no longer receives its frames.
         to: u32,
     },
-    /// The partition, all cuts and all flapping end.
+    /// Ends the partition, all cuts and all flapping.
     Heal,
-    /// Frames between two nodes, sent from now on, take a time of their own.
+    /// Overrides the latency between two nodes for subsequent frames.
     DelayLink {
-        /// One end.
+        /// One end of the link.
         a: u32,
-        /// The other.
+        /// The other end of the link.
         b: u32,
-        /// How long they take; none: as everywhere.
+        /// The new latency. `None` removes the override.
         #[serde(default)]
         latency: Option<Latency>,
     },
-    /// The nodes stand in zones from now on: so many in each, and the others in one more. They say so by the tag `zone`, and
-    /// frames from one zone to another take a time of their own.
+    /// Divides the nodes into zones, in index order. Each node advertises its zone in the tag `zone`.
     Zones {
-        /// How many nodes each zone has, but for the last.
+        /// Number of nodes in each zone. The remaining nodes form one further zone.
         sizes: Vec<u32>,
-        /// How long frames take between two.
+        /// Latency between different zones.
         latency: Latency,
     },
-    /// Each two nodes are as far from each other as chance has it, from now on: frames between them always take the same time.
+    /// Gives each pair of nodes a constant latency, drawn from a uniform distribution.
     Distances {
-        /// What they take at least, in microseconds.
+        /// Minimum latency, in microseconds.
         min_us: Duration,
-        /// What they take at most, in microseconds.
+        /// Maximum latency, in microseconds.
         max_us: Duration,
     },
-    /// The link between two nodes goes down and up again and again, after
-    /// random times with these means.
+    /// Repeatedly cuts and restores the path between two nodes, at random intervals.
     Flap {
-        /// One end.
+        /// One end of the link.
         a: u32,
-        /// The other.
+        /// The other end of the link.
         b: u32,
-        /// How long it is up, on average, in microseconds.
+        /// Mean time for which the path is open, in microseconds.
         up_us: Duration,
-        /// How long it is cut, on average, in microseconds.
+        /// Mean time for which the path is cut, in microseconds.
         down_us: Duration,
-        /// When that ends, in microseconds since the start; it is up then.
+        /// End of the fault, in microseconds since the start of the run. The path is open afterwards.
         until_us: Duration,
     },
-    /// Nodes crash and start again, each again and again, after random times
-    /// with these means.
+    /// Repeatedly crashes and restarts nodes, at independent random intervals.
     Churn {
-        /// Which; empty: all.
+        /// The affected nodes. An empty list selects all nodes.
         #[serde(default)]
         nodes: Vec<u32>,
-        /// How long a node is up, on average, in microseconds.
+        /// Mean uptime, in microseconds.
         up_us: Duration,
-        /// How long it is down, on average, in microseconds.
+        /// Mean downtime, in microseconds.
         down_us: Duration,
-        /// Do they start again with their data?
+        /// Whether the nodes keep their data across restarts.
         #[serde(default)]
         data: bool,
-        /// When that ends, in microseconds since the start; those that are
-        /// down for it start again then.
+        /// End of the fault, in microseconds since the start of the run. Nodes that it has crashed are
+        /// restarted at that time.
         until_us: Duration,
     },
-    /// A frame that is under way does not arrive.
+    /// Drops a frame that is in flight.
     Drop {
-        /// Which; frames are numbered from 1 in the order in which they are sent.
+        /// ID of the frame. Frames are numbered from 1 in the order in which they are sent.
         frame: u64,
     },
-    /// All nodes gossip in another way from now on.
+    /// Changes the gossip settings of all nodes.
     Tune(Tuning),
-    /// The network treats frames sent from now on in another way.
+    /// Changes the network conditions for subsequent frames.
     Network(Network),
-    /// A node tells of a service of its own, or of a change of it.
+    /// Publishes a service of a node, or updates it.
     Publish {
-        /// Which node.
+        /// The node that provides the service.
         node: u32,
-        /// The service's name.
+        /// Name of the service.
         service: String,
-        /// How it does.
+        /// Health status of the service.
         health: Health,
-        /// Why, in words.
+        /// Explanation of the health status.
         #[serde(default)]
         reason: String,
-        /// For how long that holds, in milliseconds; none for ever.
+        /// TTL of the health status, in milliseconds. `None` if it does not expire.
         #[serde(default)]
         ttl_ms: Option<u64>,
     },
-    /// A node takes a service back.
+    /// Withdraws a service of a node.
     Withdraw {
-        /// Which node.
+        /// The node that provides the service.
         node: u32,
-        /// The service's name.
+        /// Name of the service.
         service: String,
     },
-    /// A node's machine loses power: its disk has what was committed by then.
+    /// Cuts the power of a node's machine. Only committed data stays on its disk.
     PowerCut {
-        /// Which.
+        /// The node that loses power.
         node: u32,
     },
-    /// A node stands further from all others: frames to and from it take longer.
+    /// Adds latency to all frames to and from a node.
     Move {
-        /// Which.
+        /// The affected node.
         node: u32,
-        /// How much longer, in microseconds; 0 brings it back.
+        /// Additional latency, in microseconds. 0 ends the fault.
         away_us: Duration,
     },
 }
 
 impl Act {
-    /// Does it make sense in a cluster of so many nodes? Whether it is
-    /// possible at its time (the node is up) shows only then.
+    /// Validates the action for a cluster of `nodes` nodes. Conditions that depend on the state of a run,
+    /// such as whether a node is running, are checked when the action is applied.
     pub fn check(&self, nodes: u32) -> Result<(), ScenarioError> {
         self.nodes().into_iter().try_for_each(|node| {
             let last = nodes.saturating_sub(1);
@@ -349,14 +342,14 @@ impl Act {
         }
     }
 
-    /// The nodes that it names.
+    /// Returns the nodes that the action refers to.
     fn nodes(&self) -> Vec<u32> {
         let mut named = Vec::new();
         self.clone().each_node(|node| named.push(*node));
         named
     }
 
-    /// The node and the key of a write; none for any other act.
+    /// Returns the node and the key if the action is a write.
     pub(crate) fn written(&self) -> Option<(u32, &str)> {
         match self {
             Self::Set { node, key, .. }
@@ -370,7 +363,7 @@ impl Act {
         }
     }
 
-    /// Hands out every node that it names, to be named otherwise.
+    /// Calls `each` with every node index in the action, so that the caller can renumber them.
     pub(crate) fn each_node(&mut self, mut each: impl FnMut(&mut u32)) {
         match self {
             Self::Set { node, .. }

@@ -1,7 +1,5 @@
-//! What is played: a scenario as data, the same for a test, the command line
-//! and the browser. It says what shall happen and checks that it makes sense
-//! (what may be done is in `act`, what may be wrong with it in `error`); how it
-//! happens is the simulator's business.
+//! Scenarios: serializable descriptions of a run, shared by tests, the command line and the dashboard. This
+//! module defines and validates them, and [`Sim`](crate::Sim) executes them.
 
 mod act;
 mod error;
@@ -16,50 +14,50 @@ use rumormill_core::store::Limits;
 use rumormill_core::{Address, Duration, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// Most nodes of a scenario: what one browser tab carries for experiments
-/// with spreading.
+/// Maximum number of nodes in a scenario. One browser tab can run the spread experiment at this size.
 pub const NODES_MAX: u32 = 10_000;
 
-/// Most acts of a scenario: more than a person does in a day.
+/// Maximum number of actions in a scenario, far more than an interactive session produces.
 pub const ACTS_MAX: usize = 10_000;
 
-/// Certainty, in parts per million.
+/// A probability of 100%, in parts per million.
 pub const PPM: u32 = 1_000_000;
 
-/// A run's whole recipe.
+/// A complete description of a simulation run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Scenario {
-    /// What it is called.
+    /// Name of the scenario.
     pub name: String,
-    /// What all random numbers of the run derive from.
+    /// Seed for all random decisions of the run.
     pub seed: u64,
-    /// How many nodes there are, up or not.
+    /// Number of nodes, including stopped ones.
     pub nodes: u32,
-    /// What they are called, in order; `n0` and so on, if none are given.
+    /// Node names, in ascending order. If the list is empty, nodes are named `n` followed by their index.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<NodeId>,
-    /// How they gossip.
+    /// Gossip settings of all nodes.
     pub tuning: Tuning,
-    /// When a node has its first round after a start.
+    /// Timing of a node's first gossip round after it starts.
     pub first_round: FirstRound,
-    /// How much their stores do at once, and how long they remember.
+    /// Batch sizes and retention limits of the stores.
     pub limits: Limits,
-    /// How many nodes, from the first on, speak as a later version might.
+    /// Number of nodes, starting at index 0, that imitate a newer protocol version.
     pub ahead: u32,
-    /// What the network does to frames.
+    /// Initial network conditions.
     pub network: Network,
-    /// How the cluster comes to be.
+    /// How the cluster is formed.
     pub start: Start,
-    /// What happens when. Acts at one moment happen in their order here, after
-    /// everything else at that moment.
+    /// The scheduled actions. Actions with the same time run in list order, after all other events of that
+    /// instant.
     pub acts: Vec<Timed>,
-    /// When the scenario is over, in microseconds. A simulator can go on.
+    /// Duration of the scenario, in microseconds. A simulation can continue beyond it.
     pub until_us: Duration,
 }
 
 impl Default for Scenario {
-    /// Five nodes that know each other, on a good network, for 30 seconds.
+    /// Returns a scenario with five nodes that know each other, a lossless network and a duration of 30
+    /// seconds.
     fn default() -> Self {
         Self {
             name: String::new(),
@@ -79,55 +77,53 @@ impl Default for Scenario {
 }
 
 impl Scenario {
-    /// Does the power fail anywhere?
+    /// Returns `true` if any action is a power cut.
     pub(crate) fn has_power_cuts(&self) -> bool {
         self.acts.iter().any(|timed| matches!(timed.act, Act::PowerCut { .. }))
     }
 }
 
-/// How a cluster comes to be.
+/// How the cluster is formed at the start of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Start {
-    /// All nodes know each other from the start.
+    /// All nodes start with the complete member list.
     #[default]
     Known,
-    /// Node 0 is up; all others join through it at once.
+    /// All other nodes join through node 0 simultaneously.
     Join,
 }
 
-/// What the network does to frames.
+/// The conditions of the simulated network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Network {
-    /// How long a frame travels, one way.
+    /// One-way latency of a frame.
     pub latency: Latency,
-    /// How likely a frame is lost, in parts per million. Greetings, and the
-    /// opening and closing of links, are never lost by chance.
+    /// Probability that a frame is lost, in parts per million. Does not apply to handshakes, or to opening
+    /// and closing links.
     pub loss_ppm: u32,
-    /// How likely a frame arrives twice, in parts per million; never a
-    /// greeting.
+    /// Probability that a frame is delivered twice, in parts per million. Does not apply to handshakes.
     pub duplicate_ppm: u32,
-    /// How likely a frame arrives later than it would and lets others overtake
-    /// it, in parts per million; never a greeting.
+    /// Probability that a frame is delayed so that later frames can overtake it, in parts per million. Does
+    /// not apply to handshakes.
     pub reorder_ppm: u32,
-    /// How much a link carries each way, in bytes per second. 0: any amount at
-    /// once.
+    /// Bandwidth of each link in each direction, in bytes per second. 0 means unlimited.
     pub bandwidth_bytes_per_s: u64,
 }
 
-/// An act and its time.
+/// An action with its scheduled time.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Timed {
-    /// When, in microseconds since the start.
+    /// Time of the action, in microseconds since the start of the run.
     pub at_us: Duration,
-    /// What.
+    /// The action to apply.
     pub act: Act,
 }
 
 impl Scenario {
-    /// The first line of a file with the trace of its run, which `what` names.
+    /// Returns the header line for a trace file of this scenario. `what` describes the run.
     pub fn trace_header(&self, what: &str) -> TraceHeader {
         TraceHeader {
             rumormill_trace: TRACE_VERSION,
@@ -137,7 +133,7 @@ impl Scenario {
         }
     }
 
-    /// Does it make sense? The first thing that does not is the error.
+    /// Validates the scenario and returns the first error.
     pub fn check(&self) -> Result<(), ScenarioError> {
         if !(1..=NODES_MAX).contains(&self.nodes) {
             return Err(ScenarioError::Nodes(self.nodes));
@@ -157,14 +153,13 @@ impl Scenario {
         Ok(())
     }
 
-    /// Is there a name for each node, each once and in order?
+    /// Returns `true` if `names` has one name per node, in strictly ascending order.
     pub fn has_all_names(&self) -> bool {
         self.names.len() == self.nodes as usize && self.names.windows(2).all(|pair| pair[0] < pair[1])
     }
 
-    /// The name of a node. Where none is given it is the index with leading
-    /// zeros, as wide as the last one: the order of names is always that of the
-    /// indices.
+    /// Returns the name of a node. The default name is `n` followed by the zero-padded index, so that names
+    /// always sort in index order.
     pub fn node_id(&self, index: u32) -> NodeId {
         if let Some(name) = self.names.get(index as usize) {
             return name.clone();
@@ -172,12 +167,12 @@ impl Scenario {
         NodeId::new(&self.host_name(index)).expect("a letter and digits are a name")
     }
 
-    /// Where a node can be dialled, as long as it has not moved.
+    /// Returns the initial address of a node.
     pub fn address(&self, index: u32) -> Address {
         self.moved_address(index, 0)
     }
 
-    /// Where a node can be dialled after so many moves.
+    /// Returns the address of a node after `moves` restarts at a new address.
     pub(crate) fn moved_address(&self, index: u32, moves: u32) -> Address {
         let host = self.host_name(index);
         let url = match moves {
@@ -195,7 +190,7 @@ impl Scenario {
 }
 
 impl Network {
-    /// Are its numbers within their limits?
+    /// Checks that the probabilities and the latency are within their limits.
     pub fn check(&self) -> Result<(), ScenarioError> {
         let chances =
             [("loss", self.loss_ppm), ("duplication", self.duplicate_ppm), ("reordering", self.reorder_ppm)];

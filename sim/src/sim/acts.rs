@@ -1,4 +1,4 @@
-//! What an act does to the cluster.
+//! Executes actions on the simulated cluster.
 
 use super::{NodeView, Sim};
 use crate::disk::{Found, Journal};
@@ -14,61 +14,63 @@ use rumormill_core::{
 };
 use rumormill_core::{InvalidMetadata, Service};
 
-/// How many of the first nodes a node that starts anew asks to let it in.
+/// Number of seeds of a restarted node. They are the other nodes with the lowest indices.
 const SEEDS: u32 = 3;
 
-/// How long a node may hand over what it has, as the program has it.
+/// Time limit for the handoff of a leaving node, the same as in the `rumormill` binary.
 const LEAVE_MAX: Duration = Duration::from_secs(4);
 
-/// By which tag nodes say in which zone they are.
+/// The tag in which nodes advertise their zone.
 const ZONE_TAG: &str = "zone";
 
 /// The name of every simulated cluster.
 const CLUSTER: &str = "sim";
 
-/// Why an act was not possible. Nothing changed.
+/// The error returned when an action cannot be applied. The action has no effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ActError {
-    /// It makes no sense in this cluster.
+    /// The action is invalid for this cluster.
     #[error(transparent)]
     Invalid(#[from] ScenarioError),
-    /// The node is not up.
+    /// The node is not running.
     #[error("node {0} is not up: restart it first")]
     NotUp(u32),
-    /// The node is up already.
+    /// The node is already running.
     #[error("node {0} is up: crash it first")]
     Up(u32),
-    /// The node is leaving.
+    /// The node is already leaving.
     #[error("node {0} is leaving already")]
     Leaving(u32),
-    /// The node's process is stopped.
+    /// The node's process is paused.
     #[error("node {0} is paused: resume it first")]
     Paused(u32),
-    /// The node's process is not stopped.
+    /// The node's process is not paused.
     #[error("node {0} is not paused: there is nothing to resume")]
     NotPaused(u32),
-    /// Nothing is known of what its disk has.
+    /// A power cut requires simulated disks, which this run does not have.
     #[error("disks are not simulated in this run: begin it from a scenario with a power cut in it")]
     NoDisks,
-    /// There is no such frame to drop.
+    /// The frame to drop is not in flight, or is already lost.
     #[error("message {0} is not under way any more, or was lost already")]
+    #[doc(alias = "NotInFlight")]
     NotUnderWay(u64),
-    /// The frame opens a link, and is never lost.
+    /// The frame to drop is a handshake, which cannot be lost.
     #[error("message {0} is a link's greeting: greetings are never lost")]
+    #[doc(alias = "handshake")]
     Greeting(u64),
-    /// The node has as many services as it may.
+    /// The node has reached its limit for services.
     #[error(transparent)]
     Service(#[from] InvalidMetadata),
-    /// There is no such service to withdraw.
+    /// The service to withdraw does not exist.
     #[error("there is no service '{0}' at node {1}: publish it first")]
     NoSuchService(String, u32),
-    /// The store refused the write.
+    /// The store rejected the write.
     #[error(transparent)]
     Write(#[from] WriteError),
 }
 
 impl Sim {
-    /// Does what a checked act says.
+    /// Executes a validated action.
     pub(super) fn perform(&mut self, act: &Act) -> Result<(), ActError> {
         if let Some((node, key)) = act.written() {
             return self.write(node, key, act);
@@ -114,7 +116,7 @@ impl Sim {
         }
     }
 
-    /// A client asks a node that is up for something.
+    /// Runs a client request on the engine of a running node, and then processes the engine's output.
     fn ask<T>(
         &mut self,
         node: u32,
@@ -126,16 +128,16 @@ impl Sim {
         Ok(answer)
     }
 
-    /// A node that is up tells the others in which zone it is.
+    /// Sets the zone tag of a running node.
     fn say_zone(&mut self, node: u32) {
         if let Some(zone) = self.wires.paths.zone(node) {
             let tags = Tags::from([(ZONE_TAG.into(), format!("z{zone}"))]);
-            // One that is down says it when it starts.
+            // A stopped node sets the tag when it restarts.
             let _ = self.ask(node, |engine, now| engine.set_tags(tags, now));
         }
     }
 
-    /// Does what is always possible: changes the world around the nodes.
+    /// Executes an action that changes only the environment of the nodes, and therefore cannot fail.
     fn change(&mut self, act: &Act) {
         match act {
             Act::Slow { node, delay_us } => self.slow(*node, *delay_us),
@@ -164,8 +166,8 @@ impl Sim {
         }
     }
 
-    /// Starts a node: the first time as the scenario has it, later as a node
-    /// that joins, with the store that it had or an empty one.
+    /// Starts a node. The first start follows the scenario's `Start` mode. On later starts the node joins
+    /// through seeds, with the data in `kept` or an empty store.
     pub(super) fn start(&mut self, node: u32, kept: Option<Disk>) {
         let first = self.hosts[node].generation == Generation(0);
         let members = if first && self.scenario.start == Start::Known {
@@ -176,7 +178,7 @@ impl Sim {
         self.hosts[node].generation.0 += 1;
         let recovered = kept.is_some();
         let mut store = self.open_disk(node, kept);
-        // Who comes back with its data is no newcomer, but asks for its cluster as well.
+        // A node that restarts with its data contacts the seeds too.
         let join: Vec<Address> =
             self.joins(node).into_iter().map(|other| self.hosts[other].address.clone()).collect();
         let host = &mut self.hosts[node];
@@ -216,7 +218,7 @@ impl Sim {
         self.say_zone(node);
     }
 
-    /// What a node finds on its disk, as a new writer.
+    /// Recovers a node's store from its disk, under a new writer identity.
     fn open_disk(&mut self, node: u32, kept: Option<Disk>) -> Store {
         let (limits, storage) = (self.scenario.limits, self.storage);
         let host = &mut self.hosts[node];
@@ -262,7 +264,7 @@ impl Sim {
         Ok(())
     }
 
-    /// The node is not up any more; the links that its host still has break.
+    /// Stops a node and resets its remaining links.
     pub(super) fn stop(&mut self, node: u32) {
         let ends = self.hosts[node].stop();
         self.wires.lose_frames_of(node, self.now);
@@ -357,7 +359,7 @@ impl Sim {
         }
     }
 
-    /// The engine of a node that answers its clients.
+    /// Returns the engine of a node that can serve clients, or an error if the node is stopped or paused.
     pub(super) fn engine_mut(&mut self, node: u32) -> Result<&mut Engine<Store>, ActError> {
         self.hosts[node].catch_up(self.now);
         match &mut self.hosts[node] {
@@ -366,8 +368,8 @@ impl Sim {
         }
     }
 
-    /// Whom a node is told to join in the life that it is in: the first so many other nodes. In a run with power cuts, the
-    /// contacts on its disk have to do alone.
+    /// Returns the seeds of a node for its current generation. In a run with power cuts, a node that has
+    /// saved contacts gets no seeds and must rejoin through those contacts.
     fn joins(&self, node: u32) -> Vec<u32> {
         if self.storage.is_some() && !self.hosts[node].contacts.is_empty() {
             return Vec::new();
@@ -376,15 +378,15 @@ impl Sim {
         let count = match (is_first, self.scenario.start) {
             (true, Start::Known) => 0,
             (true, Start::Join) => u32::from(node > 0),
-            // The first of a cluster is started as it was the first time: with nobody to join.
+            // The first node of a cluster restarts with its original configuration, which has no seeds.
             (false, _) if node == 0 => 0,
             (false, _) => SEEDS,
         };
         (0..self.scenario.nodes).filter(move |&other| other != node).take(count as usize).collect()
     }
 
-    /// Does no way lead between some nodes that are up, neither by whom they
-    /// know nor by whom they were told to join? They need an operator.
+    /// Returns `true` if the running nodes are not all connected through member lists, seeds or saved
+    /// contacts. Such a cluster cannot merge without an operator.
     pub(crate) fn has_strangers(&self) -> bool {
         !self.leads_to_all(|one, other| {
             lists(one, other)
@@ -393,7 +395,8 @@ impl Sim {
         })
     }
 
-    /// Does a way lead between all nodes that are up, by pairs that know each other and have not given each other up?
+    /// Returns `true` if all running nodes are connected through pairs that list each other and have not
+    /// marked each other as down.
     pub(crate) fn have_met(&self) -> bool {
         let counts_on = |one: &NodeView<'_>, other: &NodeView<'_>| {
             let status = one.engine.and_then(|engine| engine.members().status(other.id));
@@ -417,7 +420,7 @@ fn lists(one: &NodeView<'_>, other: &NodeView<'_>) -> bool {
     one.engine.is_some_and(|engine| engine.members().member(other.id).is_some())
 }
 
-/// Asks an engine for a write. What was asked, in words.
+/// Performs a write on an engine and returns its description for the trace.
 fn write(engine: &mut Engine<Store>, key: &Key, act: &Act, now: Instant) -> Result<String, ActError> {
     let json = |value| Value::json(value).map_err(ScenarioError::Value);
     Ok(match act {

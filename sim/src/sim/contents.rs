@@ -1,5 +1,5 @@
-//! What a frame carries, for whoever looks: it is decoded as its
-//! receiver will decode it, and nothing changes by it.
+//! Decodes the contents of frames for inspection. It uses the same decoder as the receiver and does not
+//! affect the run.
 
 use super::Sim;
 use crate::watch::Watch;
@@ -7,22 +7,22 @@ use rumormill_core::store::{Content, Delta, Place, Question};
 use rumormill_core::wire::{self, Message};
 use rumormill_core::{Codec, Writer};
 
-/// A write in a frame.
+/// A write contained in a frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Carried {
-    /// Who wrote it.
+    /// The writer that made the write.
     pub writer: Writer,
-    /// The writer's sequence number for it.
+    /// Sequence number of the write for that writer.
     pub sequence: u32,
-    /// The key.
+    /// The key that was written.
     pub key: String,
-    /// What it wrote, in words.
+    /// Human-readable description of the write.
     pub what: String,
 }
 
 impl Sim {
-    /// The writes in a frame under way, or in one that is remembered, that still
-    /// stand, in their order; none if there is no such frame. `id` is [`InFlight::id`](super::InFlight::id).
+    /// Returns the live writes in a frame that is in flight or retained, in order. Returns `None` if the
+    /// frame or its contents are not available. `id` is [`InFlight::id`](super::InFlight::id).
     pub fn contents(&self, id: u64) -> Option<Vec<Carried>> {
         let deltas = self.deltas(id)?;
         let carried = |(writer, sequence, place, content): (&Writer, u32, &Place, &Content)| Carried {
@@ -34,8 +34,7 @@ impl Sim {
         Some(deltas.iter().flat_map(Delta::writes).map(carried).collect())
     }
 
-    /// Does a frame under way bring its receiver that change, or what came in
-    /// its place?
+    /// Returns `true` if the frame contains the tracked write or a write that supersedes it.
     pub fn carries(&self, id: u64, watch: &Watch) -> bool {
         let Some(place) = &watch.place else { return false };
         let covers = |delta: &Delta| delta.covers(&watch.writer, watch.sequence, place);

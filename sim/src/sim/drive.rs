@@ -1,6 +1,5 @@
-//! What an event does: inputs handed to engines, and their outputs performed
-//! on the network. The only place where an engine is handed an input, at once
-//! or, if its process is paused or slow, when that gets round to it (`inbox`).
+//! The driver for simulated engines: it turns events into engine inputs and executes the engines' outputs on
+//! the network. An input is delivered immediately, or through `inbox` if the process is paused or slow.
 
 use super::Sim;
 use crate::host::{BACKLOG_MAX, Waiting};
@@ -12,8 +11,8 @@ use rumormill_core::event::{Event, Fate, TraceEvent};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Address, Codec, Duration, Input, LinkId, Output};
 
-/// The least time between two timeouts of a node: a deadline that has passed
-/// already comes up a moment later, so that no moment lasts for ever.
+/// Minimum time between two timeouts of a node. A deadline in the past fires this much later, so that
+/// simulated time always advances.
 const TICK: Duration = Duration::from_micros(1);
 
 const TIMED_OUT: (LinkFailure, &str) = (LinkFailure::NoAnswer, "connection timed out");
@@ -60,7 +59,7 @@ impl Sim {
         }
     }
 
-    /// Timers that a later deadline replaced are no events.
+    /// Removes superseded timers from the front of the queue, so that they do not count as events.
     pub(super) fn drop_stale_timers(&mut self) {
         while let Some((_, What::Timer { node, generation })) = self.queue.peek()
             && self.hosts[node].timer_generation != generation
@@ -69,7 +68,7 @@ impl Sim {
         }
     }
 
-    /// Performs everything that a node's engine wants done, and sets its timer.
+    /// Executes all pending outputs of a node's engine and updates its timer.
     pub(super) fn drive(&mut self, node: u32) {
         let mut tag = None;
         let now = self.now;
@@ -85,7 +84,7 @@ impl Sim {
                 }
                 Output::Event(event) => {
                     match &event {
-                        // The engine reports a frame right before it hands it out.
+                        // The engine emits this event immediately before the corresponding `Output::Send`.
                         &Event::Sent { number, kind, cause, writes, .. } => {
                             tag = Some(Tag { number, kind, cause, writes });
                         }
@@ -120,8 +119,7 @@ impl Sim {
         self.tracer.record(self.now, Some(&self.hosts[node].id), event);
     }
 
-    /// Something reaches a node: its engine is told, now or when the process
-    /// gets round to it.
+    /// Delivers an input to a node's engine, or queues it if the process is paused or slow.
     fn hand(&mut self, node: u32, input: Input) {
         if self.hosts[node].is_prompt() {
             self.handle(node, input);
@@ -162,7 +160,7 @@ impl Sim {
         self.hosts[node].links.insert(id, (link, 0));
     }
 
-    /// Has the frame left already?
+    /// Sends a frame. Returns `true` if the write has already completed.
     fn send(&mut self, node: u32, link: LinkId, tag: Tag, frame: Bytes) -> bool {
         let Some(&at) = self.hosts[node].links.get(&link) else { return true };
         self.totals.messages += 1;
@@ -209,7 +207,7 @@ impl Sim {
         }
     }
 
-    /// A node takes a request for a link, unless that was given up.
+    /// Accepts a connection request, unless the dialling end has abandoned it.
     pub(super) fn accept(&mut self, node: u32, link: u64) {
         if self.wires.link(link).is_none() {
             return;
@@ -233,8 +231,8 @@ impl Sim {
         }
     }
 
-    /// Tells an end that its link is gone: in the other end's words, or what
-    /// the host would say.
+    /// Notifies an end that its link has terminated, with the peer's close reason if there is one and with a
+    /// transport error otherwise.
     fn unlink(&mut self, end: End, said: Option<Refusal>, (failure, reason): (LinkFailure, &'static str)) {
         let link = end.id;
         self.hosts[end.node].links.remove(&link);
@@ -260,11 +258,11 @@ impl Sim {
         }
     }
 
-    /// A frame did not get to its engine.
+    /// Records a frame that did not reach its engine.
     pub(super) fn lose(&mut self, flight: &Flight, fate: Fate) {
         let Tag { number, kind, .. } = flight.tag;
         self.payloads_in_flight -= u32::from(kind.is_payload());
-        // Nobody misses the second of two.
+        // The loss of a duplicate is not counted.
         if !flight.copy {
             self.totals.lost += 1;
             let to = self.hosts[flight.to].id.clone();
@@ -294,7 +292,7 @@ impl Sim {
         }
     }
 
-    /// The node at an address, if there is one.
+    /// Returns the node that currently has the given address, if there is one.
     pub(super) fn resolve(&self, address: &Address) -> Option<u32> {
         let rest = address.as_str().strip_prefix("ws://n")?;
         let (digits, _) = rest.split_once(['.', '-'])?;

@@ -1,5 +1,4 @@
-//! What waits for a process that is stopped or slow, and what happens when it
-//! gets round to it. In the order in which it came, whatever it is.
+//! Input queues of paused and slow processes. Queued inputs of all kinds are handled in arrival order.
 
 use super::Sim;
 use super::acts::ActError;
@@ -20,7 +19,7 @@ impl Sim {
         }
     }
 
-    /// A node handles all that is due.
+    /// Handles all queued inputs of a node that are due.
     pub(super) fn handle_due(&mut self, node: u32) {
         while let Some(waiting) = self.hosts[node].take_due(self.now) {
             match waiting {
@@ -44,7 +43,7 @@ impl Sim {
         }
     }
 
-    /// What waits for a node that is not up any more is lost.
+    /// Discards the queued inputs of a node that has stopped.
     pub(super) fn empty_inbox(&mut self, node: u32) {
         let host = &mut self.hosts[node];
         host.backlog = 0;
@@ -84,7 +83,8 @@ impl Sim {
         Ok(())
     }
 
-    /// What waits already is not handled any sooner: it keeps its order.
+    /// Sets the processing delay of a node. Inputs that are already queued keep their due times and their
+    /// order.
     pub(super) fn slow(&mut self, node: u32, delay_us: Duration) {
         self.hosts[node].delay = delay_us;
         self.record(node, TraceEvent::Slowed { delay_us });

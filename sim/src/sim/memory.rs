@@ -1,37 +1,36 @@
-//! What a run remembers for whoever looks back: frames that have landed, with
-//! what they carried, and the steps by which the latest write spread. Nothing
-//! depends on it.
+//! History that a run retains for inspection: landed frames with their contents, and the progress of the
+//! latest write. It does not affect the run.
 
 use super::{InFlight, Sim, Totals};
 use crate::network::Flight;
 use bytes::Bytes;
 use rumormill_core::Instant;
 
-/// A frame that is not under way any more, and its bytes while there is room for them.
+/// A frame that has arrived or was lost. Its contents are retained while they fit in [`LANDED_BYTES_MAX`].
 #[derive(Debug, Clone)]
 pub(super) struct Landed {
     pub(super) flight: InFlight,
     pub(super) frame: Option<Bytes>,
 }
 
-/// Most bytes of frames that are kept after they have landed: those of two thousand rumors many times over.
+/// Maximum total size of retained frame contents. It is many times the size of 2,000 typical rumors.
 const LANDED_BYTES_MAX: u64 = 4_000_000;
 
-/// A moment at which one more node had the latest write.
+/// A point in time at which another node received the latest write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Step {
-    /// When.
+    /// Simulated time of the delivery.
     pub at: Instant,
-    /// How many nodes that are up had it then.
+    /// Number of running nodes that had the write at that time.
     pub informed: u32,
-    /// How many were up.
+    /// Number of running nodes at that time.
     pub up: u32,
-    /// What the run had come to, with what that node sent on at once.
+    /// Counters of the run, including the messages that the node forwarded immediately.
     pub totals: Totals,
 }
 
 impl Sim {
-    /// Remembers so many of the latest frames that are not under way any more; none unless asked for.
+    /// Sets the number of frames that are retained after they have arrived or were lost. The default is 0.
     pub fn keep_landed(&mut self, frames: u32) {
         self.landed_max = frames;
         while self.landed.len() > frames as usize {
@@ -39,29 +38,30 @@ impl Sim {
         }
     }
 
-    /// The frames that are remembered, in the order in which they arrived or would have.
+    /// Returns the retained frames, in order of their arrival times.
     pub fn landed(&self) -> impl DoubleEndedIterator<Item = &InFlight> + ExactSizeIterator {
         self.landed.iter().map(|landed| &landed.flight)
     }
 
-    /// How many bytes what they carried takes. Copies of this run share it.
+    /// Returns the total size of the retained frame contents, in bytes. Clones of the simulation share this
+    /// memory.
     pub fn landed_bytes(&self) -> u64 {
         self.landed_bytes
     }
 
-    /// Notes so many of the moments at which one more node had the latest write; none unless asked for. Of more the
-    /// first are forgotten.
+    /// Sets the number of retained [`Step`]s and clears the existing ones. The default is 0. The oldest step
+    /// is dropped when the limit is reached.
     pub fn keep_steps(&mut self, steps: u32) {
         self.steps_max = steps;
         self.steps.clear();
     }
 
-    /// The moments that were noted since this was last asked, in order.
+    /// Removes and returns the retained steps, oldest first.
     pub fn take_steps(&mut self) -> Vec<Step> {
         std::mem::take(&mut self.steps)
     }
 
-    /// A frame is not under way any more.
+    /// Retains a frame that has arrived or was lost.
     pub(super) fn remember(&mut self, id: u64, flight: &Flight) {
         if self.landed_max == 0 {
             return;
@@ -84,7 +84,7 @@ impl Sim {
         self.landed_bytes -= frame.map_or(0, |frame| frame.len() as u64);
     }
 
-    /// One more node has the latest write.
+    /// Records that another node has received the latest write.
     pub(super) fn note_step(&mut self) {
         if self.steps_max == 0 {
             return;

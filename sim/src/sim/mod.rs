@@ -1,7 +1,7 @@
-//! The simulator's face: a run that is stepped through, acted upon and looked
-//! at. What an act does is in `acts`, what an event does in `drive`, what waits
-//! for a slow node in `inbox`, what goes up and down by itself in `turns`, what a
-//! frame carries in `contents`, what is remembered of it all in `memory`.
+//! The simulator. [`Sim`] advances a run, applies actions to it and exposes its state.
+//!
+//! Internally, `acts` executes actions, `drive` handles events, `inbox` queues input for slow nodes, `turns`
+//! schedules flapping and churn, `contents` decodes frames, and `memory` retains history for inspection.
 
 mod acts;
 mod contents;
@@ -32,81 +32,81 @@ use rumormill_core::{
 };
 use std::collections::VecDeque;
 
-/// Counts of a whole run, over all nodes and lives.
+/// Counters for a whole run, summed over all nodes and their restarts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Totals {
-    /// Frames sent, of every kind.
+    /// Number of frames sent.
     pub messages: u64,
-    /// Of these, frames that can carry state (rumors and deltas).
+    /// Number of payload frames sent. These are the frames that can carry state: rumors and deltas.
     pub payload_messages: u64,
-    /// Frames of that sort that have arrived, a second time too.
+    /// Number of payload frames delivered, including duplicates.
     pub payload_arrived: u64,
-    /// Bytes of all frames, without the transport's own.
+    /// Bytes sent, excluding transport overhead.
     pub bytes: u64,
-    /// Frames that did not arrive, for any reason.
+    /// Number of frames lost for any reason.
     pub lost: u64,
-    /// Frames that arrived a second time.
+    /// Number of frames delivered a second time.
     pub duplicated: u64,
-    /// Sends that a limiter put off.
+    /// Number of sends that a rate limiter deferred.
     pub throttled: u64,
-    /// Events that were handled, acts included.
+    /// Number of events handled, including actions.
     pub events: u64,
 }
 
-/// One node as it stands.
+/// The current state of one node.
 #[derive(Debug, Clone, Copy)]
 pub struct NodeView<'a> {
-    /// Its place among the nodes.
+    /// Index of the node.
     pub index: u32,
-    /// Its name.
+    /// Name of the node.
     pub id: &'a NodeId,
-    /// Is it up?
+    /// Whether the node is running. A paused node counts as running.
     pub up: bool,
-    /// Is its process stopped?
+    /// Whether the process is paused.
     pub paused: bool,
-    /// How late it handles what reaches it.
+    /// Processing delay for all inputs.
     pub delay: Duration,
-    /// How much has reached it and waits for its process.
+    /// Number of inputs queued for the process.
     pub waiting: u32,
-    /// What its clock shows: the time that its engine goes by.
+    /// The current time as seen by the node's engine.
     pub clock: Instant,
-    /// How far its machine's clock is ahead of the true time, in microseconds.
-    /// A process never sees that clock go back: it may be further ahead.
+    /// Offset of the machine's clock from the true time, in microseconds. The process ignores backward jumps,
+    /// so its own clock may be further ahead.
     pub clock_ahead_us: i64,
-    /// Its latest life.
+    /// The latest generation of the node.
     pub generation: Generation,
-    /// The run that last began without the data of the one before.
+    /// The latest generation that started without the data of its predecessor.
     pub data_since: Generation,
-    /// What its disk had promised to keep when the power failed; none if this run of it began otherwise.
+    /// The store that the disk had to preserve, if the previous generation ended in a power failure.
     pub promised: Option<&'a Store>,
-    /// Its engine, while it is up.
+    /// The engine, if the node is running.
     pub engine: Option<&'a Engine<Store>>,
 }
 
-/// A frame under way.
+/// A frame in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InFlight {
-    /// Names this frame within the run.
+    /// ID of the frame, unique within the run.
     pub id: u64,
-    /// The sender.
+    /// Index of the sending node.
     pub from: u32,
-    /// The receiver.
+    /// Index of the receiving node.
     pub to: u32,
-    /// What kind of message it is.
+    /// Kind of the message.
     pub kind: MessageKind,
-    /// Why it was sent.
+    /// The reason why the message was sent.
     pub cause: Cause,
-    /// The sender's number for it; 0 for greetings.
+    /// Message number assigned by the sender. 0 for handshakes.
     pub number: u64,
-    /// How many writes it carries.
+    /// Number of writes in the message.
     pub writes: u32,
-    /// Its size.
+    /// Size of the frame in bytes.
     pub bytes: u32,
-    /// When it was sent.
+    /// Simulated time of sending.
     pub sent_at: Instant,
-    /// When it arrives, or would have.
+    /// Simulated time of arrival, also if the frame is lost.
     pub arrives_at: Instant,
-    /// How it was lost, if it was. It is shown until it would have arrived.
+    /// The drop reason, if the frame is lost. A lost frame stays listed until `arrives_at`.
     pub lost: Option<Fate>,
 }
 
@@ -128,7 +128,7 @@ impl InFlight {
     }
 }
 
-/// A cluster on a simulated network, at some moment of a run.
+/// A simulated cluster and its network. Cloning it takes a snapshot of the run.
 #[derive(Debug, Clone)]
 pub struct Sim {
     scenario: Scenario,
@@ -136,48 +136,48 @@ pub struct Sim {
     queue: Queue,
     wires: Wires,
     hosts: Hosts,
-    /// What nodes find on their disks; none where the power never fails.
+    /// The disk recovery function. `None` if the scenario has no power cuts.
     storage: Option<Storage>,
-    /// How the nodes gossip now.
+    /// The current gossip settings.
     tuning: Tuning,
-    /// What the nodes of a cluster that knows itself know at their start.
+    /// The initial member list for `Start::Known`.
     known: Members,
-    /// Member records that the engines' lists share.
+    /// Member records shared between the engines' member lists.
     records: MemberMap,
     plans: turns::Plans,
     tracer: Tracer,
-    /// The latest writes, oldest first.
+    /// The tracked writes, oldest first.
     watches: VecDeque<Watch>,
     watches_max: u32,
-    /// How many writes there have been.
+    /// Number of writes so far.
     writes: u64,
     acts_done: Vec<Timed>,
     acts_refused: Vec<(Timed, ActError)>,
     landed: VecDeque<Landed>,
     landed_max: u32,
-    /// Bytes of the frames that these have kept.
+    /// Total size of the frame contents retained in `landed`.
     landed_bytes: u64,
     steps: Vec<Step>,
     steps_max: u32,
     totals: Totals,
     sent: Box<[[Tally; CAUSES]; KINDS]>,
     payloads_in_flight: u32,
-    /// Which node does the same thing again and again.
+    /// The first node that was detected in a timer loop, and the timer concerned.
     stuck: Option<(u32, Due)>,
 }
 
 const KINDS: usize = MessageKind::ALL.len();
-/// One more than the last cause.
+/// Number of `Cause` variants.
 const CAUSES: usize = Cause::Duplicate as usize + 1;
 
 impl Sim {
-    /// A cluster at the start of its scenario.
+    /// Creates a simulation at the start of a scenario. Returns an error if the scenario is invalid.
     pub fn new(scenario: Scenario) -> Result<Self, ScenarioError> {
         let storage = scenario.has_power_cuts().then_some(disk::honest as Storage);
         Self::with_storage(scenario, storage)
     }
 
-    /// The same, with disks of this sort if the power may fail.
+    /// Like [`Sim::new`], but with the given disk recovery function.
     pub(crate) fn with_storage(scenario: Scenario, storage: Option<Storage>) -> Result<Self, ScenarioError> {
         scenario.check()?;
         let host = |index| Host::new(scenario.node_id(index), scenario.address(index));
@@ -222,27 +222,27 @@ impl Sim {
         Ok(sim)
     }
 
-    /// The simulated time; [`Instant::ZERO`] at the start.
+    /// Returns the simulated time, which starts at [`Instant::ZERO`].
     pub fn now(&self) -> Instant {
         self.now
     }
 
-    /// Does a node do the same thing again and again, without an end? Which, and what.
+    /// Returns the first node that was detected in a timer loop, and the timer concerned.
     pub(crate) fn stuck(&self) -> Option<(u32, Due)> {
         self.stuck
     }
 
-    /// How many values nobody else was known to have when a node left last, by its own word.
+    /// Returns the number of unreplicated values that a node reported when it last left the cluster.
     pub(crate) fn left_behind(&self, node: u32) -> u64 {
         self.hosts[node].left_behind
     }
 
-    /// When something happens next; never, if nothing is up or under way.
+    /// Returns the time of the next event, or `None` if no event is scheduled.
     pub fn next_at(&self) -> Option<Instant> {
         self.queue.peek().map(|(at, _)| at)
     }
 
-    /// Handles the next event. False if there is none.
+    /// Handles the next event. Returns `false` if there is none.
     pub fn step(&mut self) -> bool {
         let Some((at, what)) = self.queue.pop() else { return false };
         self.now = at;
@@ -252,9 +252,9 @@ impl Sim {
         true
     }
 
-    /// Handles events up to and including those at `at`, at most so many.
-    /// Returns how many; if it was fewer than `events_max`, the time is `at`
-    /// now (or what it was, if that is later).
+    /// Handles at most `events_max` events up to and including the time `at`, and returns their number.
+    ///
+    /// If the limit was not reached, the simulated time then advances to `at`. It never moves backwards.
     pub fn run_until(&mut self, at: Instant, events_max: u32) -> u32 {
         let mut done = 0;
         while done < events_max && self.next_at().is_some_and(|next| next <= at) {
@@ -273,8 +273,11 @@ impl Sim {
         while self.run_until(end, u32::MAX) == u32::MAX {}
     }
 
-    /// Does something now, after everything else that happens at this moment.
-    /// It is remembered, for [`Sim::recorded`]. On error nothing changed.
+    /// Applies an action at the current time, after all other events of this instant, and records it for
+    /// [`Sim::recorded`].
+    ///
+    /// Returns an error if the action is invalid or not applicable in the current state. The action then has
+    /// no effect.
     pub fn apply(&mut self, act: Act) -> Result<(), ActError> {
         act.check(self.scenario.nodes)?;
         while self.queue.next_but_acts().is_some_and(|at| at <= self.now) {
@@ -287,23 +290,24 @@ impl Sim {
         Ok(())
     }
 
-    /// What was done with [`Sim::apply`], in order.
+    /// Returns the actions applied with [`Sim::apply`], in order.
     pub fn acts_done(&self) -> &[Timed] {
         &self.acts_done
     }
 
-    /// Acts of the scenario that were not possible at their time, and why.
+    /// Returns the scheduled actions that were not applicable at their time, with their errors.
+    #[doc(alias = "rejected_actions")]
     pub fn acts_refused(&self) -> &[(Timed, ActError)] {
         &self.acts_refused
     }
 
-    /// The scenario that was given.
+    /// Returns the original scenario.
     pub fn scenario(&self) -> &Scenario {
         &self.scenario
     }
 
-    /// The scenario with everything in it that was done by hand: running it
-    /// repeats this run exactly.
+    /// Returns the scenario extended by all actions applied with [`Sim::apply`]. Running it reproduces this
+    /// run exactly.
     pub fn recorded(&self) -> Scenario {
         let mut scenario = self.scenario.clone();
         scenario.acts.extend(self.acts_done.iter().cloned());
@@ -311,12 +315,15 @@ impl Sim {
         scenario
     }
 
-    /// How many nodes there are, up or not.
+    /// Returns the number of nodes, including stopped ones.
     pub fn nodes(&self) -> u32 {
         self.scenario.nodes
     }
 
-    /// One node. Panics if there is no such node.
+    /// Returns the state of a node.
+    ///
+    /// # Panics
+    /// Panics if `index` is out of range.
     pub fn node(&self, index: u32) -> NodeView<'_> {
         let host = &self.hosts[index];
         NodeView {
@@ -335,120 +342,120 @@ impl Sim {
         }
     }
 
-    /// All nodes, in order.
+    /// Returns the state of all nodes, in index order.
     pub fn iter(&self) -> impl Iterator<Item = NodeView<'_>> {
         (0..self.nodes()).map(|index| self.node(index))
     }
 
-    /// The nodes to which something has happened since this simulation was copied from that one, or that one from this.
-    /// All others are shared, so a copy costs memory for these only.
+    /// Returns the nodes that were modified in either simulation since one was cloned from the other. All
+    /// other nodes are shared, so a clone needs memory only for these.
     pub fn unshared<'a>(&'a self, copy: &'a Self) -> impl Iterator<Item = NodeView<'a>> {
         self.hosts.unshared(&copy.hosts).map(|index| self.node(index))
     }
 
-    /// The place of a node among the nodes.
+    /// Returns the index of the node with the given name.
     pub fn index_of(&self, id: &NodeId) -> Option<u32> {
         self.hosts.find(id)
     }
 
-    /// Frames under way, in the order in which they were sent. A lost one
-    /// stays until it would have arrived.
+    /// Returns the frames in flight, in the order in which they were sent. A lost frame is included until its
+    /// arrival time.
     pub fn in_flight(&self) -> impl Iterator<Item = InFlight> {
         self.wires.flights().map(|(id, flight)| InFlight::of(id, flight))
     }
 
-    /// The hash of the trace so far: equal for equal runs, on every target.
+    /// Returns the hash of the trace so far. Identical runs have the same hash on every target.
     pub fn trace_hash(&self) -> u64 {
         self.tracer.hash()
     }
 
-    /// Switches the hashing of the trace, for figures that need none.
+    /// Enables or disables trace hashing. Disabling it speeds up experiments that do not need the hash.
     pub fn set_hashing(&mut self, hashing: bool) {
         self.tracer.set_hashing(hashing);
     }
 
-    /// Keeps at most so many trace records; 0 keeps none. Hashing goes on.
+    /// Sets the maximum number of retained trace records. 0 retains none. Hashing is unaffected.
     pub fn keep_trace(&mut self, records_max: u32) {
         self.tracer.keep(records_max);
     }
 
-    /// The records kept since this was last asked, oldest first. If some had
-    /// to be dropped, the first record says how many.
+    /// Removes and returns the retained trace records, oldest first. If records were dropped since the last
+    /// call, the first record contains their number.
     pub fn take_trace(&mut self) -> Vec<TraceRecord> {
         self.tracer.take()
     }
 
-    /// Is the path between two nodes cut, either way?
+    /// Returns `true` if the path between two nodes is blocked in either direction.
     pub fn is_cut(&self, a: u32, b: u32) -> bool {
         self.wires.paths.is_cut(a, b) || self.wires.paths.is_cut(b, a)
     }
 
-    /// Is any path cut?
+    /// Returns `true` if there is a partition or any cut path.
     pub fn has_cuts(&self) -> bool {
         self.wires.paths.has_cuts()
     }
 
-    /// From whom to whom nothing passes, in order, beside what lies between the
-    /// parts of a partition. A path that is cut both ways counts twice.
+    /// Returns the blocked directions as sorted pairs of sender and receiver, excluding those blocked only by
+    /// a partition. A path that is cut in both directions appears twice.
+    #[doc(alias = "blocked_paths")]
     pub fn cut_ways(&self) -> impl Iterator<Item = (u32, u32)> {
         self.wires.paths.cuts()
     }
 
-    /// The links with a latency of their own, each as the lesser node, the
-    /// greater one and the latency.
+    /// Returns the latency overrides as the lower node index, the higher node index and the latency.
     pub fn delayed_links(&self) -> impl Iterator<Item = (u32, u32, Latency)> {
         self.wires.paths.delayed()
     }
 
-    /// Do all nodes that are up hold the same state?
+    /// Returns `true` if all running nodes have the same store hash.
     pub fn is_converged(&self) -> bool {
         let mut hashes = self.engines().map(|engine| engine.state().version().hash);
         let first = hashes.next();
         hashes.all(|hash| Some(hash) == first)
     }
 
-    /// The latest write and who has it; none before the first.
+    /// Returns the propagation record of the latest write, or `None` before the first write.
     pub fn latest(&self) -> Option<&Watch> {
         self.watches.back()
     }
 
-    /// Watches so many of the latest writes, at least one; 1 unless asked for more.
+    /// Sets the number of recent writes whose propagation is tracked. The default and minimum is 1.
     pub fn keep_watches(&mut self, watches: u32) {
         self.watches_max = watches.max(1);
         self.drop_old_watches();
     }
 
-    /// The latest writes that are watched and who has them, oldest first.
+    /// Returns the propagation records of the tracked writes, oldest first.
     pub fn watches(&self) -> impl DoubleEndedIterator<Item = &Watch> {
         self.watches.iter()
     }
 
-    /// How many nodes that are up have the latest write.
+    /// Returns the number of running nodes that have the latest write.
     pub fn informed(&self) -> u32 {
         self.latest().map_or(0, Watch::informed)
     }
 
-    /// Does a node have the latest write?
+    /// Returns `true` if the node has the latest write.
     pub fn has_latest(&self, node: u32) -> bool {
         self.latest().is_some_and(|watch| watch.learned(node).is_some())
     }
 
-    /// How many nodes are up.
+    /// Returns the number of running nodes.
     pub fn up(&self) -> u32 {
         self.engines().count() as u32
     }
 
-    /// Counts of the run so far.
+    /// Returns the counters of the run so far.
     pub fn totals(&self) -> Totals {
         self.totals
     }
 
-    /// What was sent of a kind and for a cause.
+    /// Returns the traffic sent with a given message kind and cause.
     pub fn sent(&self, kind: MessageKind, cause: Cause) -> Tally {
         self.sent[kind as usize][cause as usize]
     }
 
-    /// What was sent of a kind, for any cause.
+    /// Returns the traffic sent with a given message kind.
     pub fn sent_of_kind(&self, kind: MessageKind) -> Tally {
         self.sent[kind as usize].iter().fold(Tally::default(), |sum, tally| Tally {
             messages: sum.messages + tally.messages,
@@ -456,7 +463,8 @@ impl Sim {
         })
     }
 
-    /// Is a message that can carry state under way or owed?
+    /// Returns `true` if a payload message is in flight or pending at any node.
+    #[doc(alias = "has_pending_payload")]
     pub fn owes_payload(&self) -> bool {
         self.payloads_in_flight > 0 || self.engines().any(|engine| engine.owes_payload())
     }
@@ -466,7 +474,7 @@ impl Sim {
     }
 }
 
-/// What others know of a node that started with them.
+/// Returns the record of a node in the initial member list.
 fn first_record(host: &Host) -> Member {
     Member::new(host.id.clone(), Generation(1), Status::Alive, Some(host.address.clone()))
 }

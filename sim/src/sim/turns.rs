@@ -1,6 +1,7 @@
-//! What goes up and down by itself: links that flap and nodes that churn. Each
-//! has dice of its own, made from the seed and the time of the act, so that
-//! its times depend on nothing else that happens.
+//! Schedules for flapping links and churning nodes.
+//!
+//! Each schedule has its own random number generator, seeded from the scenario's seed, the time of the action
+//! and the nodes concerned. Its timing is therefore independent of all other events.
 
 use super::Sim;
 use crate::queue::What;
@@ -12,7 +13,7 @@ use rumormill_core::{Duration, Instant, hash};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Subject {
-    /// By the lesser node and the greater.
+    /// A link, with the lower node index first.
     Link(u32, u32),
     Node(u32),
 }
@@ -28,7 +29,7 @@ struct Plan {
     is_down: bool,
 }
 
-/// At most one plan for each node and each link.
+/// The active schedules, at most one per node and one per link.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Plans {
     plans: Map<u32, Plan>,
@@ -37,7 +38,7 @@ pub(super) struct Plans {
 }
 
 impl Plans {
-    /// Takes the place of an earlier plan for the same.
+    /// Adds a schedule, replacing an earlier one for the same node or link.
     fn add(&mut self, plan: Plan) -> u32 {
         self.made += 1;
         if let Some(old) = self.by_subject.insert(plan.subject, self.made) {
@@ -53,7 +54,7 @@ impl Plans {
         }
     }
 
-    /// No link flaps any more.
+    /// Removes the schedules of all links.
     pub(super) fn stop_flapping(&mut self) {
         self.plans.retain(|_, plan| matches!(plan.subject, Subject::Node(_)));
         self.by_subject.retain(|subject, _| matches!(subject, Subject::Node(_)));
@@ -61,7 +62,7 @@ impl Plans {
 }
 
 impl Plan {
-    /// Evenly spread from nothing to twice the mean.
+    /// Samples the duration of the current phase, uniformly between zero and twice its mean.
     fn draw(&mut self) -> Duration {
         let mean = if self.is_down { self.down } else { self.up };
         Duration::from_micros(1 + self.dice.below(mean.as_micros().saturating_mul(2)))
@@ -69,7 +70,7 @@ impl Plan {
 }
 
 impl Sim {
-    /// Begins what the act says, now.
+    /// Starts the schedules of a `Flap` or `Churn` action.
     pub(super) fn plan(&mut self, act: &Act) {
         match act {
             Act::Flap { a, b, up_us, down_us, until_us } => {
@@ -100,7 +101,7 @@ impl Sim {
         self.next_turn(number);
     }
 
-    /// The next turn, unless it would come too late.
+    /// Schedules the next state change, or removes the schedule if it has ended.
     fn next_turn(&mut self, number: u32) {
         let Some(plan) = self.plans.plans.get_mut(&number) else { return };
         let next = self.now + plan.draw();
@@ -125,7 +126,7 @@ impl Sim {
                 self.mend(a, b);
                 false
             }
-            // Whom someone else has crashed or started meanwhile is left as it is.
+            // A node that another action has crashed or restarted in the meantime is left unchanged.
             (Subject::Node(node), false) => self.crash(node).is_ok(),
             (Subject::Node(node), true) => {
                 let _ = self.restart(node, data, false);

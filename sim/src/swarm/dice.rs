@@ -1,4 +1,4 @@
-//! Draws for a swarm's scenarios, by whole numbers only.
+//! Random choices for scenario generation, using only integer arithmetic.
 
 use rumormill_core::hash;
 use rumormill_core::rng::Rng;
@@ -10,7 +10,7 @@ impl Dice {
         Self(Rng::new(hash::part(swarm, &[seed])))
     }
 
-    /// Between two numbers, both included.
+    /// Returns a number in the inclusive range `least..=most`.
     pub(super) fn between(&mut self, least: u64, most: u64) -> u64 {
         least + self.0.below(most.saturating_sub(least) + 1)
     }
@@ -27,7 +27,7 @@ impl Dice {
         of[self.0.below(of.len() as u64) as usize]
     }
 
-    /// One of several, by weight.
+    /// Returns one of the outcomes, with a probability proportional to its weight.
     pub(super) fn weighed<T: Copy>(&mut self, of: &[(u64, T)]) -> T {
         let mut draw = self.0.below(of.iter().map(|(weight, _)| weight).sum());
         for (weight, outcome) in of {
@@ -39,12 +39,12 @@ impl Dice {
         of[of.len() - 1].1
     }
 
-    /// So many different numbers below a bound.
+    /// Returns `count` distinct numbers below `bound`.
     pub(super) fn sample(&mut self, bound: u32, count: u32) -> Vec<u32> {
         self.0.sample(bound, count)
     }
 
-    /// Two different numbers below a bound of at least 2.
+    /// Returns two distinct numbers below `bound`, which must be at least 2.
     pub(super) fn two(&mut self, bound: u32) -> (u32, u32) {
         let a = self.small(0, bound - 1);
         let b = self.small(0, bound - 2);

@@ -1,8 +1,10 @@
-//! Scenarios out of a number: a random cluster, a random network, random writes
-//! on a few keys, random faults, and then a quiet time that is long enough for
-//! everything to be due. The same seed is the same scenario on every target.
-//! What must hold of it is the checkers' business. Two nodes of one name are not drawn; the
-//! tests of core have them.
+//! Generates random scenarios from seeds (swarm testing).
+//!
+//! A scenario has a random cluster size, settings and network, random writes to a few keys, and random
+//! faults. It ends with a quiet period that is long enough for all liveness deadlines to pass. A seed
+//! produces the same scenario on every target. The [`checkers`](crate::checkers) verify the resulting runs.
+//!
+//! Name conflicts are not generated. The tests of `rumormill-core` cover them.
 
 mod dice;
 mod rolling;
@@ -15,14 +17,14 @@ use crate::scenario::{Act, Network, Scenario, Start, Timed};
 use dice::Dice;
 use rumormill_core::{Duration, Strategy, Tuning};
 
-/// What is drawn before the acts, and where they fall.
+/// A scenario under construction.
 struct Plan {
-    /// Is nothing done to the cluster but that nodes stop and start?
+    /// Whether the faults are limited to stopping and restarting nodes.
     plain: bool,
     nodes: u32,
     tuning: Tuning,
     network: Network,
-    /// Faults and writes happen before this.
+    /// End of the period in which faults and writes occur.
     troubled_until: Duration,
     acts: Vec<Timed>,
 }
@@ -33,7 +35,7 @@ impl Plan {
     }
 }
 
-/// The scenario of a seed: few writes on few keys.
+/// Generates a scenario with a few writes to a few keys.
 pub fn scenario(seed: u64) -> Scenario {
     let mut dice = Dice::new("rolling", seed);
     if dice.chance(8) {
@@ -42,19 +44,19 @@ pub fn scenario(seed: u64) -> Scenario {
     draw(seed, Dice::new("swarm", seed), false)
 }
 
-/// The scenario of a seed with thousands of keys, whose run takes seconds.
+/// Generates a scenario with thousands of keys, which takes seconds to run.
 pub fn large_scenario(seed: u64) -> Scenario {
     draw(seed, Dice::new("large", seed), true)
 }
 
-/// The scenario of a seed in which all nodes lose power, most of them at once, and come back with what is on their disks.
+/// Generates a scenario in which all nodes lose power at about the same time and restart from their disks.
 pub fn power_scenario(seed: u64) -> Scenario {
     let mut scenario = draw(seed, Dice::new("power", seed), false);
     trouble::power_cuts(&mut scenario, &mut Dice::new("cuts", seed));
     Scenario { name: format!("power-{seed}"), ..scenario }
 }
 
-/// The scenario of a seed in which some nodes are cut off from the others for a while, and nothing else happens.
+/// Generates a scenario whose only fault is one temporary partition.
 pub fn cut_scenario(seed: u64) -> Scenario {
     let mut dice = Dice::new("cut", seed);
     let nodes = dice.small(6, 50);
@@ -112,13 +114,13 @@ fn draw(seed: u64, mut dice: Dice, is_large: bool) -> Scenario {
     }
 }
 
-/// Ends every fault, and has everyone repair. Returns when the last act is.
+/// Ends all faults and ensures that repair is enabled. Returns the time of the last action.
 fn quieten(plan: &mut Plan, dice: &mut Dice) -> Duration {
     let at = plan.troubled_until;
     trouble::end(plan, dice, at);
     let tuned = plan.acts.iter().any(|timed| matches!(timed.act, Act::Tune(_)));
     if tuned || !plan.tuning.strategy.repairs() {
-        // A tree alone promises nothing after a loss: it gets repair for the end.
+        // `tree` does not guarantee convergence after a loss, so switch to a strategy with repair.
         if !plan.tuning.strategy.repairs() {
             plan.tuning.strategy = Strategy::Hybrid;
         }

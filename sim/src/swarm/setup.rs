@@ -1,5 +1,4 @@
-//! How large a swarm's cluster is, how its nodes are tuned, and what network
-//! they are on.
+//! Generates the cluster size, gossip settings, store limits and network conditions of a scenario.
 
 use super::dice::Dice;
 use crate::latency::Latency;
@@ -7,7 +6,8 @@ use crate::scenario::Network;
 use rumormill_core::store::Limits;
 use rumormill_core::{Duration, LimiterConfig, Mode, Strategy, Tuning};
 
-/// Mostly small: most bugs need few nodes, and a small run is a cheap one.
+/// Chooses a cluster size. Small sizes are preferred, because most bugs need few nodes and small runs are
+/// cheap.
 pub(super) fn nodes(dice: &mut Dice) -> u32 {
     let (least, most) = dice.weighed(&[(20, (2, 3)), (72, (4, 8)), (7, (9, 16)), (1, (20, 40))]);
     dice.small(least, most)
@@ -15,7 +15,7 @@ pub(super) fn nodes(dice: &mut Dice) -> u32 {
 
 pub(super) fn tuning(dice: &mut Dice, nodes: u32, network: Network) -> Tuning {
     let interval_us = Duration::from_millis(dice.pick(&[100, 250, 500, 1_000, 1_000, 2_000]));
-    // Whoever has no time to answer is suspected for ever.
+    // The probe timeout must exceed the round-trip time, or members would be suspected permanently.
     let probe_us = (interval_us * dice.pick(&[1, 1, 2])).max(network.latency.longest() * 5);
     let links_max = dice.pick(&[8, 16, 64]).max(nodes.min(16));
     Tuning {
@@ -42,8 +42,8 @@ pub(super) fn tuning(dice: &mut Dice, nodes: u32, network: Network) -> Tuning {
     }
 }
 
-/// Nothing but nodes that stop and start, in a cluster that may forget soon: so
-/// every mistake about a member is one.
+/// Returns settings and a network without loss or late responses, so that any wrong member status is a bug.
+/// The member retention is often short.
 pub(super) fn plain(dice: &mut Dice, tuning: Tuning) -> (Tuning, Network) {
     let longest = tuning.probe_us.as_micros().min(tuning.interval_us.as_micros()) / 12;
     let latency = Latency::Fixed(Duration::from_micros(dice.between(1, longest)));
@@ -67,8 +67,8 @@ fn limiter(dice: &mut Dice, interval_us: Duration) -> LimiterConfig {
     ])
 }
 
-/// Small limits, so that few writes meet them; not so small where there are
-/// thousands, or the repair of an empty store would take minutes.
+/// Chooses store limits that are small enough for a few writes to reach them. Large scenarios get higher
+/// limits, because repairing an empty store would otherwise take minutes.
 pub(super) fn limits(dice: &mut Dice, is_large: bool) -> Limits {
     let usual = Limits::default();
     if dice.chance(40) {
@@ -103,7 +103,7 @@ pub(super) fn network(dice: &mut Dice) -> Network {
     Network { latency, loss_ppm, duplicate_ppm, reorder_ppm, ..Network::default() }
 }
 
-/// A network at its worst, for a while.
+/// Returns degraded network conditions for a temporary fault.
 pub(super) fn bad_network(dice: &mut Dice, usual: Network) -> Network {
     let slow = Latency::Fixed(Duration::from_millis(dice.between(100, 2_000)));
     Network {

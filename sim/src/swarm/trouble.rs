@@ -1,4 +1,4 @@
-//! What goes wrong in a swarm, when, and how it ends.
+//! Generates the faults of a scenario and the actions that end them.
 
 use super::Plan;
 use super::dice::Dice;
@@ -27,7 +27,8 @@ enum Fault {
     Tune,
 }
 
-/// Those that stop a node come first.
+/// Faults with their weights. The first four only stop and restart nodes, and are the ones used in plain
+/// scenarios.
 const FAULTS: [(u64, Fault); 16] = [
     (26, Fault::Crash),
     (2, Fault::Restarts),
@@ -64,7 +65,7 @@ pub(super) fn faults(plan: &mut Plan, dice: &mut Dice) {
     }
 }
 
-/// Some clusters stand in two or three zones, between which all takes longer.
+/// Divides some clusters into two or three zones with a separate latency between them.
 pub(super) fn zones(plan: &mut Plan, dice: &mut Dice) {
     if plan.plain || !dice.chance(15) {
         return;
@@ -78,7 +79,7 @@ pub(super) fn zones(plan: &mut Plan, dice: &mut Dice) {
     plan.act(at, Act::Zones { sizes, latency });
 }
 
-/// What happens to a node, or to all.
+/// Adds a fault that affects individual nodes or the whole cluster.
 fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
     let node = dice.small(0, plan.nodes - 1);
     let ends = at + span(plan, dice);
@@ -107,7 +108,8 @@ fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
                 plan.act(at + pause, Act::Restart { node, data: dice.chance(80), moved: false });
             }
         }
-        // Nodes without disks are updated one after the other, each as soon as the one before may say that it is ready.
+        // A rolling restart of nodes without disks. Each node leaves as soon as the previous one can be
+        // ready.
         Fault::Rolling => {
             let (goodbye, ready) = (Duration::from_millis(1_000), Duration::from_millis(2_500));
             let left = plan.troubled_until.as_micros().saturating_sub(at.as_micros());
@@ -115,7 +117,7 @@ fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
             for (nth, node) in (0..most).enumerate() {
                 let at = at + ready * nth as u64;
                 plan.act(at, Act::Leave { node });
-                // What is refused because it still hands over is tried once more.
+                // The restart is rejected while the handoff is still in progress, so try twice.
                 for tries in 1..=2 {
                     plan.act(at + goodbye * tries, Act::Restart { node, data: false, moved: false });
                 }
@@ -159,7 +161,7 @@ fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
     }
 }
 
-/// What happens between nodes.
+/// Adds a fault that affects the paths between nodes.
 fn between(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
     let (a, b) = dice.two(plan.nodes);
     let ends = at + span(plan, dice);
@@ -183,7 +185,7 @@ fn between(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
     plan.act(ends, Act::Heal);
 }
 
-/// Ends whatever still goes on. Some that are not up then stay so.
+/// Ends all active faults at `at`. Some stopped nodes are not restarted.
 pub(super) fn end(plan: &mut Plan, dice: &mut Dice, at: Duration) {
     for timed in &mut plan.acts {
         timed.at_us = timed.at_us.min(at);
@@ -210,7 +212,8 @@ pub(super) fn end(plan: &mut Plan, dice: &mut Dice, at: Duration) {
         if plan.acts.iter().any(|timed| timed.act == Act::Pause { node }) {
             plan.act(at, Act::Resume { node });
         }
-        // One node at least is there in the end. Those that are up refuse it, which changes nothing.
+        // Always restart node 0, so that at least one node runs at the end. A running node rejects the action
+        // without effect.
         if node == 0 || dice.chance(70) {
             let restart = restart(plan, dice, node);
             plan.act(at, restart);
@@ -218,12 +221,12 @@ pub(super) fn end(plan: &mut Plan, dice: &mut Dice, at: Duration) {
     }
 }
 
-/// Most crashes become power cuts, and once the power fails everywhere.
+/// Turns most crashes into power cuts, and adds one power failure of all nodes.
 pub(super) fn power_cuts(scenario: &mut Scenario, dice: &mut Dice) {
     for Timed { act, .. } in &mut scenario.acts {
         match act {
             Act::Crash { node } if dice.chance(70) => *act = Act::PowerCut { node: *node },
-            // Who comes back without its data has nothing to lose.
+            // Prefer restarts with data, because only those test durability.
             Act::Restart { data, .. } => *data |= dice.chance(70),
             _ => {}
         }
@@ -253,16 +256,16 @@ fn pairs_delayed(plan: &Plan) -> Vec<(u32, u32)> {
 }
 
 fn restart(plan: &Plan, dice: &mut Dice, node: u32) -> Act {
-    // Through the first node others join: if it moved, who had not yet joined would look for it in vain.
+    // Node 0 is the seed and must keep its address, or nodes that have not joined yet could not find it.
     Act::Restart { node, data: dice.chance(50), moved: dice.chance(10) && !plan.plain && node > 0 }
 }
 
-/// About how long a node must be silent to be noticed, in microseconds.
+/// Returns the approximate time to detect an unresponsive node, in microseconds.
 fn silence(plan: &Plan) -> u64 {
     plan.tuning.probe_us.as_micros() * (2 + u64::from(plan.tuning.suspicion_mult))
 }
 
-/// How long something that comes and goes stays in one state.
+/// Chooses the mean duration of an up or down phase for flapping or churn.
 fn turn(plan: &Plan, dice: &mut Dice) -> Duration {
     let silence = silence(plan);
     TURN_MIN.max(Duration::from_micros(dice.between(silence / 10, silence * 2)))
@@ -272,13 +275,13 @@ fn moment(plan: &Plan, dice: &mut Dice) -> Duration {
     Duration::from_micros(dice.between(0, plan.troubled_until.as_micros()))
 }
 
-/// Some faults are over before anyone noticed, some go on until all is over.
+/// Chooses the duration of a fault, from too short to be detected to the whole fault period.
 fn span(plan: &Plan, dice: &mut Dice) -> Duration {
     let longest = dice.pick(&[100_000, 2_000_000, plan.troubled_until.as_micros()]);
     Duration::from_micros(dice.between(1, longest))
 }
 
-/// Two or three groups; those in none are the last.
+/// Chooses a partition into two or three groups. The unlisted nodes form the last group.
 fn split(nodes: u32, dice: &mut Dice) -> Vec<Vec<u32>> {
     let mut shuffled = dice.sample(nodes, nodes);
     let first = dice.small(1, nodes - 1);

@@ -1,5 +1,5 @@
-//! What clients do in a swarm: writes of every kind on so few keys that they
-//! meet, in bursts and alone; and what they say of their services.
+//! Generates the client workload of a scenario: writes of all kinds, on so few keys that they conflict, and
+//! service updates.
 
 use super::Plan;
 use super::dice::Dice;
@@ -13,7 +13,7 @@ pub(super) fn writes(plan: &mut Plan, dice: &mut Dice) {
     let mut value = 0;
     for _ in 0..bursts {
         let start = dice.between(0, plan.troubled_until.as_micros() - 1);
-        // A burst within a latency or two is where concurrent writes come from.
+        // A burst that lasts only one or two latencies produces concurrent writes.
         let spread = dice.pick(&[1, 20_000, 500_000]);
         for _ in 0..dice.between(1, 8) {
             let at = Duration::from_micros(start + dice.between(0, spread)).min(plan.troubled_until);
@@ -24,15 +24,15 @@ pub(super) fn writes(plan: &mut Plan, dice: &mut Dice) {
     }
 }
 
-/// Thousands of registers, of which many are written again by other nodes, and
-/// some deleted: more than fits a page of a repair.
+/// Adds writes to thousands of registers, more than fit in one repair batch. Many are overwritten by other
+/// nodes, and some are deleted.
 pub(super) fn many_writes(plan: &mut Plan, dice: &mut Dice) {
     let keys = dice.between(500, 3_000);
     let writes = keys + dice.between(0, keys);
     let writers = dice.small(1, plan.nodes);
     let until = dice.between(1, plan.troubled_until.as_micros());
     for value in 0..writes {
-        // The first writes take one key after another, the others any.
+        // Write each key once, and then choose keys at random.
         let nth = if value < keys { value } else { dice.between(0, keys - 1) };
         let (node, key) = (dice.small(0, writers - 1), format!("many/{nth:04}"));
         let at = Duration::from_micros(value * until / writes);
@@ -42,7 +42,7 @@ pub(super) fn many_writes(plan: &mut Plan, dice: &mut Dice) {
     }
 }
 
-/// Services come, change and go at a few nodes of some clusters.
+/// In some scenarios, publishes, updates and withdraws services on a few nodes.
 pub(super) fn services(plan: &mut Plan, dice: &mut Dice) {
     if !dice.chance(40) {
         return;
@@ -65,7 +65,7 @@ pub(super) fn services(plan: &mut Plan, dice: &mut Dice) {
     }
 }
 
-/// What a client may do.
+/// The kinds of write.
 #[derive(Debug, Clone, Copy)]
 enum Write {
     Set,
