@@ -285,8 +285,8 @@ impl Wires {
     }
 
     /// Restores the path between two nodes. Links that lost frames break after one latency.
-    pub(crate) fn mend(&mut self, a: u32, b: u32, now: Instant, queue: &mut Queue) {
-        self.paths.mend(a, b);
+    pub(crate) fn restore(&mut self, a: u32, b: u32, now: Instant, queue: &mut Queue) {
+        self.paths.restore(a, b);
         self.break_doomed(now, queue);
     }
 

@@ -109,7 +109,7 @@ impl Paths {
     }
 
     /// Removes the cuts between two nodes. A partition is unaffected.
-    pub(super) fn mend(&mut self, a: u32, b: u32) {
+    pub(super) fn restore(&mut self, a: u32, b: u32) {
         self.cuts.remove(&(a, b));
         self.cuts.remove(&(b, a));
     }

@@ -129,7 +129,7 @@ impl Sim {
     }
 
     /// Sets the zone tag of a running node.
-    fn say_zone(&mut self, node: u32) {
+    fn set_zone_tag(&mut self, node: u32) {
         if let Some(zone) = self.wires.paths.zone(node) {
             let tags = Tags::from([(ZONE_TAG.into(), format!("z{zone}"))]);
             // A stopped node sets the tag when it restarts.
@@ -148,7 +148,7 @@ impl Sim {
             Act::DelayLink { a, b, latency } => self.wires.delay(*a, *b, *latency),
             Act::Zones { sizes, latency } => {
                 self.wires.paths.part_zones(sizes, *latency);
-                (0..self.scenario.nodes).for_each(|node| self.say_zone(node));
+                (0..self.scenario.nodes).for_each(|node| self.set_zone_tag(node));
             }
             Act::Distances { min_us, max_us } => self.wires.paths.part_nodes(*min_us, *max_us),
             Act::Flap { .. } | Act::Churn { .. } => self.plan(act),
@@ -215,7 +215,7 @@ impl Sim {
             },
         );
         self.drive(node);
-        self.say_zone(node);
+        self.set_zone_tag(node);
     }
 
     /// Recovers a node's store from its disk, under a new writer identity.

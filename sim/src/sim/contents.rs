@@ -29,7 +29,7 @@ impl Sim {
             writer: writer.clone(),
             sequence,
             key: place.key().to_owned(),
-            what: say(place, content),
+            what: describe(place, content),
         };
         Some(deltas.iter().flat_map(Delta::writes).map(carried).collect())
     }
@@ -61,7 +61,7 @@ impl Sim {
     }
 }
 
-fn say(place: &Place, content: &Content) -> String {
+fn describe(place: &Place, content: &Content) -> String {
     let element = place.element().map(|element| element.to_json());
     match (content, element) {
         (Content::Value(value), _) => format!("= {}", value.to_json()),

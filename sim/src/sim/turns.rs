@@ -123,7 +123,7 @@ impl Sim {
                 true
             }
             (Subject::Link(a, b), true) => {
-                self.mend(a, b);
+                self.restore(a, b);
                 false
             }
             // A node that another action has crashed or restarted in the meantime is left unchanged.
@@ -139,8 +139,8 @@ impl Sim {
         self.next_turn(number);
     }
 
-    fn mend(&mut self, a: u32, b: u32) {
-        self.wires.mend(a, b, self.now, &mut self.queue);
+    fn restore(&mut self, a: u32, b: u32) {
+        self.wires.restore(a, b, self.now, &mut self.queue);
         let other = self.hosts[b].id.clone();
         self.record(a, TraceEvent::Mended(other));
     }

@@ -111,7 +111,7 @@ fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
         // A rolling restart of nodes without disks. Each node leaves as soon as the previous one can be
         // ready.
         Fault::Rolling => {
-            let (goodbye, ready) = (Duration::from_millis(1_000), Duration::from_millis(2_500));
+            let (handoff, ready) = (Duration::from_millis(1_000), Duration::from_millis(2_500));
             let left = plan.troubled_until.as_micros().saturating_sub(at.as_micros());
             let most = (left / ready.as_micros()).min(u64::from(plan.nodes)) as u32;
             for (nth, node) in (0..most).enumerate() {
@@ -119,7 +119,7 @@ fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
                 plan.act(at, Act::Leave { node });
                 // The restart is rejected while the handoff is still in progress, so try twice.
                 for tries in 1..=2 {
-                    plan.act(at + goodbye * tries, Act::Restart { node, data: false, moved: false });
+                    plan.act(at + handoff * tries, Act::Restart { node, data: false, moved: false });
                 }
             }
         }
