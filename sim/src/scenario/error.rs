@@ -11,13 +11,13 @@ use rumormill_core::store::{InvalidKey, InvalidValue};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScenarioError {
     /// The number of nodes is zero or too large.
-    #[error("a cluster of {0} nodes: 1 to {NODES_MAX} are allowed")]
+    #[error("invalid cluster size of {0} nodes: 1 to {NODES_MAX} are allowed")]
     Nodes(u32),
     /// The node names are not unique, not sorted, or do not match the number of nodes.
-    #[error("there are {0} nodes: give as many names, each once and in order, or none")]
+    #[error("invalid node names: expected none, or {0} unique names in ascending order")]
     Names(u32),
     /// A probability exceeds 100%.
-    #[error("a {what} of {ppm} parts per million: 0 to {PPM} (100 %) are allowed")]
+    #[error("invalid {what} rate of {ppm} ppm: expected 0 to {PPM} (100 %)")]
     Chance {
         /// The kind of fault: loss, duplication or reordering.
         what: &'static str,
@@ -31,10 +31,10 @@ pub enum ScenarioError {
     #[error("{0}")]
     Tuning(ConfigError),
     /// The scenario has too many actions.
-    #[error("{0} acts: at most {ACTS_MAX} are allowed")]
+    #[error("too many acts ({0}): at most {ACTS_MAX} are allowed")]
     Acts(usize),
     /// An action refers to a node that does not exist.
-    #[error("node {node} is not there: nodes are numbered 0 to {last}")]
+    #[error("node {node} does not exist: nodes are numbered 0 to {last}")]
     NoSuchNode {
         /// The given index.
         node: u32,
@@ -42,22 +42,22 @@ pub enum ScenarioError {
         last: u32,
     },
     /// A partition lists a node more than once.
-    #[error("node {0} is twice in the partition: each node may be in one group")]
+    #[error("node {0} appears twice in the partition: list each node at most once")]
     TwiceInPartition(u32),
     /// Both ends of a link are the same node.
-    #[error("there is no link from node {0} to itself: name two different nodes")]
+    #[error("both ends of the link are node {0}: specify two different nodes")]
     LinkToItself(u32),
     /// The delay of a slow node is out of range.
-    #[error("a node that is {0} late: at most {SLOW_MAX} are allowed")]
+    #[error("invalid delay of {0}: expected at most {SLOW_MAX}")]
     Slow(Duration),
     /// A clock offset is out of range.
-    #[error("a clock that is {0} us off: at most {SKEW_MAX} either way are allowed")]
+    #[error("invalid clock offset of {0} us: expected at most {SKEW_MAX} either way")]
     Skew(i64),
     /// A clock drift is out of range.
-    #[error("a drift of {0} parts per million: -{DRIFT_PPM_MAX} to {DRIFT_PPM_MAX} are allowed")]
+    #[error("invalid clock drift of {0} ppm: expected -{DRIFT_PPM_MAX} to {DRIFT_PPM_MAX}")]
     Drift(i32),
     /// The up or down phase of flapping or churn is too short.
-    #[error("up and down must each last at least {TURN_MIN} on average")]
+    #[error("the mean up and down times must each be at least {TURN_MIN}")]
     Turn,
     /// A key is invalid.
     #[error("{0}")]

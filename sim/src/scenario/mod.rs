@@ -164,7 +164,7 @@ impl Scenario {
         if let Some(name) = self.names.get(index as usize) {
             return name.clone();
         }
-        NodeId::new(&self.host_name(index)).expect("a letter and digits are a name")
+        NodeId::new(&self.host_name(index)).expect("generated node names are valid")
     }
 
     /// Returns the initial address of a node.
@@ -179,7 +179,7 @@ impl Scenario {
             0 => format!("ws://{host}.sim/gossip"),
             _ => format!("ws://{host}-{}.sim/gossip", moves + 1),
         };
-        Address::new(&url).expect("a name and a path are an address")
+        Address::new(&url).expect("generated addresses are valid")
     }
 
     fn host_name(&self, index: u32) -> String {

@@ -39,7 +39,7 @@ pub enum ActError {
     #[error("node {0} is up: crash it first")]
     Up(u32),
     /// The node is already leaving.
-    #[error("node {0} is leaving already")]
+    #[error("node {0} is already leaving")]
     Leaving(u32),
     /// The node's process is paused.
     #[error("node {0} is paused: resume it first")]
@@ -48,21 +48,21 @@ pub enum ActError {
     #[error("node {0} is not paused: there is nothing to resume")]
     NotPaused(u32),
     /// A power cut requires simulated disks, which this run does not have.
-    #[error("disks are not simulated in this run: begin it from a scenario with a power cut in it")]
+    #[error("disks are not simulated in this run: start from a scenario that contains a power cut")]
     NoDisks,
     /// The frame to drop is not in flight, or is already lost.
-    #[error("message {0} is not under way any more, or was lost already")]
+    #[error("cannot drop message {0}: it has already arrived or been lost")]
     #[doc(alias = "NotInFlight")]
     NotUnderWay(u64),
     /// The frame to drop is a handshake, which cannot be lost.
-    #[error("message {0} is a link's greeting: greetings are never lost")]
+    #[error("cannot drop message {0}: handshakes are never lost")]
     #[doc(alias = "handshake")]
     Greeting(u64),
     /// The node has reached its limit for services.
     #[error(transparent)]
     Service(#[from] InvalidMetadata),
     /// The service to withdraw does not exist.
-    #[error("there is no service '{0}' at node {1}: publish it first")]
+    #[error("node {1} has no service '{0}': publish it first")]
     NoSuchService(String, u32),
     /// The store rejected the write.
     #[error(transparent)]
@@ -199,8 +199,8 @@ impl Sim {
         if !(config.join.is_empty() && host.contacts.is_empty()) {
             store.doubt_ends(now);
         }
-        let mut engine = Engine::with_members(config, store, members, seed, now)
-            .expect("a checked scenario makes a valid configuration");
+        let mut engine =
+            Engine::with_members(config, store, members, seed, now).expect("the scenario was validated");
         engine.set_zone_tag(ZONE_TAG);
         engine.rejoin(host.contacts.clone(), now);
         for watch in self.watches.iter_mut().filter(|_| recovered) {
@@ -233,7 +233,7 @@ impl Sim {
                 found
             }
             (Some(Disk::Whole(bytes, contacts)), _) => {
-                let store = Store::decode(&bytes, writer, limits).expect("a store reads what it wrote");
+                let store = Store::decode(&bytes, writer, limits).expect("a store can decode its own data");
                 Found { contacts, ..Found::new(store) }
             }
             _ => Found::new(Store::with_limits(writer, limits)),
@@ -326,7 +326,7 @@ impl Sim {
         let host = &mut self.hosts[node];
         if let Some(engine) = &mut host.engine {
             let now = host.clock.now(self.now);
-            engine.tune(tuning, now).expect("a checked act tunes within the limits");
+            engine.tune(tuning, now).expect("the settings were validated");
             self.drive(node);
         }
     }

@@ -66,8 +66,8 @@ fn describe(place: &Place, content: &Content) -> String {
     match (content, element) {
         (Content::Value(value), _) => format!("= {}", value.to_json()),
         (Content::Element, Some(element)) => format!("+ {element}"),
-        (Content::Deleted, Some(element)) => format!("without {element}"),
-        (Content::Total { total, .. }, _) => format!("counts {total}"),
+        (Content::Deleted, Some(element)) => format!("removed {element}"),
+        (Content::Total { total, .. }, _) => format!("total {total}"),
         (Content::Taken(_), _) => "counter deleted".to_owned(),
         (Content::Deleted | Content::Element, _) => "deleted".to_owned(),
     }

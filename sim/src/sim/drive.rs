@@ -96,7 +96,7 @@ impl Sim {
                 }
                 Output::Dial { link, address } => self.dial(node, link, &address),
                 Output::Send { link, frame } => {
-                    let tag = tag.take().expect("an engine that traces reports each frame before it");
+                    let tag = tag.take().expect("a tracing engine emits Sent before each frame");
                     if self.send(node, link, tag, frame) {
                         let host = &mut self.hosts[node];
                         let local = host.clock.now(now);

@@ -16,8 +16,8 @@ fn invalid_scenarios_are_rejected_with_the_allowed_values() {
     let cases = [
         (serde_json::json!({"nodes": 0}), "1 to 10000"),
         (serde_json::json!({"nodes": NODES_MAX + 1}), "1 to 10000"),
-        (serde_json::json!({"nodes": 3, "names": ["a", "c", "b"]}), "each once and in order"),
-        (serde_json::json!({"nodes": 3, "names": ["a", "b"]}), "there are 3 nodes"),
+        (serde_json::json!({"nodes": 3, "names": ["a", "c", "b"]}), "unique names in ascending order"),
+        (serde_json::json!({"nodes": 3, "names": ["a", "b"]}), "3 unique names"),
         (serde_json::json!({"network": {"loss_ppm": 1_000_001}}), "0 to 1000000 (100 %)"),
         (serde_json::json!({"network": {"latency": {"fixed": 0}}}), "1 microsecond to 60 seconds"),
         (
@@ -29,10 +29,10 @@ fn invalid_scenarios_are_rejected_with_the_allowed_values() {
         (serde_json::json!({"tuning": {"strategy": "telepathy"}}), "expected one of"),
         (
             act(serde_json::json!({"crash": {"node": 5}})),
-            "act 0: node 5 is not there: nodes are numbered 0 to 4",
+            "act 0: node 5 does not exist: nodes are numbered 0 to 4",
         ),
         (act(serde_json::json!({"cut-link": {"a": 2, "b": 2}})), "two different nodes"),
-        (act(serde_json::json!({"partition": {"groups": [[1], [2, 1]]}})), "node 1 is twice"),
+        (act(serde_json::json!({"partition": {"groups": [[1], [2, 1]]}})), "node 1 appears twice"),
         (act(serde_json::json!({"set": {"node": 0, "key": "", "value": 1}})), "must not be empty"),
         (
             act(serde_json::json!({"explode": {"node": 0}})),
@@ -67,7 +67,7 @@ fn invalid_scenarios_are_rejected_with_the_allowed_values() {
             "numbered 0 to 4",
         ),
         (act(serde_json::json!({"delay-link": {"a": 0, "b": 1, "latency": {"fixed": 0}}})), "1 microsecond"),
-        (act(serde_json::json!({"network": {"reorder_ppm": 1_000_001}})), "a reordering of 1000001"),
+        (act(serde_json::json!({"network": {"reorder_ppm": 1_000_001}})), "reordering rate of 1000001"),
     ];
     for (json, words) in cases {
         let refusal = refusal(json.clone());
