@@ -49,7 +49,7 @@ fn sync_over_a_slow_link_does_not_send_batches_repeatedly() {
     const VALUE_BYTES: u64 = 60_000;
     let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });
     for key in 0..KEYS {
-        set(&mut sim, 1, &format!("k{key}"), &"x".repeat(VALUE_BYTES as usize));
+        set(&mut sim, 1, &format!("k{key}"), "x".repeat(VALUE_BYTES as usize));
     }
     run_for(&mut sim, 10_000);
     // A batch takes three seconds, which is longer than a round.
