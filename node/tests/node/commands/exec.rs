@@ -103,7 +103,7 @@ fn restart_with_empty_store_is_not_reported_as_deletion() {
     scene.holds("out", "a=1\n");
     super::signal("-STOP", other.node.running.0.id());
     scene.restart_node();
-    scene.says("log", "has met nobody yet");
+    scene.says("log", "has not reached a peer yet");
     super::signal("-CONT", other.node.running.0.id());
     other.run("rumormill set b 1");
     scene.holds("out", "a=1\nb=1\n");

@@ -143,7 +143,7 @@ fn unreachable_seed_is_logged_once() {
 fn node_with_unreachable_seeds_eventually_becomes_ready() {
     let node = Process::start("first", "127.0.0.1:0", &["--insecure", "--join", "http://127.0.0.1:9"]);
     let (status, answer) = http(&node.url, "GET", "/readyz", "").expect("a response");
-    assert!(status == 503 && answer.contains("has met nobody yet"), "{answer}");
+    assert!(status == 503 && answer.contains("has not reached a peer yet"), "{answer}");
     until("the node to be ready", || (code(&node.url, "GET", "/readyz", "") == Some(200)).then_some(()));
 }
 
