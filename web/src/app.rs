@@ -1,5 +1,5 @@
-//! The shell: the top bar with the places, the theme, the way from the page's address to a place. A place is mounted
-//! when it is first in sight and keeps its state from then on; what it shows is its own business.
+//! The application shell: top bar, theme and routing. Each place (a top-level section) is mounted when first
+//! shown and keeps its state afterwards.
 
 use crate::{
     browser::{
@@ -16,26 +16,26 @@ use crate::{
 use web_sys::File;
 use yew::prelude::*;
 
-/// Where the theme is stored.
+/// Storage key for the theme.
 const THEME_KEY: &str = "rumormill.theme";
 
-/// The whole page.
+/// The root component.
 #[derive(Debug)]
 pub struct App {
-    /// What the address says.
+    /// The current route.
     route: Route,
-    /// For each place in the order of [`Place::ALL`] what the address said of it last; `None` until it was in sight.
+    /// The last query of each place, in the order of [`Place::ALL`]; `None` until the place is visited.
     visited: [Option<AttrValue>; 4],
-    /// The file that was dropped last, or made by a place.
+    /// The file most recently dropped or created by a place.
     dropped: Option<File>,
-    /// Is a file over the page?
+    /// Whether a file is being dragged over the page.
     is_dragging: bool,
-    /// The node that served the page, if one did: `ws://host:port`.
+    /// The node that served the dashboard, if any, as `ws://host:port`.
     own_node: Option<AttrValue>,
-    /// How often other places have handed something to the Lab, and what it was last.
+    /// The number of handoffs to the Lab, and the latest one.
     handed: Option<(u32, Handed)>,
     theme: Theme,
-    /// Is it to be said that nothing can be stored?
+    /// Whether to warn that storage is unavailable.
     says_unstored: bool,
     system_is_dark: bool,
     _hash_listener: crate::browser::Listener,
@@ -43,24 +43,24 @@ pub struct App {
     _drop_listeners: [crate::browser::Listener; 3],
 }
 
-/// What can happen to the shell.
+/// Messages handled by the shell.
 #[derive(Debug)]
 pub enum Msg {
-    /// The page's address changed.
+    /// The URL hash changed.
     Hash(String),
-    /// The system turned dark, or light.
+    /// The system colour scheme changed; `true` means dark.
     SystemDark(bool),
-    /// The theme's toggle was pressed.
+    /// The theme toggle was pressed.
     NextTheme,
-    /// A place has something else to say in the address; as a step in the history?
+    /// A place changed its query; `true` adds a history entry.
     Query(Place, AttrValue, bool),
-    /// A place hands something to the Lab.
+    /// A place hands data to the Lab.
     ToLab(Handed),
-    /// A place made a recording that is to be played.
+    /// A place created a recording to play.
     Play(File),
-    /// A file is dragged over the page, or was dropped.
+    /// A file was dragged or dropped.
     Dragged(Dragged),
-    /// The user knows that nothing can be stored.
+    /// The user dismissed the storage warning.
     Unstored,
 }
 
@@ -113,7 +113,7 @@ impl Component for App {
             Msg::NextTheme => {
                 self.theme = self.theme.next();
                 page::set_theme(self.theme.as_str());
-                // Where storage is denied the choice holds for this visit.
+                // If storage is unavailable, the choice lasts for this visit only.
                 page::store(THEME_KEY, self.theme.as_str());
             }
         }
@@ -136,7 +136,7 @@ impl Component for App {
                     <nav class="places" aria-label="Places">
                         { for Place::ALL.into_iter().filter(|it| it.is_main() || self.is_in_sight(*it)).map(|it| self.tab(it)) }
                     </nav>
-                    // It is another one at another address, so whoever follows one of its links finds it closed.
+                    // The key remounts the menu on navigation, which closes it.
                     <Menu key={self.route.to_string()} label="More" id="more">
                         <a class="way" href={story::address()} onclick={&to_place} data-testid="to-story">{ "How gossip works" }</a>
                         <a class="way" href={replay} onclick={&to_place} data-testid="to-replay">{ "Open a recording" }</a>
@@ -166,24 +166,24 @@ impl Component for App {
 }
 
 impl App {
-    /// The way to where a place was last.
+    /// Returns the last route of `place`.
     fn last(&self, place: Place) -> Route {
         let query = self.visited[place as usize].as_deref().filter(|_| keeps_query(place));
         Route::to(place, query.unwrap_or_default())
     }
 
-    /// Lets the address say what a place shows, while that place is in sight.
+    /// Records a place's route, and updates the URL if that place is visible.
     fn tell(&mut self, route: Route, is_step: bool) {
         self.visited[route.place as usize] = Some(route.query.clone().into());
         if self.route.place == route.place && self.route != route {
-            // A frame shares its history with the page around it.
+            // An iframe shares its history with the embedding page.
             let go = if is_step && !page::is_embedded() { page::set_hash } else { page::replace_hash };
             go(&route.to_string());
             self.route = route;
         }
     }
 
-    /// Leads to Replay, which opens the file.
+    /// Opens `file` in Replay.
     fn play(&mut self, file: File) {
         self.dropped = Some(file);
         if !self.is_in_sight(Place::Replay) {
@@ -191,21 +191,21 @@ impl App {
         }
     }
 
-    /// Leads to the Lab, which takes what it was handed.
+    /// Navigates to the Lab, which processes the handoff.
     fn show_lab(&mut self) {
         let lab = Route::to(Place::Lab, "");
         page::set_hash(&lab.to_string());
-        // At once: what the Lab then says of the address is about this.
+        // Switch immediately, so that the Lab's next query update applies to this route.
         self.go(lab);
     }
 
-    /// Goes where the address leads. One that names no place leads to the node that served the page, else to the Lab.
+    /// Navigates to `hash`. An unknown route opens Live if a node served the dashboard, otherwise the Lab.
     fn follow(&mut self, hash: &str) {
         let asked = Route::parse(hash);
         let first = if self.own_node.is_some() { Place::Live } else { Place::Lab };
         let is_new = asked.is_none() || self.visited[Place::Live as usize].is_none();
         let mut route = asked.unwrap_or_else(|| Route::to(first, ""));
-        // Live shows the node that served the page, unless it has been told or shown another one.
+        // Live defaults to the node that served the dashboard.
         if let Some(own) = self.own_node.as_ref().filter(|_| route.place == Place::Live && is_new) {
             let link = Link::parse(&route.query);
             if link.node.is_none() {
@@ -227,7 +227,7 @@ impl App {
         self.route = route;
     }
 
-    /// A tab. It leads to where the place was last.
+    /// Renders a tab that links to the place's last route.
     fn tab(&self, place: Place) -> Html {
         let is_current = self.is_in_sight(place);
         html! {
@@ -242,7 +242,7 @@ impl App {
         self.route.place == place
     }
 
-    /// A place, once it has been in sight.
+    /// Renders a place, or returns `None` if it has not been visited.
     fn place(&self, ctx: &Context<Self>, place: Place) -> Option<Html> {
         let link = ctx.link();
         let active = self.is_in_sight(place);
@@ -269,13 +269,13 @@ impl App {
     }
 }
 
-/// Does what the address said of a place still hold when it is out of sight? A node in the address is a wish, not a state:
-/// a link that is followed again is a new one.
+/// Returns `true` if a hidden place keeps its query. Live does not: its query is a request to connect, which
+/// must take effect each time the link is followed.
 fn keeps_query(place: Place) -> bool {
     place != Place::Live
 }
 
-/// The page's sign: three nodes that talk.
+/// Renders the logo.
 fn mark() -> Html {
     html! {
         <svg width="24" height="24" viewBox="0 0 32 32" aria-hidden="true">
@@ -289,7 +289,7 @@ fn mark() -> Html {
     }
 }
 
-/// The skip link's hash would be taken for a route, so the focus moves without it.
+/// Moves the focus without following the skip link, whose hash would be parsed as a route.
 fn skip(event: MouseEvent) {
     event.prevent_default();
     page::focus("place");

@@ -1,9 +1,9 @@
-//! Numbers, spans, times of day and counts as people read them. Pure text; nothing here knows where it is shown.
+//! Human-readable formatting of numbers, durations and times of day.
 
 use rumormill_core::Instant;
 use std::cell::Cell;
 
-/// A whole number with its thousands apart: `1,204`.
+/// Formats an integer with thousands separators: `1,204`.
 pub fn group(number: impl Into<i128>) -> String {
     grouped(number.into())
 }
@@ -20,7 +20,7 @@ fn grouped(number: i128) -> String {
     out
 }
 
-/// A rate or an amount with no more digits than mean something: `0`, `0.4`, `12`, `1,204`.
+/// Formats a rate or amount, with one decimal below 10: `0`, `0.4`, `12`, `1,204`.
 pub fn amount(value: f64) -> String {
     match value {
         value if !value.is_finite() => "unknown".to_owned(),
@@ -30,12 +30,12 @@ pub fn amount(value: f64) -> String {
     }
 }
 
-/// The same without a nought behind the point, for the marks of a scale.
+/// Removes `.0` from a formatted number, for axis labels.
 pub fn mark(text: &str) -> String {
     text.replace(".0", "")
 }
 
-/// Bytes in the unit that suits them: `812 B`, `1.2 kB`, `3.4 MB`.
+/// Formats a byte count: `812 B`, `1.2 kB`, `3.4 MB`.
 pub fn bytes(count: u64) -> String {
     match count {
         0..1_000 => format!("{count} B"),
@@ -44,7 +44,7 @@ pub fn bytes(count: u64) -> String {
     }
 }
 
-/// `1 key`, `2 keys`.
+/// Formats a count with its noun: `1 key`, `2 keys`.
 pub fn counted(count: usize, one: &str, many: &str) -> String {
     format!("{} {}", group(count as u64), if count == 1 { one } else { many })
 }
@@ -57,7 +57,7 @@ pub fn hops(count: u32) -> String {
     counted(count as usize, "hop", "hops")
 }
 
-/// How long ago something was, or how long it goes on, in milliseconds: `0.4 s`, `12 s`, `2 min 33 s`, `14 min`, `2 h 5 min`.
+/// Formats a duration given in milliseconds: `0.4 s`, `12 s`, `2 min 33 s`, `14 min`, `2 h 5 min`.
 pub fn age(ms: u64) -> String {
     match ms {
         0..=9_949 => format!("{:.1} s", ms as f64 / 1_000.0),
@@ -75,7 +75,7 @@ pub fn age(ms: u64) -> String {
     }
 }
 
-/// An [`age`] that is never rounded up.
+/// Like [`age`], but rounds down.
 pub fn at_least(ms: u64) -> String {
     let step_ms = match ms {
         0..10_000 => 100,
@@ -86,7 +86,7 @@ pub fn at_least(ms: u64) -> String {
     format!("at least {}", age(ms - ms % step_ms))
 }
 
-/// How long something took, in microseconds, as fine as it is short: `40 µs`, `3.1 ms`, `430 ms`, `1.2 s`.
+/// Formats a duration given in microseconds: `40 µs`, `3.1 ms`, `430 ms`, `1.2 s`.
 pub fn span(us: u64) -> String {
     match us {
         0..=999 => format!("{us} µs"),
@@ -96,12 +96,12 @@ pub fn span(us: u64) -> String {
     }
 }
 
-/// A moment of simulated time, in microseconds: `6.410 s`.
+/// Formats a simulated time given in microseconds: `6.410 s`.
 pub fn seconds(us: u64) -> String {
     format!("{}.{:03} s", group(us / 1_000_000), us / 1_000 % 1_000)
 }
 
-/// A moment as an axis has it, in microseconds, as fine as its steps: `2 s`, `1.5 s`, `0.125 s`.
+/// Formats an axis label with the precision that `step_us` requires: `2 s`, `1.5 s`, `0.125 s`.
 pub fn moment(at_us: u64, step_us: u64) -> String {
     let seconds = at_us as f64 / 1e6;
     match step_us {
@@ -111,8 +111,8 @@ pub fn moment(at_us: u64, step_us: u64) -> String {
     }
 }
 
-/// After how much simulated time something was. What takes less than a millisecond among real nodes on one machine is not
-/// nothing, and what clocks tell as nothing is no figure.
+/// Formats a delay. Delays below a millisecond, common between nodes on one host, are shown in microseconds;
+/// zero is shown as "at once".
 pub fn after(us: u64) -> String {
     match us {
         0 => "at once".to_owned(),
@@ -121,7 +121,7 @@ pub fn after(us: u64) -> String {
     }
 }
 
-/// `a, b and c`.
+/// Joins names as `a, b and c`.
 pub fn listed(names: &[&str]) -> String {
     match names {
         [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
@@ -130,16 +130,16 @@ pub fn listed(names: &[&str]) -> String {
 }
 
 thread_local! {
-    /// How far the times that are shown are ahead of UTC, in minutes; none where they are in UTC because the user wants that.
+    /// The displayed time zone's offset from UTC, in minutes; `None` if the user chose UTC.
     static ZONE: Cell<Option<i32>> = const { Cell::new(None) };
 }
 
-/// Shows times so far ahead of UTC from now on, or in UTC.
+/// Sets the displayed time zone's offset from UTC; `None` selects UTC.
 pub fn set_zone(minutes: Option<i32>) {
     ZONE.set(minutes);
 }
 
-/// Which time of day is shown: `UTC`, or how far that of the user is ahead of it.
+/// Returns the displayed time zone: `UTC`, or the local offset from it.
 pub fn zone() -> String {
     match ZONE.get() {
         None => "UTC".to_owned(),
@@ -151,7 +151,7 @@ pub fn zone() -> String {
     }
 }
 
-/// The time of day, to the millisecond.
+/// Formats the time of day with milliseconds.
 pub fn time_of_day(at: Instant) -> String {
     let ahead_ms = i64::from(ZONE.get().unwrap_or_default()) * 60_000;
     let ms = (at.as_micros() / 1_000).saturating_add_signed(ahead_ms) % 86_400_000;
@@ -159,7 +159,7 @@ pub fn time_of_day(at: Instant) -> String {
     format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000)
 }
 
-/// The time of day to the second, and which day that was if it was not today.
+/// Formats the time of day with seconds, adding the day unless it is today.
 pub fn when(at_us: u64, now_us: u64) -> String {
     let ahead_us = i64::from(ZONE.get().unwrap_or_default()) * 60_000_000;
     let day = |us: u64| us.saturating_add_signed(ahead_us) / 86_400_000_000;
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_time_of_day_is_of_the_nodes_clock() {
+    fn time_of_day_applies_zone_offset() {
         let at = Instant::from_micros(86_400_000_000 + 3_723_004_567);
         assert_eq!((time_of_day(at).as_str(), zone().as_str()), ("01:02:03.004", "UTC"));
         let local = |minutes| {
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn ages_round_to_what_can_be_read() {
+    fn ages_are_rounded() {
         let cases = [
             (0, "0.0 s"),
             (430, "0.4 s"),
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_are_as_fine_as_they_are_short() {
+    fn span_precision_depends_on_magnitude() {
         let cases = [(40, "40 µs"), (3_140, "3.1 ms"), (99_960, "100 ms"), (1_240_000, "1.2 s")];
         for (us, expected) in cases {
             assert_eq!(span(us), expected);
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_have_no_more_digits_than_mean_something() {
+    fn amounts_omit_insignificant_digits() {
         let cases = [(0.0, "0"), (0.04, "0"), (0.44, "0.4"), (9.94, "9.9"), (9.96, "10"), (1_204.4, "1,204")];
         for (given, expected) in cases {
             assert_eq!(amount(given), expected);

@@ -1,4 +1,4 @@
-//! The dashboard: a cluster in the browser tab, and a window on live nodes.
+//! The dashboard: an in-browser cluster simulator and a viewer for live nodes.
 
 #![allow(missing_docs, reason = "only the dashboard's own program uses this library")]
 

@@ -1,5 +1,6 @@
-//! The dashboard's program. In a window it is the page. In a Web Worker it simulates clusters, plays recordings or takes
-//! part in a live cluster, so that the page's own thread stays free. As one program, what both need is downloaded once.
+//! The dashboard's entry point. In a window it renders the UI. In a Web Worker it runs simulations, replays
+//! recordings or joins a live cluster, which keeps the main thread responsive. Both use one binary, so shared
+//! code is downloaded once.
 
 use rumormill_web::app::App;
 use rumormill_web::browser::{Job, device, scope, time::now_ms};

@@ -1,4 +1,5 @@
-//! What people made with the last release opens, whole: a link of the Lab, and a recording. `released/` has both.
+//! Tests that a Lab link and a recording from a previous release, stored in `released/`, still open without
+//! loss.
 
 use crate::replay::file;
 use crate::replay::recording::Recording;
@@ -8,11 +9,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use std::io::Read;
 
-/// The Lab saved it, with the link in a comment.
+/// A scenario saved by the Lab, with its link in a comment.
 const SCENARIO: &[u8] = include_bytes!("../../released/0.1.0/scenario.yaml");
 const RECORDING: &[u8] = include_bytes!("../../released/0.1.0/recording.jsonl.gz");
 
-/// Is all there that there was? More may have come.
+/// Asserts that `now` contains everything in `before`. Additions are allowed.
 #[track_caller]
 fn holds(now: impl Serialize, before: &Value) {
     let now = serde_json::to_value(now).expect("it encodes");
@@ -32,7 +33,7 @@ fn has_all(now: &Value, before: &Value) -> bool {
 }
 
 #[test]
-fn a_link_leads_to_its_setup_its_acts_and_its_moment() {
+fn released_link_restores_setup_actions_and_time() {
     let query = link::in_file(SCENARIO).expect("the file holds a link");
     let Some(Ok(Opened { shared, lost })) = link::read(query) else { panic!("{query}") };
     assert_eq!((lost.as_str(), shared.at_us), ("", 3_000_000));
@@ -80,7 +81,7 @@ fn a_link_leads_to_its_setup_its_acts_and_its_moment() {
 }
 
 #[test]
-fn a_recording_has_every_event() {
+fn released_recording_keeps_every_event() {
     let mut text = String::new();
     GzDecoder::new(RECORDING).read_to_string(&mut text).expect("it unpacks");
     let read = file::read(text.as_bytes()).expect("it is a recording");

@@ -1,29 +1,29 @@
-//! Where the page is, as the address's hash says: `#/lab` or `#/live?node=ws://…`, a place and a query in its
-//! own words. Pure text in, pure text out; the address bar is `browser`'s business.
+//! Parses and formats routes. A route is a URL hash with a place and a place-specific query, such as `#/lab`
+//! or `#/live?node=ws://…`.
 
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// Real nodes.
+    /// A view of real nodes.
     Live,
-    /// A cluster in this tab.
+    /// A cluster simulated in this tab.
     Lab,
-    /// Strategies, tried on one cluster.
+    /// A comparison of strategies on one cluster.
     Compare,
     Replay,
 }
 
 impl Place {
-    /// All places, in the order in which the page names them.
+    /// All places, in display order.
     pub const ALL: [Self; 4] = [Self::Live, Self::Lab, Self::Compare, Self::Replay];
 
-    /// Is it always named? The ways to the others stand where they are wanted.
+    /// Returns `true` if the place always has a tab. The others are reached through links.
     pub fn is_main(self) -> bool {
         matches!(self, Self::Live | Self::Lab)
     }
 
-    /// The place in one lower-case word, as in the address.
+    /// Returns the name used in URLs.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Lab => "lab",
@@ -43,17 +43,16 @@ impl Place {
     }
 }
 
-/// A place of the page, and what is to be seen there.
+/// A place and its query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
     pub place: Place,
-    /// What the address says of it, in the place's own words; empty for the place as it stands.
+    /// The place-specific query; empty to keep the current state.
     pub query: String,
 }
 
 impl Route {
-    /// Reads an address's hash, with or without `#`. `None` for an empty one or one that names no place: then the
-    /// page chooses by who served it.
+    /// Parses a URL hash, with or without `#`. Returns `None` if it does not name a place.
     pub fn parse(hash: &str) -> Option<Self> {
         let hash = hash.strip_prefix('#').unwrap_or(hash);
         let (path, query) = hash.split_once('?').unwrap_or((hash, ""));
@@ -62,13 +61,13 @@ impl Route {
         Some(Self::to(place, query))
     }
 
-    /// The way to a place.
+    /// Creates a route to `place`.
     pub fn to(place: Place, query: &str) -> Self {
         Self { place, query: query.to_owned() }
     }
 }
 
-/// The hash, with its `#`.
+/// Formats the route as a URL hash, including `#`.
 impl fmt::Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { place, query } = self;
@@ -77,18 +76,18 @@ impl fmt::Display for Route {
     }
 }
 
-/// The first value of this name in a query, as it stands there.
+/// Returns the first value of the parameter `name`, without decoding it.
 pub fn value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
     query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
 }
 
-/// The parts of a query that have one of these names, and the others.
+/// Splits a query into the parameters listed in `names` and the rest.
 pub fn partition<'a>(query: &'a str, names: &[&str]) -> (Vec<&'a str>, Vec<&'a str>) {
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     pairs.partition(|pair| names.iter().any(|name| value(pair, name).is_some()))
 }
 
-/// Percent-encodes what would end the value in a hash's query; `:` and `/` stay readable.
+/// Percent-encodes a query value, leaving `:` and `/` readable.
 pub fn encode(text: &str) -> String {
     let mut out = String::new();
     for byte in text.bytes() {
@@ -101,7 +100,7 @@ pub fn encode(text: &str) -> String {
     out
 }
 
-/// The inverse of [`encode`]; a `%` that starts no escape stands for itself.
+/// Reverses [`encode`]. A `%` that does not start an escape is kept.
 pub fn decode(text: &str) -> String {
     let bytes = text.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
@@ -120,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hashes_name_places() {
+    fn hash_without_known_place_is_rejected() {
         for nowhere in ["", "#", "#/nowhere", "#lab"] {
             assert_eq!(Route::parse(nowhere), None, "{nowhere}");
         }
@@ -131,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn route_round_trips() {
         for place in Place::ALL {
             for query in ["", "view=grid&sel=3"] {
                 let route = Route::to(place, query);
@@ -141,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_end_a_value_is_escaped() {
+    fn query_delimiters_are_escaped() {
         for text in ["ws://127.0.0.1:7700", "a b?c=d&e#f%", "ä", "100%", "%zz%2"] {
             let encoded = encode(text);
             assert!(!encoded.contains(['&', '#', ' ']), "{encoded}");

@@ -1,9 +1,9 @@
-//! Light or dark: what the user chose, and what follows from it. Pure; storing and applying it is `browser`'s business.
+//! The light and dark theme setting. The `browser` module stores and applies it.
 
-/// The user's choice.
+/// The theme selected by the user.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Theme {
-    /// As the system is set.
+    /// Follows the system preference.
     #[default]
     System,
     /// Always light.
@@ -13,7 +13,7 @@ pub enum Theme {
 }
 
 impl Theme {
-    /// The word under which it is stored and which the stylesheet sees.
+    /// Returns the name used in storage and in the stylesheet.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::System => "system",
@@ -22,7 +22,7 @@ impl Theme {
         }
     }
 
-    /// Reads a stored word; anything else is [`Theme::System`].
+    /// Parses a stored name, defaulting to [`Theme::System`].
     pub fn parse(word: &str) -> Self {
         match word {
             "light" => Self::Light,
@@ -31,7 +31,7 @@ impl Theme {
         }
     }
 
-    /// The next one when the toggle is pressed.
+    /// Returns the next theme in the toggle's cycle.
     #[must_use]
     pub fn next(self) -> Self {
         match self {
@@ -41,7 +41,7 @@ impl Theme {
         }
     }
 
-    /// Is the page dark, given what the system prefers?
+    /// Returns `true` if the effective theme is dark.
     pub fn is_dark(self, system_is_dark: bool) -> bool {
         match self {
             Self::System => system_is_dark,
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_toggle_visits_all_and_comes_back() {
+    fn toggle_cycles_through_all_themes() {
         let start = Theme::default();
         assert_eq!(start.next().next().next(), start);
         for theme in [start, start.next(), start.next().next()] {
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn only_system_asks_the_system() {
+    fn only_system_theme_follows_system_preference() {
         assert!(Theme::System.is_dark(true) && !Theme::System.is_dark(false));
         assert!(Theme::Dark.is_dark(false) && !Theme::Light.is_dark(true));
     }
