@@ -1,4 +1,4 @@
-//! The page's end of the Web Worker: start it, send it bytes, hear its bytes. It never looks into a message.
+//! The main thread's side of a Web Worker: spawns it and exchanges opaque byte messages with it.
 
 use super::page;
 use js_sys::{Array, Uint8Array};
@@ -6,39 +6,39 @@ use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, closure::Closure};
 use web_sys::{ErrorEvent, Event, MessageEvent, Worker, WorkerOptions, WorkerType};
 
-/// The `id` of the link in the page's document that names the worker's script.
+/// The `id` of the `link` element that points to the worker script.
 const SCRIPT_ID: &str = "worker";
 
-/// What a worker does for as long as it lives: its first message says it.
+/// A worker's role, fixed by its first message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Job {
-    /// It simulates clusters.
+    /// Simulates clusters.
     Simulate,
-    /// It plays recordings.
+    /// Replays recordings.
     Replay,
-    /// It is a member of a live cluster.
+    /// Joins a live cluster.
     Join,
 }
 
 impl Job {
     const ALL: [Self; 3] = [Self::Simulate, Self::Replay, Self::Join];
 
-    /// The first message.
+    /// Encodes the job as the worker's first message.
     fn message(self) -> [u8; 1] {
         [self as u8]
     }
 
-    /// What a first message says; `None` if it is none.
+    /// Decodes a first message, or returns `None` if it is invalid.
     pub(super) fn from_message(message: &[u8]) -> Option<Self> {
         Self::ALL.into_iter().find(|job| job.message() == message)
     }
 }
 
-/// The browser refused to start the worker, with its own words why.
+/// The browser's error message after it failed to start a worker.
 #[derive(Debug)]
 pub struct SpawnError(pub String);
 
-/// A running Web Worker. Dropping it ends the worker and unhooks its listeners.
+/// A running Web Worker. Dropping it terminates the worker and removes its listeners.
 #[derive(Debug)]
 pub struct Background {
     worker: Worker,
@@ -47,8 +47,8 @@ pub struct Background {
     _on_error: Closure<dyn FnMut(Event)>,
 }
 
-/// A module worker drops what reaches it before its listener stands, and the listener stands only once the wasm is
-/// there. So messages wait here until the worker has said that it listens.
+/// Queues messages until the worker reports that it is ready. A module worker drops messages that arrive
+/// before its WebAssembly has loaded and installed a listener.
 #[derive(Debug)]
 enum Outbox {
     Waiting(Vec<Uint8Array>),
@@ -56,11 +56,11 @@ enum Outbox {
 }
 
 impl Background {
-    /// Starts the worker. Each message that it posts goes to `on_bytes`; an error that it does not catch, or a
-    /// script that cannot be fetched, goes to `on_error` as text.
+    /// Spawns a worker. Its messages go to `on_bytes`; uncaught errors and script load failures go to
+    /// `on_error`.
     ///
     /// # Errors
-    /// The browser's refusal, for example because of a content security policy.
+    /// Fails if the browser rejects the worker, for example because of a content security policy.
     pub fn spawn(
         job: Job,
         mut on_bytes: impl FnMut(Vec<u8>) + 'static,
@@ -77,7 +77,7 @@ impl Background {
             let (worker, outbox) = (worker.clone(), Rc::clone(&outbox));
             Closure::new(move |event: MessageEvent| match event.data().dyn_into::<Uint8Array>() {
                 Ok(bytes) => on_bytes(bytes.to_vec()),
-                // Anything else than bytes is the worker's word that it listens.
+                // Any non-binary message signals that the worker is ready.
                 Err(_) => {
                     if let Outbox::Waiting(waiting) = outbox.replace(Outbox::Open) {
                         waiting.iter().for_each(|bytes| transfer(&worker, bytes));
@@ -85,7 +85,7 @@ impl Background {
                 }
             })
         };
-        // A script that cannot be fetched is told by an event without a message.
+        // A script load failure produces an event without a message.
         let on_error = Closure::new(move |event: Event| {
             let message = event.dyn_ref::<ErrorEvent>().map(ErrorEvent::message);
             on_error(message.unwrap_or_else(|| format!("{script} could not be loaded")));
@@ -95,7 +95,8 @@ impl Background {
         Ok(Self { worker, outbox, _on_message: on_message, _on_error: on_error })
     }
 
-    /// Sends bytes to the worker. They are copied once out of this module's memory; the copy is then transferred.
+    /// Sends bytes to the worker. They are copied once out of WebAssembly memory, and the copy is
+    /// transferred.
     pub fn send(&self, bytes: &[u8]) {
         let bytes = Uint8Array::from(bytes);
         match &mut *self.outbox.borrow_mut() {

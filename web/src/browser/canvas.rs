@@ -1,4 +1,4 @@
-//! The canvas: paths, fills, strokes and words in CSS pixels. What they mean is the painter's business.
+//! A 2D canvas wrapper for paths, fills, strokes and text. Coordinates are in CSS pixels.
 
 use super::{
     listener::Listener,
@@ -21,7 +21,7 @@ pub struct Canvas {
 }
 
 impl Canvas {
-    /// The canvas that a node reference names, once it is on the page.
+    /// Attaches to the referenced canvas, or returns `None` if it is not mounted.
     pub fn attach(node: &NodeRef) -> Option<Self> {
         let element = node.cast::<HtmlCanvasElement>()?;
         let context = element.get_context("2d").ok()??.dyn_into().ok()?;
@@ -30,14 +30,14 @@ impl Canvas {
         Some(canvas)
     }
 
-    /// Fits the bitmap to the element's size and the screen's resolution, and clears it.
+    /// Resizes the bitmap to match the element and the device pixel ratio, and clears it.
     pub fn fit(&mut self) {
         let scale = window().device_pixel_ratio().clamp(1.0, 3.0);
         self.size = (self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32);
         let (width, height) = self.size();
         self.element.set_width((f64::from(width) * scale).round() as u32);
         self.element.set_height((f64::from(height) * scale).round() as u32);
-        // The font is part of what a new size resets.
+        // Resizing resets the context's state, including the font.
         let _ = self.context.set_transform(scale, 0.0, 0.0, scale, 0.0, 0.0);
         self.dashed = false;
     }
@@ -46,18 +46,18 @@ impl Canvas {
         self.element.is_connected()
     }
 
-    /// As it was last fitted: asking the element would make the browser lay out the page.
+    /// Returns the size at the last fit. Querying the element would force a layout.
     pub fn size(&self) -> (f32, f32) {
         self.size
     }
 
-    /// Makes everything transparent.
+    /// Clears the canvas.
     pub fn clear(&self) {
         let (width, height) = self.size();
         self.context.clear_rect(0.0, 0.0, f64::from(width), f64::from(height));
     }
 
-    /// Begins a path, in place of the one before.
+    /// Starts a new path.
     pub fn begin(&self) {
         self.context.begin_path();
     }
@@ -68,7 +68,7 @@ impl Canvas {
         let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), 0.0, std::f64::consts::TAU);
     }
 
-    /// Adds an arc to the path, clockwise.
+    /// Adds a clockwise arc to the path.
     pub fn arc(&self, x: f32, y: f32, radius: f32, start: f32, end: f32) {
         self.move_to(x + radius * cos(start.into()) as f32, y + radius * sin(start.into()) as f32);
         let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), start.into(), end.into());
@@ -92,12 +92,12 @@ impl Canvas {
         self.context.fill();
     }
 
-    /// Outlines the path, with dashes if `dash` is not 0.
+    /// Strokes the path, dashed if `dash` is positive.
     pub fn stroke(&mut self, color: &str, alpha: f32, width: f32, dash: f32) {
         if self.dashed != (dash > 0.0) {
             self.dashed = dash > 0.0;
             let dashes = if self.dashed { Array::of2(&dash.into(), &dash.into()) } else { Array::new() };
-            // Fails only for what is not a list of numbers.
+            // Fails only if the argument is not a list of numbers.
             let _ = self.context.set_line_dash(&dashes);
         }
         self.context.set_global_alpha(f64::from(alpha));
@@ -106,7 +106,7 @@ impl Canvas {
         self.context.stroke();
     }
 
-    /// Writes words, vertically centred on their places. `align` is a value of CSS's `text-align`.
+    /// Draws vertically centred text. `align` is a CSS `text-align` value.
     pub fn words<'a>(&self, words: impl Iterator<Item = (f32, f32, &'a str)>, align: &str, color: &str) {
         self.context.set_global_alpha(1.0);
         self.context.set_fill_style_str(color);
@@ -119,7 +119,7 @@ impl Canvas {
     }
 }
 
-/// Where a pointer is on the element that hears its event, in CSS pixels.
+/// Returns the pointer position relative to the event's target, in CSS pixels.
 pub fn place_of(event: &MouseEvent) -> (f32, f32) {
     let corner = element_of(event).map_or((0.0, 0.0), |element| {
         let rect = element.get_bounding_client_rect();
@@ -128,12 +128,12 @@ pub fn place_of(event: &MouseEvent) -> (f32, f32) {
     ((f64::from(event.client_x()) - corner.0) as f32, (f64::from(event.client_y()) - corner.1) as f32)
 }
 
-/// Not the current target: Yew listens at the root for all.
+/// Returns the event's target. The current target is unusable because Yew delegates events to the root.
 fn element_of(event: &MouseEvent) -> Option<Element> {
     event.target().and_then(|target| target.dyn_into().ok())
 }
 
-/// Tells every change of an element's size until it is dropped.
+/// Observes an element's size until dropped.
 #[derive(Debug)]
 pub struct Resized {
     observer: ResizeObserver,
@@ -141,7 +141,8 @@ pub struct Resized {
     _on_resolution: Resolution,
 }
 
-/// Hears when the screen's resolution is another one: a media query tells only that it is not the same any more.
+/// A listener for resolution changes. Its media query matches one resolution, so it is replaced after each
+/// change.
 type Resolution = Rc<RefCell<Option<Listener>>>;
 
 fn watch_resolution(slot: &Resolution, changed: impl Fn() + Clone + 'static) {
@@ -157,7 +158,7 @@ fn watch_resolution(slot: &Resolution, changed: impl Fn() + Clone + 'static) {
 }
 
 impl Resized {
-    /// Watches an element that is on the page. It is told once at the start.
+    /// Calls `changed` once initially, and whenever the mounted element is resized.
     pub fn watch(node: &NodeRef, changed: impl Fn() + Clone + 'static) -> Option<Self> {
         let element = node.cast::<Element>()?;
         let on_resolution = Resolution::default();

@@ -1,10 +1,10 @@
-//! What the browser tells of the device it runs on, on the page and in its workers.
+//! Device information, available on the main thread and in workers.
 
 use js_sys::Reflect;
 use wasm_bindgen::JsValue;
 
-/// The device's memory, roughly, in bytes: browsers round it, and name no more than some gigabytes, so that nobody is
-/// told apart by it. `None` where they tell nothing, as over plain HTTP (Device Memory, W3C).
+/// Returns the approximate device memory in bytes (W3C Device Memory). Browsers round and cap it to limit
+/// fingerprinting. Returns `None` if it is unavailable, as over plain HTTP.
 pub fn memory_bytes() -> Option<u64> {
     let get = |of: &JsValue, name: &str| Reflect::get(of, &JsValue::from_str(name)).ok();
     let gigabytes = get(&get(&js_sys::global(), "navigator")?, "deviceMemory")?.as_f64()?;

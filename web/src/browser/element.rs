@@ -1,4 +1,4 @@
-//! What an event's element holds, and what only an element's own methods can do.
+//! Helpers for reading form controls and calling element methods.
 
 use wasm_bindgen::JsCast;
 use web_sys::{
@@ -6,7 +6,7 @@ use web_sys::{
 };
 use yew::NodeRef;
 
-/// The text of the control that an event came from: an input, a select or a text area.
+/// Returns the value of the input, select or text area that fired `event`.
 pub fn value(event: &Event) -> String {
     let Some(target) = event.target() else { return String::new() };
     if let Some(input) = target.dyn_ref::<HtmlInputElement>() {
@@ -20,8 +20,7 @@ pub fn value(event: &Event) -> String {
     }
 }
 
-/// Enter in a text area sends its form, as in a field; but in a text of several lines it begins another one, unless Ctrl is
-/// held as well.
+/// Submits a text area's form on Enter. If the text has several lines, Ctrl or Meta is also required.
 pub fn submit_by_enter(event: &KeyboardEvent, has_lines: bool) {
     let is_wanted = event.ctrl_key() || event.meta_key() || !(has_lines || event.shift_key());
     let area = event.target().and_then(|target| target.dyn_into::<HtmlTextAreaElement>().ok());
@@ -36,7 +35,7 @@ pub fn submit_by_enter(event: &KeyboardEvent, has_lines: bool) {
     }
 }
 
-/// Has a select show the option with this value.
+/// Selects the option with this value.
 pub fn choose(select: &NodeRef, value: &str) {
     if let Some(select) = select.cast::<HtmlSelectElement>()
         && select.value() != value
@@ -45,13 +44,13 @@ pub fn choose(select: &NodeRef, value: &str) {
     }
 }
 
-/// Is the check box that an event came from ticked?
+/// Returns `true` if the check box that fired `event` is checked.
 pub fn checked(event: &Event) -> bool {
     let target = event.target().and_then(|target| target.dyn_into::<HtmlInputElement>().ok());
     target.is_some_and(|input| input.checked())
 }
 
-/// Opens the dialog element as a modal one: it takes the focus and gives it back.
+/// Opens a modal dialog, which takes the focus and restores it on closing.
 pub fn open_dialog(dialog: &NodeRef) {
     if let Some(dialog) = dialog.cast::<HtmlDialogElement>()
         && !dialog.open()
@@ -68,7 +67,7 @@ pub fn close_dialog(dialog: &NodeRef) {
     }
 }
 
-/// The number on the slider that an event comes from.
+/// Returns the value of the slider that fired `event`.
 pub fn number(event: &Event) -> Option<f64> {
     let slider = event.target()?.dyn_into::<HtmlInputElement>().ok()?;
     Some(slider.value_as_number()).filter(|number| number.is_finite())

@@ -1,4 +1,4 @@
-//! Files that the page saves and opens, and the clipboard. What stands in them is their users' business.
+//! File download, file upload and clipboard access.
 
 use super::page::{self, window};
 use super::{listener::Listener, time};
@@ -16,29 +16,29 @@ use web_sys::{
 };
 use yew::NodeRef;
 
-/// How long a file that is being saved is kept for the browser to take it.
+/// How long a download's object URL stays valid.
 const KEPT_MS: u32 = 60_000;
 
-/// Saves text as a file where the browser saves what is downloaded. False if the browser does not take it.
+/// Downloads `text` as a file. Returns `false` if the browser rejects it.
 pub fn save(name: &str, kind: &str, text: &str) -> bool {
-    // From bytes, not from a string: the browser would keep the text twice.
+    // Pass bytes, because with a string the browser would keep two copies.
     let parts = Array::of1(&Uint8Array::from(text.as_bytes()));
     let options = BlobPropertyBag::new();
     options.set_type(kind);
     let Ok(blob) = Blob::new_with_u8_array_sequence_and_options(&parts, &options) else { return false };
     let Ok(url) = Url::create_object_url_with_blob(&blob) else { return false };
     let saved = follow(name, &url);
-    // Some browsers take the file only after the click has returned, and ask the user for a place before.
+    // Some browsers prompt for a location and read the file only after the click returns.
     time::later(KEPT_MS, move || drop(Url::revoke_object_url(&url)));
     saved
 }
 
-/// A file that lies nowhere but in the page. None if the browser makes none.
+/// Creates an in-memory file, or returns `None` if the browser cannot.
 pub fn made(name: &str, text: &str) -> Option<File> {
     File::new_with_u8_array_sequence(&Array::of1(&Uint8Array::from(text.as_bytes())), name).ok()
 }
 
-/// Saves what canvases show, the first one lowest, on a ground of this colour, as a PNG file.
+/// Downloads the canvases as one PNG, stacked bottom first on the background colour `ground`.
 pub fn save_picture(name: &str, canvases: &[&NodeRef], ground: &str) -> bool {
     picture(canvases, ground).is_some_and(|url| follow(name, &url))
 }
@@ -57,7 +57,7 @@ fn picture(canvases: &[&NodeRef], ground: &str) -> Option<String> {
     sheet.to_data_url().ok()
 }
 
-/// Follows a link that saves what it leads to.
+/// Starts a download by clicking a temporary link.
 fn follow(name: &str, url: &str) -> bool {
     let anchor = window().document().and_then(|document| document.create_element("a").ok());
     let Some(anchor) = anchor.and_then(|anchor| anchor.dyn_into::<HtmlAnchorElement>().ok()) else {
@@ -69,11 +69,11 @@ fn follow(name: &str, url: &str) -> bool {
     true
 }
 
-/// Puts text on the clipboard and tells whether that worked: it is denied to pages that came over plain HTTP from
-/// elsewhere, and by some users.
+/// Copies text to the clipboard and passes the result to `done`. Insecure origins and user settings can deny
+/// access.
 pub fn copy(text: &str, done: impl FnOnce(bool) + 'static) {
     let navigator = window().navigator();
-    // On such pages the clipboard is not there at all, whatever its type says.
+    // On insecure origins `clipboard` is undefined, despite its binding's type.
     let is_there = js_sys::Reflect::get(&navigator, &"clipboard".into()).is_ok_and(|it| !it.is_undefined());
     if !is_there {
         return done(false);
@@ -82,7 +82,7 @@ pub fn copy(text: &str, done: impl FnOnce(bool) + 'static) {
     spawn_local(async move { done(JsFuture::from(copied).await.is_ok()) });
 }
 
-/// Selects all of the text of the input with this `id`, so that a key copies it.
+/// Selects all text in the input with this `id`, for copying by keyboard.
 pub fn select_text(id: &str) {
     if let Some(input) = page::element::<HtmlInputElement>(id) {
         let _ = input.focus();
@@ -90,19 +90,18 @@ pub fn select_text(id: &str) {
     }
 }
 
-/// Counts the files that the user gives, because they are read while the page goes on: a small one that was given later
-/// is there earlier than a large one, which nobody waits for any more.
+/// Numbers asynchronous file reads, so that a slow earlier read cannot replace the result of a later one.
 #[derive(Debug, Default)]
 struct Reads(Cell<u32>);
 
 impl Reads {
-    /// Another file is read.
+    /// Starts a read and returns its number.
     fn begin(&self) -> u32 {
         self.0.set(self.0.get().wrapping_add(1));
         self.0.get()
     }
 
-    /// Was no other given since?
+    /// Returns `true` if no read has started since `read`.
     fn is_latest(&self, read: u32) -> bool {
         self.0.get() == read
     }
@@ -112,17 +111,16 @@ thread_local! {
     static READS: Reads = Reads::default();
 }
 
-/// A file that the user gave.
+/// A file supplied by the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Given {
-    /// Its name.
+    /// The file name.
     pub name: String,
-    /// What stands in it, or why that cannot be read.
+    /// The contents, or the read error.
     pub bytes: Result<Vec<u8>, String>,
 }
 
-/// Reads the file that was chosen in the input that an event came from; of several the first. The same file can be
-/// chosen again later.
+/// Reads the first file selected in the input that fired `event`. The same file can be selected again later.
 pub fn chosen(event: &Event, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
     let input = event.target().and_then(|target| target.dyn_into::<HtmlInputElement>().ok());
     let Some(input) = input else { return };
@@ -132,14 +130,14 @@ pub fn chosen(event: &Event, bytes_max: u64, given: impl FnOnce(Given) + 'static
     input.set_value("");
 }
 
-/// Opens the dialog of the file input with this `id`.
+/// Opens the file picker of the input with this `id`.
 pub fn choose(id: &str) {
     if let Some(input) = page::element::<HtmlInputElement>(id) {
         input.click();
     }
 }
 
-/// Reads a file. It takes a while, and comes to nothing if another is given meanwhile.
+/// Reads a file asynchronously. The result is discarded if another read starts first.
 pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
     let name = file.name();
     let number = READS.with(Reads::begin);
@@ -156,7 +154,7 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
         let bytes = match JsFuture::from(file.array_buffer()).await {
             Ok(buffer) => {
                 let bytes = Uint8Array::new(&buffer).to_vec();
-                // Of a file that is no text whoever reads it says what is wrong.
+                // Pass non-text files through; the parser reports the error.
                 Ok(read_text(&bytes).map_or(bytes, String::into_bytes))
             }
             Err(_) => Err("The browser cannot read it: it may have been moved, or be a folder.".to_owned()),
@@ -167,31 +165,31 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
     });
 }
 
-/// What is dragged over the page.
+/// The state of a file drag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Dragged {
     /// A file is over the page.
     Over,
-    /// It is not any more.
+    /// The file left the page.
     Away,
-    /// It was dropped.
+    /// The file was dropped.
     Dropped(File),
 }
 
-/// Tells of files that are dragged over the page and dropped there, as long as the listeners live.
+/// Reports file drags and drops until the returned listeners are dropped.
 pub fn on_drop(told: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
     let told = Rc::new(RefCell::new(told));
     let (over, away) = (Rc::clone(&told), Rc::clone(&told));
     [
         Listener::new(&window(), "dragover", move |event| {
             if files_of(&event).is_some() {
-                // Otherwise the browser would open the file in place of the page.
+                // Otherwise the browser would navigate to the file.
                 event.prevent_default();
                 (over.borrow_mut())(Dragged::Over);
             }
         }),
         Listener::new(&window(), "dragleave", move |event| {
-            // Leaving one element for another is no leaving.
+            // Ignore moves between elements of the page.
             if event.dyn_ref::<DragEvent>().is_some_and(|drag| drag.related_target().is_none()) {
                 (away.borrow_mut())(Dragged::Away);
             }
@@ -205,7 +203,7 @@ pub fn on_drop(told: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
     ]
 }
 
-/// What is dragged, if it is files.
+/// Returns the drag data if it contains files.
 fn files_of(event: &Event) -> Option<DataTransfer> {
     let transfer = event.dyn_ref::<DragEvent>()?.data_transfer()?;
     transfer.types().includes(&"Files".into(), 0).then_some(transfer)
@@ -216,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_file_that_was_given_last_counts() {
+    fn only_latest_read_is_current() {
         let reads = Reads::default();
         let (first, second) = (reads.begin(), reads.begin());
         assert!(!reads.is_latest(first) && reads.is_latest(second));

@@ -1,6 +1,5 @@
-//! What scripts on the page can ask: `window.rumormill.traceHash(name)`, a promise of the hash of the trace of a named
-//! scenario, run by the page's own worker, as 16 hexadecimal digits. For tests that compare targets, and for the
-//! curious; the page itself never uses it.
+//! Exposes `window.rumormill.traceHash(name)` for tests that compare targets. It runs the named scenario in
+//! the worker and resolves to the trace hash as 16 hexadecimal digits. The dashboard itself does not use it.
 
 use super::page::window;
 use js_sys::{Function, Object, Promise, Reflect};
@@ -8,10 +7,10 @@ use rumormill_core::ordered::Map;
 use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};
 
-/// The name of the object on the window.
+/// The property name on `window`.
 const OBJECT: &str = "rumormill";
 
-/// Offers the hook until it is dropped.
+/// Provides the hook until dropped.
 #[derive(Debug)]
 pub struct Hook {
     pending: Rc<RefCell<Pending>>,
@@ -25,7 +24,7 @@ struct Pending {
 }
 
 impl Hook {
-    /// Calls `asked` with a number and a scenario's name for each question.
+    /// Installs the hook. Each request calls `asked` with a request ID and the scenario name.
     pub fn new(asked: impl Fn(u32, String) + 'static) -> Self {
         let pending = Rc::new(RefCell::new(Pending::default()));
         let pending_then = Rc::clone(&pending);
@@ -41,13 +40,13 @@ impl Hook {
             promise
         });
         let object = Object::new();
-        // Both only fail for a frozen object.
+        // Both calls fail only for a frozen object.
         let _ = Reflect::set(&object, &"traceHash".into(), closure.as_ref().unchecked_ref());
         let _ = Reflect::set(&window(), &OBJECT.into(), &object);
         Self { pending, _closure: closure }
     }
 
-    /// Answers a question.
+    /// Resolves or rejects the request `id`.
     pub fn answer(&self, id: u32, hash: Result<u64, String>) {
         let Some((resolve, reject)) = self.pending.borrow_mut().promises.remove(&id) else { return };
         let _ = match hash {

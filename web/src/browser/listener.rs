@@ -1,10 +1,10 @@
-//! Event listeners as guards: dropping one takes it off. What an event means is its user's business.
+//! RAII guards for event listeners.
 
 use js_sys::Function;
 use wasm_bindgen::{JsCast, closure::Closure};
 use web_sys::{AddEventListenerOptions, Event, EventTarget};
 
-/// A listener that is taken off its target when it is dropped.
+/// An event listener that is removed when dropped.
 #[derive(Debug)]
 pub struct Listener {
     target: EventTarget,
@@ -13,7 +13,8 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Calls `heard` with every event of a kind. The listener may prevent what the browser would do.
+    /// Calls `heard` for each event of type `kind`. The listener is not passive, so it can prevent the
+    /// default action.
     pub(super) fn new(target: &EventTarget, kind: &'static str, heard: impl FnMut(Event) + 'static) -> Self {
         let closure = Closure::new(heard);
         let options = AddEventListenerOptions::new();
@@ -31,7 +32,7 @@ impl Listener {
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        // It cannot fail for a listener that was added.
+        // Removing a registered listener cannot fail.
         let _ = self.target.remove_event_listener_with_callback(self.kind, function(&self.closure));
     }
 }

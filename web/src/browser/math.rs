@@ -1,5 +1,5 @@
-//! Functions that a browser has, and that the page would otherwise have to load: together some kilobytes. Their last digit may
-//! differ between browsers, so they are for pictures and never for a simulation.
+//! Math functions imported from JavaScript, which saves a few kilobytes of WebAssembly. Results can differ
+//! between browsers in the last digit, so use them only for drawing, never for simulation.
 
 #[cfg(target_arch = "wasm32")]
 pub use js_sys::Math::{cos, pow, sin};
@@ -7,7 +7,7 @@ pub use js_sys::Math::{cos, pow, sin};
 #[cfg(not(target_arch = "wasm32"))]
 pub use native::{cos, pow, sin};
 
-/// For tests on this machine.
+/// Native implementations for tests.
 #[cfg(not(target_arch = "wasm32"))]
 mod native {
     pub fn cos(angle: f64) -> f64 {

@@ -1,4 +1,4 @@
-//! The only place that touches `web-sys` and `js-sys`; what it offers is plain Rust.
+//! Rust wrappers for browser APIs. Other modules use these instead of `web-sys` and `js-sys`.
 
 mod background;
 pub mod scope;

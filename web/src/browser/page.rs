@@ -1,4 +1,4 @@
-//! The page itself: its address, its theme, its storage, what the user's system prefers, and the keyboard.
+//! Access to the page's URL, theme, storage, media queries and keyboard.
 
 use super::listener::Listener;
 use wasm_bindgen::JsCast;
@@ -7,57 +7,57 @@ use web_sys::{
     Storage, Window,
 };
 
-/// The media query that a dark system matches.
+/// Media query for a dark colour scheme.
 pub const DARK: &str = "(prefers-color-scheme: dark)";
-/// The media query of users who want nothing to move.
+/// Media query for reduced motion.
 pub const REDUCED_MOTION: &str = "(prefers-reduced-motion: reduce)";
 
 pub(super) fn window() -> Window {
     web_sys::window().expect("the page's code runs in a window")
 }
 
-/// The hash of the page's address, with its `#`; empty if there is none.
+/// Returns the URL hash including `#`, or an empty string.
 pub fn hash() -> String {
     window().location().hash().unwrap_or_default()
 }
 
-/// Does the page stand in another one, as `rumormill-lab.js` puts it there?
+/// Returns `true` if the dashboard was embedded by `rumormill-lab.js`.
 pub fn is_embedded() -> bool {
     window().location().search().is_ok_and(|search| search == "?embed")
 }
 
-/// The page's address with another hash.
+/// Returns the current URL with its hash replaced.
 pub fn address_with(hash: &str) -> String {
     let address = window().location().href().unwrap_or_default();
     let before = address.split('#').next().unwrap_or_default();
     [before, hash].concat()
 }
 
-/// Goes to another hash, as a followed link does: Back returns.
+/// Navigates to `hash`, adding a history entry.
 pub fn set_hash(hash: &str) {
-    // Only fails for an address that no browser would have loaded.
+    // Fails only for a URL that the browser could not have loaded.
     let _ = window().location().set_hash(hash);
 }
 
-/// Changes the hash without a step in the history.
+/// Replaces the hash without adding a history entry.
 pub fn replace_hash(hash: &str) {
     if let Ok(history) = window().history() {
         let _ = history.replace_state_with_url(&wasm_bindgen::JsValue::NULL, "", Some(hash));
     }
 }
 
-/// Tells every change of the hash that the user or [`set_hash`] makes.
+/// Calls `changed` when the user or [`set_hash`] changes the hash.
 pub fn on_hash_change(mut changed: impl FnMut(String) + 'static) -> Listener {
     Listener::new(&window(), "hashchange", move |_| changed(hash()))
 }
 
-/// The page's origin: scheme, host and port, such as `http://127.0.0.1:7780`.
+/// Returns the page's origin, such as `http://127.0.0.1:7780`.
 pub fn origin() -> String {
     window().location().origin().unwrap_or_default()
 }
 
-/// The WebSocket address of the place that the page came from, such as `ws://127.0.0.1:7700`, or `ws://proxy/tools/gossip` behind
-/// a proxy. `None` if it came from a file.
+/// Returns the WebSocket URL of the page's server, such as `ws://127.0.0.1:7700`, or
+/// `ws://proxy/tools/gossip` behind a proxy. Returns `None` for a local file.
 pub fn own_socket_address() -> Option<String> {
     let location = window().location();
     let scheme = match location.protocol().ok()?.as_str() {
@@ -70,34 +70,34 @@ pub fn own_socket_address() -> Option<String> {
     Some(format!("{scheme}://{}{folder}", location.host().ok()?))
 }
 
-/// The node that served the page, as a WebSocket address; `None` where something else did. A node writes its name into
-/// the head of the page that it serves.
+/// Returns the WebSocket URL of the node that served the dashboard, if any. A node identifies itself with a
+/// `meta` element.
 pub fn own_node() -> Option<String> {
     window().document()?.query_selector("meta[name=rumormill-node]").ok()??;
     own_socket_address()
 }
 
-/// Where the link with this `id` in the page's document leads.
+/// Returns the `href` of the `link` element with this `id`.
 pub(super) fn link(id: &str) -> Option<String> {
     element::<HtmlLinkElement>(id).map(|link| link.href())
 }
 
-/// Was the page loaded over TLS? Then the browser blocks plain `ws://`.
+/// Returns `true` if the page was loaded over TLS, in which case the browser blocks `ws://`.
 pub fn is_secure() -> bool {
     window().location().protocol().is_ok_and(|protocol| protocol == "https:")
 }
 
-/// What was stored under a key; `None` too if storage is denied.
+/// Reads from local storage. Returns `None` if the key is missing or storage is unavailable.
 pub fn stored(key: &str) -> Option<String> {
     storage()?.get_item(key).ok()?
 }
 
-/// Stores text under a key. False if storage is denied or full; the page goes on without.
+/// Writes to local storage. Returns `false` if storage is unavailable or full.
 pub fn store(key: &str, text: &str) -> bool {
     storage().is_some_and(|storage| storage.set_item(key, text).is_ok())
 }
 
-/// Takes away what was stored under a key for this tab; `None` too if storage is denied.
+/// Removes and returns a value from session storage, if present and accessible.
 pub fn take_from_tab(key: &str) -> Option<String> {
     let storage = window().session_storage().ok()??;
     let text = storage.get_item(key).ok()?;
@@ -105,18 +105,18 @@ pub fn take_from_tab(key: &str) -> Option<String> {
     text
 }
 
-/// What was stored under a key for this tab; `None` too if storage is denied.
+/// Reads from session storage. Returns `None` if the key is missing or storage is unavailable.
 pub fn in_tab(key: &str) -> Option<String> {
     window().session_storage().ok()??.get_item(key).ok()?
 }
 
-/// Stores text for as long as this tab lives. False if storage is denied or full; the page goes on without.
+/// Writes to session storage. Returns `false` if storage is unavailable or full.
 pub fn store_in_tab(key: &str, text: &str) -> bool {
     let storage = window().session_storage().ok().flatten();
     storage.is_some_and(|storage| storage.set_item(key, text).is_ok())
 }
 
-/// Does the browser let the page store anything?
+/// Returns `true` if local storage is writable.
 pub fn can_store() -> bool {
     const PROBE: &str = "rumormill.probe";
     let can = store(PROBE, "1");
@@ -130,90 +130,92 @@ fn storage() -> Option<Storage> {
     window().local_storage().ok()?
 }
 
-/// Tells the stylesheet the theme, as `data-theme` on the root element.
+/// Sets `data-theme` on the root element.
 pub fn set_theme(word: &str) {
     if let Some(root) = window().document().and_then(|document| document.document_element()) {
         let _ = root.set_attribute("data-theme", word);
     }
 }
 
-/// Where it is stored whether single keys work.
+/// Storage key for the single-key shortcut setting.
 const KEYS_KEY: &str = "rumormill.keys";
 
-/// Where the choice stands for as long as the page does: storage may be denied.
+/// Root attribute that mirrors the setting, in case storage is unavailable.
 const KEYS_ATTRIBUTE: &str = "data-keys";
 
-/// Do single keys work? What was chosen on this page counts, in whichever place; else what is stored.
+/// Returns `true` if single-key shortcuts are enabled. A choice made during this visit overrides the stored
+/// one.
 pub fn single_keys() -> bool {
     let root = window().document().and_then(|document| document.document_element());
     let chosen = root.and_then(|root| root.get_attribute(KEYS_ATTRIBUTE));
     chosen.or_else(|| stored(KEYS_KEY)).as_deref() != Some("off")
 }
 
-/// Lets single keys work from now on, or not.
+/// Enables or disables single-key shortcuts.
 pub fn set_single_keys(on: bool) {
     let word = if on { "on" } else { "off" };
     if let Some(root) = window().document().and_then(|document| document.document_element()) {
         let _ = root.set_attribute(KEYS_ATTRIBUTE, word);
     }
-    // Where storage is denied the choice holds for this visit.
+    // If storage is unavailable, the choice lasts for this visit only.
     store(KEYS_KEY, word);
 }
 
-/// How many processor cores the browser says there are; 2 where it does not say.
+/// Returns the number of CPU cores, or 2 if the browser does not report it.
 pub fn cores() -> usize {
     let cores = window().navigator().hardware_concurrency();
     if cores >= 1.0 { cores as usize } else { 2 }
 }
 
-/// Names the page in the browser's tab.
+/// Sets the document title.
 pub fn set_title(title: &str) {
     if let Some(document) = window().document() {
         document.set_title(title);
     }
 }
 
-/// Does a media query match now?
+/// Returns `true` if the media query matches.
 pub fn matches(query: &str) -> bool {
     window().match_media(query).ok().flatten().is_some_and(|list| list.matches())
 }
 
-/// Tells when a media query begins or ceases to match.
+/// Calls `changed` when a media query starts or stops matching.
 pub fn on_media_change(query: &str, mut changed: impl FnMut(bool) + 'static) -> Option<Listener> {
     let list = window().match_media(query).ok().flatten()?;
     let list_then = list.clone();
     Some(Listener::new(&list, "change", move |_| changed(list_then.matches())))
 }
 
-/// A key that was pressed anywhere on the page.
+/// A key press anywhere on the page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Key {
-    /// Its name, as in the DOM: `" "`, `"a"`, `"ArrowLeft"`, `"?"`. On a keyboard with other letters it is what stands there on
-    /// an English one.
+    /// The DOM key name: `" "`, `"a"`, `"ArrowLeft"`, `"?"`. Non-Latin layouts are mapped to the English
+    /// layout.
     pub name: String,
-    /// With Ctrl, Alt or Meta: then it belongs to the browser, unless a sign is typed so.
+    /// Whether Ctrl, Alt or Meta is held, other than to type a character. Such presses are left to the
+    /// browser.
     pub with_modifier: bool,
-    /// Is it held down, so that the browser repeats it?
+    /// Whether this is an auto-repeat.
     pub repeated: bool,
-    /// Did it go to a control that takes text or choices, where every key has a meaning of its own? A slider only
-    /// knows keys that nobody else uses while it has the focus.
+    /// Whether the target is a text or choice control, which consumes all keys. Sliders do not count, because
+    /// their keys do not conflict.
     pub in_field: bool,
-    /// Did it go to a button or link, which Space and Enter press?
+    /// Whether the target is a button or link, which Space and Enter activate.
     pub on_button: bool,
-    /// The `id` of the element that had the focus; empty if it has none.
+    /// The `id` of the focused element; empty if it has none.
     pub target_id: String,
-    /// Is a dialog open?
+    /// Whether a dialog is open.
     pub in_dialog: bool,
 }
 
 impl Key {
-    /// Is it a letter, a digit or another sign? Users who dictate can switch these off.
+    /// Returns `true` for a character key. These shortcuts can be disabled, for example for speech input.
     pub fn is_sign(&self) -> bool {
         self.name.chars().count() == 1
     }
 }
 
-/// What a key stands for, whichever keyboard the user has and whether or not Caps Lock is on.
+/// Returns a key name that is independent of keyboard layout and Caps Lock.
 fn key_name(key: &str, code: &str, has_shift: bool) -> String {
     let mut signs = key.chars();
     let (Some(sign), None) = (signs.next(), signs.next()) else { return key.to_owned() };
@@ -238,11 +240,11 @@ fn select(css: &str) -> Option<Element> {
     window().document()?.query_selector(css).ok()?
 }
 
-/// Tells every key press. A press that `pressed` returns true for does nothing else.
+/// Calls `pressed` for each key press. Returning `true` prevents the default action.
 pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
     Listener::new(&window(), "keydown", move |event| {
         let Some(keyboard) = event.dyn_ref::<KeyboardEvent>() else { return };
-        // What lies over the page has the keys: the browser closes it by Escape.
+        // Leave keys to an open popover, which the browser closes on Escape.
         if select(":popover-open").is_some() {
             return;
         }
@@ -250,7 +252,7 @@ pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
         let is = |selector: &str| {
             target.as_ref().is_some_and(|target| target.closest(selector).ok().flatten().is_some())
         };
-        // Some keyboards have brackets and the like behind Alt, which Windows tells as Ctrl and Alt.
+        // Some layouts type punctuation with AltGr, which Windows reports as Ctrl+Alt.
         let types =
             keyboard.alt_key() && matches!(keyboard.key().as_bytes(), [sign] if sign.is_ascii_punctuation());
         let key = Key {
@@ -268,12 +270,12 @@ pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
     })
 }
 
-/// Scrolls the page to its start: another place begins there.
+/// Scrolls to the top of the page.
 pub fn to_top() {
     window().scroll_to_with_x_and_y(0.0, 0.0);
 }
 
-/// Scrolls the page so far that the element that `css` selects begins in its upper half, if it is shown at all.
+/// Scrolls until the element matching `css`, if displayed, starts in the upper half of the viewport.
 pub fn lift(css: &str) {
     let element = select(css);
     let (Some(element), Some(height)) = (element, window().inner_height().ok().and_then(|h| h.as_f64()))
@@ -287,7 +289,7 @@ pub fn lift(css: &str) {
     }
 }
 
-/// Scrolls what surrounds the element that `css` selects sideways, as far as the whole element is in sight.
+/// Scrolls the parent of the element matching `css` horizontally until the element is fully visible.
 pub fn reveal_across(css: &str) {
     let element = select(css);
     let Some((element, around)) =
@@ -302,13 +304,12 @@ pub fn reveal_across(css: &str) {
     }
 }
 
-/// The element with this `id`, if it is there and of that kind.
+/// Returns the element with this `id` if it has type `T`.
 pub(super) fn element<T: JsCast>(id: &str) -> Option<T> {
     window().document()?.get_element_by_id(id)?.dyn_into().ok()
 }
 
-/// Gives the focus to the element with this `id`, if it is there. What it is folded away in opens, and what stands in a
-/// field is selected, so that typing replaces it.
+/// Focuses the element with this `id`, opening any enclosing `details` and selecting any text in it.
 pub fn focus(id: &str) {
     if let Some(element) = element::<HtmlElement>(id) {
         if let Ok(Some(fold)) = element.closest("details") {
@@ -321,7 +322,7 @@ pub fn focus(id: &str) {
     }
 }
 
-/// A word between the tabs of this page in this browser, as long as this is kept. Nobody else hears it.
+/// A broadcast channel between same-origin tabs, closed when dropped.
 #[derive(Debug)]
 pub struct Tabs {
     channel: BroadcastChannel,
@@ -329,7 +330,7 @@ pub struct Tabs {
 }
 
 impl Tabs {
-    /// Says something to the others, if there is anything to say, and answers what they say.
+    /// Opens the channel `name`, sends `said` if given, and replies to incoming messages with `answer`.
     pub fn new(
         name: &str,
         said: Option<&str>,
@@ -337,7 +338,7 @@ impl Tabs {
     ) -> Option<Self> {
         let channel = BroadcastChannel::new(name).ok()?;
         let say = |channel: &BroadcastChannel, text: &str| {
-            // Fails only once it is closed.
+            // Fails only after the channel is closed.
             let _ = channel.post_message(&text.into());
         };
         let answering = channel.clone();
@@ -360,7 +361,7 @@ impl Drop for Tabs {
     }
 }
 
-/// Calls `left` when the page is left: loaded again, closed, or exchanged for another. It must not take long.
+/// Calls `left` on reload, close or navigation away. The callback must return quickly.
 pub fn on_leave(mut left: impl FnMut() + 'static) -> Listener {
     Listener::new(&window(), "pagehide", move |_| left())
 }
@@ -370,7 +371,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_the_same_on_every_keyboard() {
+    fn key_name_is_independent_of_layout() {
         let check = |key: &str, code: &str, has_shift, expected: &str| {
             assert_eq!(key_name(key, code, has_shift), expected, "{key} {code}");
         };

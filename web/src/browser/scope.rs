@@ -1,37 +1,36 @@
-//! The worker's end: hear bytes, post bytes. It never looks into a message.
+//! The worker's side of the channel: receives and posts opaque byte messages.
 
 use super::Job;
 use js_sys::{Array, Uint8Array};
 use wasm_bindgen::{JsCast, closure::Closure};
 use web_sys::{DedicatedWorkerGlobalScope, MessageEvent};
 
-/// Waits for the first message, which says what this worker does, and begins with that. Tells the page that from now on
-/// it listens.
+/// Signals readiness to the main thread, then calls `start` with the job given in the first message.
 ///
 /// # Panics
-/// When called anywhere but in a dedicated worker, or when the first message is none of this page's.
+/// Panics outside a dedicated worker, or if the first message is not a valid job.
 pub fn begin(start: impl FnOnce(Job) + 'static) {
     let mut start = Some(start);
     hear(move |bytes| {
         let job = Job::from_message(&bytes).expect("the page says first what its worker does");
-        // It listens to what follows by a listener of its own, which takes the place of this one.
+        // The job installs its own listener, which replaces this one.
         start.take().expect("only the first message comes here")(job);
     });
     scope().post_message(&wasm_bindgen::JsValue::NULL).expect("null can always be cloned");
 }
 
-/// Answers every message of the page with what `handle` returns, for as long as the worker lives.
+/// Replies to each message with the result of `handle`.
 ///
 /// # Panics
-/// When called anywhere but in a dedicated worker.
+/// Panics outside a dedicated worker.
 pub fn serve(mut handle: impl FnMut(Vec<u8>) -> Vec<u8> + 'static) {
     hear(move |bytes| post(&handle(bytes)));
 }
 
-/// Hands every message of the page from now on to `heard`.
+/// Passes all further messages to `heard`.
 ///
 /// # Panics
-/// When called anywhere but in a dedicated worker.
+/// Panics outside a dedicated worker.
 pub fn hear(mut heard: impl FnMut(Vec<u8>) + 'static) {
     let listener = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
         if let Ok(bytes) = event.data().dyn_into::<Uint8Array>() {
@@ -39,11 +38,11 @@ pub fn hear(mut heard: impl FnMut(Vec<u8>) + 'static) {
         }
     });
     scope().set_onmessage(Some(listener.as_ref().unchecked_ref()));
-    // It may be called until the worker ends, and nobody here outlives that.
+    // Leak the listener, because it must live as long as the worker.
     listener.forget();
 }
 
-/// Posts bytes to the page.
+/// Posts bytes to the main thread.
 pub fn post(bytes: &[u8]) {
     let bytes = Uint8Array::from(bytes);
     scope()

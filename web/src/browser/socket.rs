@@ -1,6 +1,5 @@
-//! A WebSocket as a guard: it reports what happens to it and closes when it is dropped. It never looks into a message
-//! and never reconnects. Beside it, a look at what else answers at an address, because a browser does not tell a page
-//! why a socket did not open.
+//! A WebSocket wrapper that closes on drop and does not reconnect. Also provides an HTTP probe, because
+//! browsers do not report why a WebSocket failed to open.
 
 use super::{listener::Listener, page::window};
 use js_sys::Uint8Array;
@@ -10,28 +9,28 @@ use web_sys::{
     BinaryType, CloseEvent, MessageEvent, RequestCache, RequestInit, RequestMode, Response, WebSocket,
 };
 
-/// How much of a stranger's answer is read, in characters: enough to recognise it.
+/// Maximum number of characters kept from a probe response; enough to identify the server.
 const ANSWER_CHARS_MAX: usize = 16_384;
 
-/// What happened to a socket.
+/// A WebSocket event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SocketEvent {
-    /// It is open, with the subprotocol that was asked for.
+    /// The socket opened with the requested subprotocol.
     Opened,
-    /// A text frame came.
+    /// A text frame arrived.
     Text(String),
-    /// A binary frame came.
+    /// A binary frame arrived.
     Binary(Vec<u8>),
-    /// It is closed, or never opened; nothing follows.
+    /// The socket closed or failed to open. This is the last event.
     Closed {
-        /// The close code of RFC 6455; 1006 if the other end said nothing.
+        /// The RFC 6455 close code; 1006 if no close frame was received.
         code: u16,
-        /// The reason that came with it.
+        /// The close reason.
         reason: String,
     },
 }
 
-/// An open or opening WebSocket. Dropping it closes it; a dropped socket reports nothing more.
+/// An open or connecting WebSocket. Dropping it closes it and stops its events.
 #[derive(Debug)]
 pub struct Socket {
     socket: WebSocket,
@@ -39,11 +38,11 @@ pub struct Socket {
 }
 
 impl Socket {
-    /// Begins to open a socket that must speak `subprotocol`. `shown` is what lets the page in: pages can send it in no other
-    /// way than as further subprotocols. What happens to the socket goes to `heard`.
+    /// Connects using `subprotocol` and passes events to `heard`. The credentials in `shown` are sent as
+    /// extra subprotocols, because browsers cannot set WebSocket headers.
     ///
     /// # Errors
-    /// The browser's words, if it forbids the connection, for example to `ws://` from a page that came over HTTPS.
+    /// Returns the browser's message if it blocks the connection, such as `ws://` from an HTTPS page.
     pub fn open(
         url: &str,
         subprotocol: &str,
@@ -75,53 +74,52 @@ impl Socket {
         Ok(Self { socket, _listeners: listeners })
     }
 
-    /// Sends a text frame. False if the socket is not open.
+    /// Sends a text frame. Returns `false` if the socket is not open.
     pub fn send(&self, text: &str) -> bool {
         self.socket.ready_state() == WebSocket::OPEN && self.socket.send_with_str(text).is_ok()
     }
 
-    /// Sends a binary frame. False if the socket is not open.
+    /// Sends a binary frame. Returns `false` if the socket is not open.
     pub fn send_bytes(&self, bytes: &[u8]) -> bool {
         self.socket.ready_state() == WebSocket::OPEN && self.socket.send_with_u8_array(bytes).is_ok()
     }
 
-    /// How many bytes wait to be written.
+    /// Returns the number of buffered outgoing bytes.
     pub fn waiting_bytes(&self) -> u32 {
         self.socket.buffered_amount()
     }
 
-    /// Writes what waits, then closes, and says why where browsers let a page say it: 1000 and 3000 to 4999.
+    /// Flushes and closes the socket. Browsers allow only the codes 1000 and 3000 to 4999.
     pub fn close(self, code: u16, reason: &str) {
-        // Any other code closes without one when the guard is dropped.
+        // With any other code this fails, and the drop closes the socket without a code.
         let _ = self.socket.close_with_code_and_reason(code, reason);
     }
 }
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // Fails for no socket that `open` returned.
+        // Cannot fail for a socket returned by `open`.
         let _ = self.socket.close();
     }
 }
 
-/// What answers at an address, as far as the browser lets a page see.
+/// The result of an HTTP probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Seen {
-    /// Nothing answers.
+    /// No response.
     Nothing,
-    /// Something answers, but does not let pages from elsewhere read it.
+    /// A server responded, but CORS hides the response.
     Hidden,
-    /// Something answers with this.
+    /// A readable response.
     Answer {
         /// The HTTP status.
         status: u16,
-        /// The beginning of the body.
+        /// The start of the body.
         body: String,
     },
 }
 
-/// Looks at what answers at an `http://` or `https://` address. What fails also shows on the browser's console, which
-/// nothing can prevent.
+/// Probes an `http://` or `https://` URL. The browser always logs failures to its console.
 pub async fn look_at(url: &str) -> Seen {
     if fetch(url, RequestMode::NoCors).await.is_none() {
         return Seen::Nothing;
@@ -144,7 +142,7 @@ async fn fetch(url: &str, mode: RequestMode) -> Option<Response> {
 
 fn words(error: JsValue) -> String {
     let message = error.dyn_ref::<js_sys::Error>().map(|error| String::from(error.message()));
-    // A DOMException is not an `Error` to wasm-bindgen, though it has a message as well.
+    // wasm-bindgen does not treat a `DOMException` as an `Error`, although it has a message.
     let message = message.or_else(|| js_sys::Reflect::get(&error, &"message".into()).ok()?.as_string());
     message.unwrap_or_else(|| "no reason given".to_owned())
 }

@@ -1,11 +1,11 @@
-//! Timers and animation frames as guards that end when they are dropped, and the clock of whichever thread asks.
+//! Clocks, and timers and animation frames that are cancelled on drop.
 
 use js_sys::Reflect;
 use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};
 use web_sys::{Performance, Window};
 
-/// Milliseconds since this thread started, finer than a millisecond. Works in the page and in a worker.
+/// Returns fractional milliseconds since this thread started. Also works in a worker.
 pub fn now_ms() -> f64 {
     thread_local! {
         static PERFORMANCE: Option<Performance> = Reflect::get(&js_sys::global(), &JsValue::from_str("performance"))
@@ -15,27 +15,27 @@ pub fn now_ms() -> f64 {
     PERFORMANCE.with(|performance| performance.as_ref().map_or_else(js_sys::Date::now, Performance::now))
 }
 
-/// Milliseconds since the Unix epoch, by the system's clock, which may be set at any time.
+/// Returns milliseconds since the Unix epoch. This clock is not monotonic.
 pub fn date_ms() -> f64 {
     js_sys::Date::now()
 }
 
-/// How far the user's time of day is ahead of UTC now, in minutes.
+/// Returns the local offset from UTC in minutes.
 pub fn zone_minutes() -> i32 {
     -js_sys::Date::new_0().get_timezone_offset() as i32
 }
 
-/// Whatever has this thread's timers. A worker's scope is no window, but has the same ones.
+/// Returns the global scope. A worker's scope is not a `Window`, but has the same timer methods.
 fn window() -> Window {
     js_sys::global().unchecked_into()
 }
 
-/// A number that nobody could have guessed, for new seeds.
+/// Returns a random number for new seeds.
 pub fn random_u32() -> u32 {
     (js_sys::Math::random() * f64::from(u32::MAX)) as u32
 }
 
-/// Calls back once after a while, unless it is dropped before.
+/// A one-shot timer, cancelled on drop.
 #[derive(Debug)]
 pub struct Timeout {
     id: i32,
@@ -43,7 +43,7 @@ pub struct Timeout {
 }
 
 impl Timeout {
-    /// Starts waiting.
+    /// Starts the timer.
     pub fn new(millis: u32, elapsed: impl FnMut() + 'static) -> Self {
         let closure = Closure::<dyn FnMut()>::new(elapsed);
         let handler = closure.as_ref().unchecked_ref();
@@ -60,17 +60,17 @@ impl Drop for Timeout {
     }
 }
 
-/// Calls back once after a while, as long as the page is there.
+/// Calls `elapsed` once after `millis`. It cannot be cancelled.
 pub fn later(millis: u32, elapsed: impl FnOnce() + 'static) {
     let closure = Closure::once_into_js(elapsed);
-    // Without a timer, what was to be done later is left undone.
+    // If the timer cannot be set, the callback is skipped.
     let _ = window().set_timeout_with_callback_and_timeout_and_arguments_0(
         closure.unchecked_ref(),
         i32::try_from(millis).unwrap_or(i32::MAX),
     );
 }
 
-/// Calls back again and again until it is dropped.
+/// A repeating timer, cancelled on drop.
 #[derive(Debug)]
 pub struct Interval {
     id: i32,
@@ -78,7 +78,7 @@ pub struct Interval {
 }
 
 impl Interval {
-    /// Starts; the first call comes after one period.
+    /// Starts the timer. It first fires after one period.
     pub fn new(millis: u32, elapsed: impl FnMut() + 'static) -> Self {
         let closure = Closure::<dyn FnMut()>::new(elapsed);
         let handler = closure.as_ref().unchecked_ref();
@@ -95,7 +95,7 @@ impl Drop for Interval {
     }
 }
 
-/// Calls back before every repaint of the page, with [`now_ms`], until it is dropped. A hidden page does not repaint.
+/// Runs a callback with [`now_ms`] before each repaint until dropped. Hidden pages do not repaint.
 #[derive(Debug)]
 pub struct Frames {
     state: Rc<RefCell<FrameState>>,
@@ -108,7 +108,7 @@ struct FrameState {
 }
 
 impl Frames {
-    /// Starts with the next repaint.
+    /// Starts at the next repaint.
     pub fn new(mut frame: impl FnMut(f64) + 'static) -> Self {
         let state = Rc::new(RefCell::new(FrameState::default()));
         let weak = Rc::downgrade(&state);
@@ -135,7 +135,8 @@ impl FrameState {
 
 impl Drop for Frames {
     fn drop(&mut self) {
-        // Only fails for a window that is gone. If its own frame drops this, the closure lives on until that has ended.
+        // Fails only if the window is closed. If the callback itself drops this guard, the closure lives
+        // until it returns.
         let _ = window().cancel_animation_frame(self.state.borrow().id);
     }
 }
