@@ -1,8 +1,8 @@
-//! Small words with a ground of their own, and the bar of them that says what is being looked at.
+//! Badges, and the bar that describes the current data source.
 
 use yew::prelude::*;
 
-/// How good or bad something is.
+/// The severity that an element conveys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tone {
     Good,
@@ -32,12 +32,12 @@ pub struct BadgeProps {
     pub tone: Tone,
     #[prop_or_default]
     pub testid: Option<AttrValue>,
-    /// More words, shown when the pointer rests on it.
+    /// Tooltip text.
     #[prop_or_default]
     pub title: Option<AttrValue>,
 }
 
-/// A word in capitals or a number.
+/// A short upper-case label or number.
 #[component]
 pub fn Badge(props: &BadgeProps) -> Html {
     html! {
@@ -50,24 +50,24 @@ pub fn Badge(props: &BadgeProps) -> Html {
 pub struct SourceBarProps {
     /// `SIM`, `LIVE` or `REPLAY`.
     pub badge: AttrValue,
-    /// What the source is, in a few facts.
+    /// A summary of the source.
     pub facts: AttrValue,
-    /// How it stands, in words.
+    /// The status text.
     pub status: AttrValue,
     pub tone: Tone,
-    /// Controls at its right end.
+    /// Controls at the right end.
     #[prop_or_default]
     pub children: Html,
 }
 
-/// What is being looked at: the source's badge, its facts, its status in words.
+/// Shows the data source's badge, summary and status.
 #[component]
 pub fn SourceBar(props: &SourceBarProps) -> Html {
     html! {
         <div class={classes!("sourcebar", format!("source-{}", props.badge.to_ascii_lowercase()))}>
             <Badge text={props.badge.clone()} testid="source-badge" />
             <p class="source-facts" data-testid="source-facts">{ &props.facts }</p>
-            // A dot before it, whose shape repeats the tone.
+            // The shape of the leading dot also indicates the tone.
             <span class={classes!("chip", "num", props.tone.class())} data-testid="status-chip">{ &props.status }</span>
             { props.children.clone() }
         </div>

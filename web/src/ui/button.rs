@@ -1,50 +1,49 @@
-//! A button: words, an icon, or both.
+//! A button with a label, an icon, or both.
 
 use super::icon::{IconName, icon};
 use yew::prelude::*;
 
-/// How loud a button is.
+/// A button's visual emphasis.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ButtonKind {
-    /// One of several equals.
+    /// The default style.
     #[default]
     Plain,
-    /// The one that the place is for.
+    /// The main action.
     Primary,
-    /// Only visible when one looks for it.
+    /// A low-emphasis action.
     Quiet,
-    /// Takes something down.
+    /// A destructive action.
     Danger,
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct ButtonProps {
-    /// What it says; with `icon_only`, what a screen reader says.
+    /// The label. With `icon_only`, it is exposed only to screen readers.
     pub label: AttrValue,
-    /// An icon before the words.
+    /// An icon before the label.
     #[prop_or_default]
     pub icon: Option<IconName>,
     #[prop_or_default]
     pub icon_only: bool,
     #[prop_or_default]
     pub kind: ButtonKind,
-    /// For one that stays pressed: is it?
+    /// The state of a toggle button.
     #[prop_or_default]
     pub pressed: Option<bool>,
     #[prop_or_default]
     pub disabled: bool,
-    /// Does it do nothing now, but may again at any moment? Unlike one that is disabled it keeps the focus, which its own
-    /// press would take from it otherwise.
+    /// Whether the button is temporarily inactive. Unlike a disabled button, it keeps the focus.
     #[prop_or_default]
     pub idle: bool,
-    /// More words, shown when the pointer rests on it.
+    /// Tooltip text.
     #[prop_or_default]
     pub title: Option<AttrValue>,
-    /// The key that does the same, as in `aria-keyshortcuts`.
+    /// The keyboard shortcut, in `aria-keyshortcuts` syntax.
     #[prop_or_default]
     pub shortcut: Option<AttrValue>,
     pub testid: AttrValue,
-    /// Does it send the form that it stands in, rather than call `onclick`?
+    /// Whether the button submits its form instead of calling `onclick`.
     #[prop_or_default]
     pub submits: bool,
     #[prop_or_default]

@@ -1,4 +1,4 @@
-//! A modal dialog: the browser's own element, which traps the focus, closes on Escape and gives the focus back.
+//! A modal dialog. The native element traps the focus, closes on Escape and restores the focus.
 
 use crate::browser::element;
 use yew::prelude::*;
@@ -7,13 +7,13 @@ use yew::prelude::*;
 pub struct DialogProps {
     pub title: AttrValue,
     pub testid: AttrValue,
-    /// Called when it has been closed, by whatever means.
+    /// Called after the dialog closes for any reason.
     pub onclose: Callback<()>,
     #[prop_or_default]
     pub children: Html,
 }
 
-/// A modal dialog, open for as long as it is rendered.
+/// A modal dialog that is open while rendered.
 #[component]
 pub fn Dialog(props: &DialogProps) -> Html {
     let node = use_node_ref();

@@ -1,30 +1,30 @@
-//! The list of events, newest first, with its search and its switches. Each place keeps its events itself.
+//! The event list, newest first, with search and filters. The caller stores the events.
 
 use super::sentences::{Filter, FilterEdit, Topic};
 use super::{Empty, Panel, in_parts};
 use crate::browser::element;
 use yew::prelude::*;
 
-/// Most lines shown: more than one reads, few enough to repaint ten times a second.
+/// Maximum number of rows, small enough to render ten times per second.
 pub const SHOWN_MAX: usize = 120;
 
 #[derive(Debug)]
 pub struct EventList<'a> {
-    /// Stands before each `id` and `data-testid`.
+    /// Prefix for each `id` and `data-testid`.
     pub prefix: &'static str,
     pub filter: &'a Filter,
     pub on_filter: Callback<FilterEdit>,
-    /// Those that have a switch.
+    /// The topics that have a toggle.
     pub topics: &'a [Topic],
-    /// A [`switch`] for whose events are listed.
+    /// A [`switch`] that selects which nodes' events are listed.
     pub scope: Html,
-    /// Buttons beside the heading.
+    /// Buttons next to the heading.
     pub actions: Html,
-    /// What stands between the switches and the lines.
+    /// Content between the toggles and the rows.
     pub notes: Html,
-    /// Each a [`row`].
+    /// Rows created by [`row`].
     pub rows: Vec<Html>,
-    /// Why there is no row, and a hint, if that is not for the filter.
+    /// Title and hint for a list that is empty for a reason other than the filter.
     pub empty: Option<(&'static str, &'static str)>,
 }
 
@@ -67,7 +67,7 @@ pub fn switch(
     html! { <button type="button" class="switch" aria-pressed={is_on.to_string()} {title} data-testid={testid} {onclick}>{ label }</button> }
 }
 
-/// One line. `kind` chooses its colour; `inspect` opens the message that it is about.
+/// Renders one event. `kind` selects the colour, and `inspect` opens the related message.
 pub fn row(
     key: u64,
     kind: &'static str,

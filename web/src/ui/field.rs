@@ -1,5 +1,4 @@
-//! Labelled controls: numbers, words, choices, ticks. Each says below itself what is wrong with what was
-//! typed; what is right is decided by whoever owns the value.
+//! Labelled form controls. They display validation errors, but the caller validates the values.
 
 use crate::browser::element;
 use yew::prelude::*;
@@ -12,7 +11,7 @@ struct Label<'a> {
     error: Option<&'a AttrValue>,
 }
 
-/// A label above a control, hint and error below it.
+/// Renders a control with its label above, and its hint and error below.
 fn field(label: Label<'_>, control: Html) -> Html {
     let id = label.id;
     html! {
@@ -37,25 +36,25 @@ fn described_by(id: &str, hint: bool, error: bool) -> Option<String> {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct TextFieldProps {
     pub label: AttrValue,
-    /// Its `id` and `data-testid`.
+    /// The `id` and `data-testid`.
     pub id: AttrValue,
-    /// What stands in it: the text as typed, so that a half-typed number stays as it is.
+    /// The text as typed, so that incomplete numbers are preserved.
     pub value: AttrValue,
-    /// What was typed, on every change.
+    /// Called with the text on every change.
     pub oninput: Callback<String>,
     #[prop_or_default]
     pub hint: Option<AttrValue>,
     #[prop_or_default]
     pub error: Option<AttrValue>,
-    /// Is it a number, for which some devices have a keyboard of their own?
+    /// Whether to request a numeric keyboard.
     #[prop_or_default]
     pub is_number: bool,
-    /// The unit, shown inside at its right end.
+    /// The unit, shown at the right end of the field.
     #[prop_or_default]
     pub unit: Option<AttrValue>,
 }
 
-/// A line of text, or a number: that, too, is passed on as it was typed, number or not.
+/// A single-line text or number input. Input is passed on unparsed.
 #[component]
 pub fn TextField(props: &TextFieldProps) -> Html {
     let inputmode = if props.is_number { "decimal" } else { "text" };
@@ -80,25 +79,24 @@ pub fn TextField(props: &TextFieldProps) -> Html {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectProps {
-    /// Its `data-testid`.
+    /// The `data-testid`.
     pub testid: AttrValue,
-    /// Its `id`, if a label names it.
+    /// The `id`, if a label refers to it.
     #[prop_or_default]
     pub id: Option<AttrValue>,
     pub value: AttrValue,
-    /// Values and what they are called.
+    /// Pairs of value and label.
     pub options: Vec<(AttrValue, AttrValue)>,
-    /// What stands there while the value is none of them.
+    /// The label shown if the value matches no option.
     #[prop_or_default]
     pub otherwise: Option<AttrValue>,
     pub onchange: Callback<String>,
-    /// The `id` of what describes it.
+    /// The `id` of the describing element.
     #[prop_or_default]
     pub described_by: Option<String>,
 }
 
-/// A select that always shows the value that it is given. A browser ignores an option's `selected` once someone has chosen
-/// it by hand, so the value is set on the element itself.
+/// A controlled select. Browsers ignore `selected` after a manual choice, so the value is set on the element.
 #[component]
 pub fn Select(props: &SelectProps) -> Html {
     let element = use_node_ref();
@@ -124,17 +122,17 @@ pub fn Select(props: &SelectProps) -> Html {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectFieldProps {
     pub label: AttrValue,
-    /// Its `id` and `data-testid`.
+    /// The `id` and `data-testid`.
     pub id: AttrValue,
     pub value: AttrValue,
-    /// Values and what they are called.
+    /// Pairs of value and label.
     pub options: Vec<(AttrValue, AttrValue)>,
     pub onchange: Callback<String>,
     #[prop_or_default]
     pub hint: Option<AttrValue>,
 }
 
-/// A choice among many.
+/// A labelled select.
 #[component]
 pub fn SelectField(props: &SelectFieldProps) -> Html {
     let control = html! {
@@ -149,7 +147,7 @@ pub fn SelectField(props: &SelectFieldProps) -> Html {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct CheckProps {
     pub label: AttrValue,
-    /// Its `id` and `data-testid`.
+    /// The `id` and `data-testid`.
     pub id: AttrValue,
     pub checked: bool,
     pub onchange: Callback<bool>,

@@ -1,5 +1,4 @@
-//! The icons, drawn as strokes on a 16 by 16 grid in the text's colour. They are decoration: the control that
-//! carries one has its words elsewhere.
+//! Icons, stroked on a 16 by 16 grid in the text colour. They are decorative; the control provides the label.
 
 use yew::prelude::*;
 

@@ -1,8 +1,8 @@
-//! A list of keys and what they do, as it stands in a help.
+//! The keyboard shortcut list for help panels.
 
 use yew::prelude::*;
 
-/// Keys, those that belong together with spaces between, and what they do.
+/// Renders pairs of space-separated keys and their description.
 pub fn key_list(keys: &[(&'static str, &'static str)]) -> Html {
     html! {
         <dl class="keys">

@@ -1,5 +1,5 @@
-//! A value that function components keep, for what is typed and then used. What `use_state` hands to a handler is the value
-//! as it was painted last: whoever types and presses Enter at once would send what stood there before.
+//! A state hook that always exposes the current value. `use_state` gives handlers the value from the last
+//! render, so typing and immediately pressing Enter would submit stale text.
 
 use std::{
     cell::{Ref, RefCell},
@@ -7,14 +7,14 @@ use std::{
 };
 use yew::prelude::*;
 
-/// A value of a component. A change counts at once, for whatever happens next, and paints the component anew.
+/// Component state whose changes are visible immediately and trigger a render.
 #[derive(Debug)]
 pub struct Latest<T> {
     value: Rc<RefCell<T>>,
     repaint: UseForceUpdateHandle,
 }
 
-/// A value that is kept as long as the component is.
+/// Creates state that lives as long as the component.
 #[hook]
 pub fn use_latest<T: 'static>(first: impl FnOnce() -> T) -> Latest<T> {
     Latest { value: use_mut_ref(first), repaint: use_force_update() }
@@ -37,7 +37,7 @@ impl<T> Clone for Latest<T> {
     }
 }
 
-/// Is it the value of the same component?
+/// Compares by identity.
 impl<T> PartialEq for Latest<T> {
     fn eq(&self, other: &Self) -> bool {
         Rc::ptr_eq(&self.value, &other.value)

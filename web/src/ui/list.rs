@@ -1,23 +1,23 @@
-//! A long list that one can work with: a search anywhere in its rows, more rows on request, and names that keep to one line.
+//! A searchable list that shows more rows on demand and keeps names on one line.
 
 use super::{Button, ButtonKind, Column, Empty, Table};
 use crate::browser::element;
 use crate::format::group;
 use yew::prelude::*;
 
-/// How many rows are shown at first, and how many more each time that one asks for them.
+/// Number of rows shown initially and added by each request for more.
 const ROWS: usize = 200;
 
-/// So many rows are found without a search.
+/// Maximum number of rows for which the search field is hidden.
 const UNSEARCHED_MAX: usize = 8;
 
-/// So many letters at the end of a long name stay in sight: names that begin alike differ there.
+/// Number of trailing characters kept visible, because names often share a prefix.
 const TAIL: usize = 13;
 
-/// What is searched for in a list, and how many rows it shows.
+/// A list's search text and row limit.
 #[derive(Debug)]
 pub struct List {
-    /// The name by which tests find its table; `-search` and `-more` after it find its controls.
+    /// The table's test ID. Its controls append `-search` and `-more`.
     testid: &'static str,
     state: UseStateHandle<(String, usize)>,
     letters: String,
@@ -30,7 +30,7 @@ pub fn use_list(testid: &'static str) -> List {
 }
 
 impl List {
-    /// The search field of a list of so many rows.
+    /// Renders the search field for a list of `rows` rows.
     pub fn search(&self, rows: usize, label: &'static str) -> Html {
         let state = self.state.clone();
         let oninput = Callback::from(move |event: InputEvent| state.set((element::value(&event), ROWS)));
@@ -42,12 +42,12 @@ impl List {
         }
     }
 
-    /// Is a row wanted that has these texts?
+    /// Returns `true` if any of `texts` matches the search.
     pub fn finds(&self, texts: &[&str]) -> bool {
         self.letters.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&self.letters))
     }
 
-    /// The table of the rows that were found.
+    /// Renders the matching rows.
     pub fn table<R>(
         &self,
         caption: &'static str,
@@ -78,14 +78,14 @@ impl List {
     }
 }
 
-/// A name on one line. Where it has no room, it loses its middle.
+/// Renders a name on one line, eliding the middle if it does not fit.
 pub fn one_line(name: &str) -> Html {
     let (head, tail) = name.split_at(tail_start(name).unwrap_or(name.len()));
     html! { <span class="one-line" title={name.to_owned()}>{ in_parts(head) }{ in_parts(tail) }</span> }
 }
 
-/// A name with its parts in their order. Words from right to left would else take digits and signs along, and two names
-/// could look the same.
+/// Renders a name with its right-to-left runs isolated. Otherwise they would reorder adjacent digits and
+/// punctuation, and different names could look identical.
 pub fn in_parts(name: &str) -> Html {
     html! {
         <bdi dir="ltr">{ for parts(name).into_iter().map(|part| match part.starts_with(is_right_to_left) {
@@ -95,7 +95,7 @@ pub fn in_parts(name: &str) -> Html {
     }
 }
 
-/// Words from right to left with the blanks between them, and what stands between those.
+/// Splits a name into right-to-left runs, including their inner spaces, and the text between them.
 fn parts(mut name: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     while let Some(start) = name.find(is_right_to_left) {
@@ -113,8 +113,8 @@ fn is_right_to_left(letter: char) -> bool {
     ('\u{590}'..'\u{900}').contains(&letter)
 }
 
-/// Where the end of a long name begins. With both directions of writing, a word that is cut in two would read in another
-/// order: there it begins with a word.
+/// Returns the offset of a long name's tail. Bidirectional names are split only between words, because a
+/// split word would be reordered.
 fn tail_start(name: &str) -> Option<usize> {
     let is_plain = !name.chars().any(is_right_to_left);
     let is_cut = |at: &usize| is_plain || name[..*at].ends_with(|letter: char| letter.is_ascii_punctuation());
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_name_keeps_its_end_and_words_from_right_to_left_stay_whole() {
+    fn long_name_keeps_tail_and_right_to_left_words() {
         let tail = |name: &'static str| tail_start(name).map(|at| &name[at..]);
         assert_eq!(tail("config/production/json/item-0013"), Some("son/item-0013"));
         assert_eq!(tail("config/production/flags/עברית/פריט-0867"), Some("פריט-0867"));

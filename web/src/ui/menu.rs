@@ -1,14 +1,13 @@
-//! A button with three dots that opens what is seldom wanted. The browser opens and closes it, also by Escape and by a
-//! click elsewhere.
+//! An overflow menu. The browser opens it, and closes it on Escape or an outside click.
 
 use super::icon::{IconName, icon};
 use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct MenuProps {
-    /// What a screen reader says.
+    /// The accessible name.
     pub label: AttrValue,
-    /// Its `id`, by which tests find it too.
+    /// The `id`, also used by tests.
     pub id: AttrValue,
     /// Links and buttons.
     pub children: Html,

@@ -1,9 +1,10 @@
-//! Sender and receiver of a message that is inspected.
+//! The sender and receiver of an inspected message.
 
 use super::Button;
 use yew::prelude::*;
 
-/// Each end is a name and what selects that node; none where a link's other end has not said its name.
+/// Renders both endpoints. Each is a name and a callback that selects the node, or `None` for an unidentified
+/// peer.
 pub fn message_ends(prefix: &str, [from, to]: [Option<(String, Callback<()>)>; 2]) -> Html {
     let end = |end: Option<(String, Callback<()>)>, name: &str, title: &'static str| match end {
         Some((label, onclick)) => {

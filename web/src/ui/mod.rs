@@ -1,6 +1,5 @@
-//! The base components that both places are built from: typed props in, markup with the classes of
-//! `web/style/components.css` out. They know nothing of gossip. The public modules are the larger parts that Lab and
-//! Live share.
+//! Base UI components, styled by `web/style/components.css`. The public modules contain larger components
+//! that Lab and Live share.
 
 mod button;
 mod panel;

@@ -1,4 +1,4 @@
-//! What the page has to say: notices, empty places, and the voice for screen readers.
+//! Notices, empty states and screen reader announcements.
 
 use super::{Tone, close};
 use crate::browser::time::{Timeout, now_ms};
@@ -8,18 +8,18 @@ use yew::prelude::*;
 pub struct NoticeProps {
     #[prop_or_default]
     pub tone: Tone,
-    /// What happened, in a few words.
+    /// A short summary.
     pub title: AttrValue,
     pub testid: AttrValue,
-    /// For one that can be put away: what then.
+    /// The close handler, if the notice is dismissible.
     #[prop_or_default]
     pub onclose: Option<Callback<()>>,
-    /// What it means and what can be done.
+    /// The explanation and possible next steps.
     #[prop_or_default]
     pub children: Html,
 }
 
-/// A message with a ground of its own.
+/// A highlighted message.
 #[component]
 pub fn Notice(props: &NoticeProps) -> Html {
     let role = if props.tone == Tone::Bad { "alert" } else { "status" };
@@ -38,14 +38,14 @@ pub fn Notice(props: &NoticeProps) -> Html {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct EmptyProps {
-    /// What is not there.
+    /// Describes the missing content.
     pub title: AttrValue,
-    /// How it would come to be there.
+    /// Explains how to create the content.
     #[prop_or_default]
     pub children: Html,
 }
 
-/// What stands where there is nothing.
+/// A placeholder for missing content.
 #[component]
 pub fn Empty(props: &EmptyProps) -> Html {
     html! {
@@ -56,7 +56,7 @@ pub fn Empty(props: &EmptyProps) -> Html {
     }
 }
 
-/// The least time between two messages of an [`Announcer`].
+/// Minimum interval between messages of an [`Announcer`].
 const ANNOUNCE_EVERY_MS: f64 = 3_000.0;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -66,7 +66,7 @@ pub struct AnnouncerProps {
     pub testid: AttrValue,
 }
 
-/// The voice for screen readers: politely says the newest text, at most one in 3 seconds.
+/// A polite live region that announces the latest text at most once every 3 seconds.
 #[component]
 pub fn Announcer(props: &AnnouncerProps) -> Html {
     let said = use_state(|| AttrValue::Static(""));

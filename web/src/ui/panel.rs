@@ -1,4 +1,4 @@
-//! A titled box, and the ways from one to another.
+//! Titled panels and the controls that navigate between them.
 
 use super::{
     button::{Button, ButtonKind},
@@ -9,12 +9,12 @@ use yew::prelude::*;
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PanelProps {
     pub title: AttrValue,
-    /// The name by which tests find it; its heading gets `{testid}-title` as `id`, what is in it `{testid}-body`.
+    /// The test ID. The heading's `id` is `{testid}-title`, and the body's is `{testid}-body`.
     pub testid: AttrValue,
     /// Controls at the right end of the heading.
     #[prop_or_default]
     pub actions: Html,
-    /// Does its content scroll when it is too long?
+    /// Whether overflowing content scrolls.
     #[prop_or_default]
     pub scrolls: bool,
     #[prop_or_default]
@@ -23,7 +23,7 @@ pub struct PanelProps {
     pub children: Html,
 }
 
-/// A titled box. A scrolling one can be scrolled by keyboard.
+/// A titled panel. Scrollable panels can be scrolled by keyboard.
 #[component]
 pub fn Panel(props: &PanelProps) -> Html {
     let title_id = format!("{}-title", props.testid);
@@ -43,7 +43,7 @@ pub fn Panel(props: &PanelProps) -> Html {
     }
 }
 
-/// The button that leads back from what stands beside a picture. Escape does the same.
+/// Renders the side panel's Back button, which is equivalent to Escape.
 pub fn back(testid: &'static str, onclick: Callback<()>) -> Html {
     html! {
         <Button label="Back" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} shortcut="Esc" {testid} {onclick} />
@@ -54,7 +54,7 @@ pub fn close(label: &'static str, testid: AttrValue, onclick: Callback<()>) -> H
     html! { <Button {label} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} {testid} {onclick} /> }
 }
 
-/// A line that leads to what is not at hand.
+/// Renders a navigation row.
 pub fn way(label: impl Into<Html>, testid: &'static str, onclick: Callback<MouseEvent>) -> Html {
     html! { <button type="button" class="way" {onclick} data-testid={testid}>{ label.into() }</button> }
 }

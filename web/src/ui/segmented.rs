@@ -1,10 +1,10 @@
-//! A choice among a few, all visible: radio buttons side by side.
+//! A segmented control: a row of radio buttons.
 
 use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
-    /// What is passed on when it is chosen.
+    /// The value emitted on selection.
     pub value: AttrValue,
     pub label: AttrValue,
 }
@@ -17,21 +17,21 @@ impl Choice {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SegmentedProps {
-    /// What is chosen, for screen readers; visible with `shows_label`.
+    /// The accessible name; also displayed if `shows_label` is set.
     pub label: AttrValue,
     /// The group's name; each choice gets `{name}-{value}` as `data-testid`.
     pub name: AttrValue,
     pub choices: Vec<Choice>,
     pub value: AttrValue,
     pub onchange: Callback<AttrValue>,
-    /// Take the whole width?
+    /// Whether to use the full width.
     #[prop_or_default]
     pub wide: bool,
     #[prop_or_default]
     pub shows_label: bool,
 }
 
-/// A choice among a few.
+/// A row of mutually exclusive options.
 #[component]
 pub fn Segmented(props: &SegmentedProps) -> Html {
     let choice = |choice: &Choice| {

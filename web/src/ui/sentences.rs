@@ -1,4 +1,4 @@
-//! Trace records as sentences that people read, and which of them they want to read. Pure.
+//! Formats trace records as sentences and filters them.
 
 use crate::format::seconds;
 use rumormill_core::event::{Event, Fate, TraceEvent, TraceRecord};
@@ -6,27 +6,27 @@ use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Status};
 use serde::{Deserialize, Serialize};
 
-/// What a line is about.
+/// The category of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Topic {
-    /// Something was written, or learned.
+    /// A write was made or received.
     Change,
-    /// A node came or went, or is believed to.
+    /// A membership change, actual or observed.
     Member,
-    /// A crash, a cut, a heal.
+    /// A crash, a partition or its healing.
     Fault,
     Loss,
-    /// The limiter said no.
+    /// The rate limiter denied a send.
     Limit,
-    /// A message went out or came in.
+    /// A message was sent or received.
     Message,
-    /// A link was made or ended.
+    /// A link was opened or closed.
     Link,
     Round,
 }
 
 impl Topic {
-    /// Those that matter most first.
+    /// All topics, most important first.
     pub const ALL: [Self; 8] = [
         Self::Change,
         Self::Member,
@@ -38,7 +38,7 @@ impl Topic {
         Self::Round,
     ];
 
-    /// Its name on its switch and in the stylesheet.
+    /// Returns the name used on the toggle and in the stylesheet.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Change => "writes",
@@ -52,7 +52,7 @@ impl Topic {
         }
     }
 
-    /// The others are so many that they would drown these.
+    /// Returns `true` if the topic is shown by default. The others are too frequent.
     pub fn is_highlight(self) -> bool {
         matches!(self, Self::Change | Self::Member | Self::Fault | Self::Limit)
     }
@@ -60,41 +60,41 @@ impl Topic {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
-    /// Numbers the lines of a run, once the page has them; 0 before.
+    /// The sequence number within the run; 0 until the main thread assigns it.
     pub number: u64,
-    /// When, in microseconds.
+    /// The time in microseconds.
     pub at_us: u64,
     pub topic: Topic,
-    /// The node at which it happened.
+    /// The node on which the event occurred.
     pub node: Option<NodeId>,
     pub other: Option<NodeId>,
-    /// The message that it is about: who sent it, and the sender's number.
+    /// The related message's sender and sequence number.
     pub message: Option<(NodeId, u64)>,
     pub text: String,
 }
 
-/// What several nodes come to believe at about the same time is one thing that happened, in microseconds.
+/// Window for grouping identical membership events from different nodes.
 const BELIEVED_US: u64 = 5_000_000;
 
-/// The same for what they learn of a write, which takes less.
+/// Window for grouping receipts of the same write, which spreads faster.
 const LEARNED_US: u64 = 1_000_000;
 
-/// The lines, newest first, at most so many. Of nodes that did the same one after the other only the first is told of, and
-/// how many others did.
+/// Returns up to `count` lines, newest first. Identical events on several nodes are merged into the first
+/// line, with a count.
 pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<Line> {
-    // What was done, when last, by how many others, and the place of the line.
+    // Maps each event text to its latest time, repeat count and line index.
     let mut told: Map<&str, (u64, u32, usize)> = Map::new();
     let mut kept: Vec<(&Line, u32)> = Vec::new();
     for line in lines.filter(|line| line.topic.is_highlight()) {
         let together_us = if line.topic == Topic::Member { BELIEVED_US } else { LEARNED_US };
         let is_common = line.topic == Topic::Member || line.text.contains(" from ");
         if let Some(key) = line.text.find('“').filter(|_| !is_common).map(|at| &line.text[at..]) {
-            // What is learned after another write of a key is no more of the same.
+            // A new write to the key starts a new group.
             told.retain(|done, _| !done.ends_with(key));
         }
         let node = line.node.as_ref().filter(|_| is_common);
         let done = node.and_then(|node| line.text.strip_prefix(node.as_str()));
-        // Each learned it from somebody else.
+        // Ignore the sender, which differs between nodes.
         let done = done.map(|done| done.split(" from ").next().unwrap_or(done));
         match done.and_then(|done| told.get_mut(&done)) {
             Some((last_us, others, at)) if line.at_us <= last_us.saturating_add(together_us) => {
@@ -111,20 +111,20 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     }
     let words = |(line, others): (&Line, u32)| match others {
         0 => line.clone(),
-        // Not all lines are kept.
+        // The count is a lower bound, because not all lines are retained.
         _ => Line { text: format!("{} · at least {others} more like it", line.text), ..line.clone() },
     };
     kept.into_iter().rev().take(count).map(words).collect()
 }
 
-/// Which lines are shown; at first the highlights.
+/// Selects the visible lines. The default shows the highlights.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// A bit for each topic that was switched the other way.
+    /// One bit per topic that differs from its default.
     toggled: u8,
-    /// They must be in the line, in whatever case.
+    /// Case-insensitive search text.
     pub words: String,
-    /// Only lines about this node.
+    /// Restricts the lines to this node.
     pub node: Option<NodeId>,
 }
 
@@ -135,7 +135,7 @@ pub enum FilterEdit {
 }
 
 impl Filter {
-    /// One that shows these topics and no others.
+    /// Creates a filter that shows exactly these topics.
     #[cfg(test)]
     pub fn showing(topics: &[Topic]) -> Self {
         let toggled = Topic::ALL.into_iter().filter(|topic| topic.is_highlight() != topics.contains(topic));
@@ -174,7 +174,7 @@ pub fn topic(event: &TraceEvent) -> Topic {
             Event::Changed { .. } => Topic::Change,
             _ => Topic::Member,
         },
-        // That everyone starts at the start is no highlight.
+        // A node's first start is not a highlight.
         TraceEvent::Started { generation } if generation.0 == 1 => Topic::Link,
         TraceEvent::Started { .. } | TraceEvent::Recovered { .. } => Topic::Member,
         TraceEvent::Wrote { .. } => Topic::Change,
@@ -193,7 +193,8 @@ pub fn topic(event: &TraceEvent) -> Topic {
     }
 }
 
-/// Simulated nodes count their lives from one; a real node's first life is the time of its start, which is far more.
+/// Upper bound for simulated generations, which count from 1. Real nodes use their start time, which is much
+/// larger.
 const LIVES_MAX: u64 = 1_000_000;
 
 pub fn line(record: &TraceRecord) -> Line {
@@ -269,11 +270,11 @@ fn node_event(who: &str, event: &Event) -> String {
             format!("{who} {how} {peer}")
         }
         Event::LinkDown { peer: Some(peer), code, reason } => {
-            // Two nodes may have two links, so the end of one says nothing of the other.
+            // Two nodes can have two links, so one closing does not mean that they are disconnected.
             let how = if code.is_some() { "was closed" } else { "failed" };
             format!("A link of {who} with {peer} {how}: {reason}")
         }
-        // The engine puts the address of a seed that never said its name at the end of the reason.
+        // For an unidentified seed, the engine appends its address to the reason.
         Event::LinkDown { reason, .. } => match reason.rsplit_once(", at ") {
             Some((why, seed)) if !seed.contains(' ') => {
                 format!("{who} has no link with the seed {seed}: {why}")
@@ -321,7 +322,7 @@ fn member(who: &str, id: &NodeId, status: Status, was: Option<Status>) -> String
     }
 }
 
-/// Greetings have no number of their own.
+/// Returns the sender and number of the record's message. Handshakes have no number.
 fn message(record: &TraceRecord) -> Option<(NodeId, u64)> {
     let (from, number) = match &record.event {
         TraceEvent::Node(Event::Sent { number, .. }) | TraceEvent::Lost { number, .. } => {
@@ -354,7 +355,7 @@ fn other(event: &TraceEvent) -> Option<NodeId> {
     }
 }
 
-/// The first names, and how many more.
+/// Lists the first four names and counts the rest.
 fn few(nodes: &[NodeId]) -> String {
     let names: Vec<&str> = nodes.iter().take(4).map(NodeId::as_str).collect();
     match nodes.len() {
@@ -381,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn records_read_as_sentences() {
+    fn records_are_formatted_as_sentences() {
         let sent = Event::Sent {
             to: Some(id("n2")),
             number: 4,
@@ -409,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_that_does_not_answer_is_called_by_its_address() {
+    fn unresponsive_seed_is_identified_by_address() {
         let down = |reason: &'static str, text| {
             check(
                 TraceEvent::Node(Event::LinkDown { peer: None, code: None, reason: reason.into() }),
@@ -422,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn the_filter_takes_what_it_says() {
+    fn filter_selects_matching_lines() {
         let crashed = check(TraceEvent::Crashed, Topic::Fault, "n1 crashed");
         let round = check(TraceEvent::Node(Event::Round { number: 2 }), Topic::Round, "n1 began round 2");
         let filter = |words: &str, node| Filter {
@@ -441,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn two_writes_of_a_key_are_not_gathered_into_one() {
+    fn separate_writes_to_one_key_are_not_grouped() {
         let line = |(at_us, did): (u64, &str)| Line {
             number: at_us,
             at_us,
@@ -458,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn what_many_do_at_once_is_told_once() {
+    fn concurrent_identical_events_are_grouped() {
         let line = |at_s: u64, who: &str, did: &str| Line {
             number: at_s,
             at_us: at_s * 1_000_000,

@@ -1,14 +1,15 @@
-//! The form for gossip and limiter, of a simulated cluster and of real nodes. [`Field::spec`] lists its numbers.
+//! The gossip and rate limiter settings form, for simulated and real clusters. [`Field::spec`] describes its
+//! numeric fields.
 
 use super::{Choice, Segmented, SelectField, TextField};
 use crate::lab::wire::setup::{Edit, Field, LimiterKind, Setup, Spec};
 use rumormill_core::Strategy;
 use yew::prelude::*;
 
-/// Makes the parts of the form; each place arranges those that it needs.
+/// Builds the form's sections, which each place arranges as needed.
 #[derive(Debug)]
 pub struct Form<'a> {
-    /// Stands before each `id`: several places are in the document at once.
+    /// Prefix for each `id`, because several places are mounted concurrently.
     pub prefix: &'static str,
     pub setup: &'a Setup,
     pub on: Callback<Edit>,
@@ -47,7 +48,7 @@ impl Form<'_> {
         ])
     }
 
-    /// Two or three numbers side by side.
+    /// Renders two or three numeric fields in a row.
     pub fn row(&self, fields: &[Field]) -> Html {
         let class = if fields.len() == 3 { "triple" } else { "pair" };
         html! { <div {class}>{ for fields.iter().map(|field| self.number(*field)) }</div> }
@@ -62,7 +63,7 @@ impl Form<'_> {
     }
 }
 
-/// A field with its label, its unit, and what is wrong or odd about its value.
+/// Renders a numeric field with its label, unit, and any error or warning.
 pub fn number(prefix: &str, setup: &Setup, field: Field, oninput: Callback<String>) -> Html {
     let Spec { id, label, unit, .. } = field.spec(setup.limiter);
     html! {

@@ -1,11 +1,11 @@
-//! Tables and lists of facts.
+//! Tables and description lists.
 
 use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
     pub title: AttrValue,
-    /// Does it hold numbers, which stand to the right?
+    /// Whether the column contains right-aligned numbers.
     pub is_number: bool,
 }
 
@@ -21,7 +21,7 @@ impl Column {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct TableProps {
-    /// What the table holds, for screen readers.
+    /// The caption for screen readers.
     pub caption: AttrValue,
     pub columns: Vec<Column>,
     pub testid: AttrValue,
@@ -30,7 +30,7 @@ pub struct TableProps {
     pub children: Html,
 }
 
-/// A table whose headings stay in sight.
+/// A table with a sticky header.
 #[component]
 pub fn Table(props: &TableProps) -> Html {
     html! {
@@ -54,43 +54,43 @@ pub fn fact_list(testid: &'static str, facts: Vec<Fact>) -> Html {
     html! { <dl class="facts" data-testid={testid}>{ for facts }</dl> }
 }
 
-/// What is told of each row of some kind: a column in the export, and perhaps one on the page.
+/// A field of a row: an export column, and optionally a displayed column.
 #[derive(Debug)]
 pub struct RowField<R> {
-    /// Its heading and its cell.
+    /// The heading and cell renderer, if displayed.
     shown: Option<(&'static str, Cell<R>)>,
-    /// Its name in the export.
+    /// The column name in exports.
     pub name: &'static str,
-    /// Its value there; none where it is not known.
+    /// Returns the exported value, or `None` if it is unknown.
     pub value: fn(&R) -> Option<String>,
 }
 
-/// What stands in a column on the page.
+/// How a displayed cell is rendered.
 #[derive(Debug)]
 enum Cell<R> {
-    /// The exported value, which is a count.
+    /// The exported value, shown as a count.
     Count,
-    /// Anything else.
+    /// Custom markup.
     Markup(fn(&R) -> Html),
 }
 
 impl<R> RowField<R> {
-    /// One that is exported.
+    /// Creates an export-only field.
     pub const fn new(name: &'static str, value: fn(&R) -> Option<String>) -> Self {
         Self { shown: None, name, value }
     }
 
-    /// The same, and shown as a count.
+    /// Also displays the field as a count.
     pub const fn count(self, title: &'static str) -> Self {
         Self { shown: Some((title, Cell::Count)), ..self }
     }
 
-    /// The same, and shown in this way.
+    /// Also displays the field, rendered by `cell`.
     pub const fn shown(self, title: &'static str, cell: fn(&R) -> Html) -> Self {
         Self { shown: Some((title, Cell::Markup(cell))), ..self }
     }
 
-    /// Its column on the page, if it has one.
+    /// Returns the displayed column, if any.
     pub fn column(&self) -> Option<Column> {
         let (title, cell) = self.shown.as_ref()?;
         Some(Column { title: (*title).into(), is_number: matches!(cell, Cell::Count) })

@@ -1,5 +1,5 @@
-//! The bar of time. A curve is the scale of its slider, so any moment is a click away. Below stand the main button, the
-//! clock, and on demand single steps either way. What a moment or a step is, each place decides.
+//! The time bar: a slider over a curve, with a play button, a clock and optional step buttons. Each place
+//! defines its own time scale and steps.
 
 use super::{Button, ButtonKind, IconName};
 use crate::browser::element;
@@ -7,7 +7,7 @@ use yew::prelude::*;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// As far back as is known.
+    /// Go to the earliest known time.
     Start,
     BackRound,
     BackEvent,
@@ -28,13 +28,13 @@ const STEPS: [(Step, StepButton); 5] = [
 
 #[derive(Debug)]
 pub struct TimeBar {
-    /// Stands before each `data-testid`.
+    /// Prefix for each `data-testid`.
     pub prefix: &'static str,
-    /// How time goes, in a word for tests.
+    /// The playback state, for tests.
     pub state: &'static str,
-    /// A [`scale`], and what else takes a whole row.
+    /// A [`scale`] and any other full-width content.
     pub scale: Html,
-    /// The button that stops time or lets it go on.
+    /// The play or pause button.
     pub play: (&'static str, IconName, ButtonKind),
     pub on_play: Callback<()>,
     pub clock: Html,
@@ -43,9 +43,9 @@ pub struct TimeBar {
     pub can_go_back: bool,
     pub can_go_on: bool,
     pub on_step: Callback<Step>,
-    /// The place's own steps, each with whether it is possible now.
+    /// Place-specific steps, each with whether it is enabled.
     pub more_steps: Vec<(StepButton, bool, Callback<()>)>,
-    /// The place's own controls, at the right end.
+    /// Place-specific controls at the right end.
     pub controls: Html,
 }
 
@@ -77,12 +77,12 @@ impl TimeBar {
     }
 }
 
-/// A curve with a [`slider`] and [`mark`]s over it.
+/// Renders a curve overlaid with a [`slider`] and [`mark`]s.
 pub fn scale(curve: Html, slider: Html, marks: Html) -> Html {
     html! { <div class="course">{ curve }{ slider }<div class="course-marks" aria-hidden="true">{ marks }</div></div> }
 }
 
-/// From 0 to `max`, in any unit. `spoken` is the moment as a screen reader says it.
+/// Renders a slider from 0 to `max`. `spoken` is the value text for screen readers.
 pub fn slider(
     testid: &'static str,
     value: u64,
