@@ -1,20 +1,21 @@
-//! How news goes from node to node, where that follows from the list of members alone. Pure.
+//! Broadcast trees that are determined by the member list alone.
 
 use super::layout::{Layout, Point};
 use rumormill_core::broadcast::{sender, tree::Tree};
 use rumormill_core::{Strategy, Tuning};
 
-/// To whom each sends what is new.
+/// The tree along which updates are forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BroadcastTree {
-    /// Its children, whoever wrote it.
+    /// Each node sends to its children, regardless of the writer.
     Fixed(Tree),
-    /// Those in its range: the first node writes.
+    /// Range-based broadcast, with the first node as the writer.
     FromFirst,
 }
 
 impl BroadcastTree {
-    /// The strategy's, if it has one. Between zones the way depends on which links there are.
+    /// Returns the strategy's tree, if it has one. Hybrid has none with zones, where routes depend on the
+    /// existing links.
     pub fn of(tuning: &Tuning, has_zones: bool) -> Option<Self> {
         match tuning.strategy {
             Strategy::Tree => Some(Self::Fixed((*tuning).into())),
@@ -23,7 +24,7 @@ impl BroadcastTree {
         }
     }
 
-    /// Who sends to whom among so many nodes.
+    /// Returns the sender and receiver pairs for `count` nodes.
     pub fn edges(self, count: u32) -> Vec<(u32, u32)> {
         match self {
             Self::Fixed(tree) => {
@@ -35,7 +36,7 @@ impl BroadcastTree {
         }
     }
 
-    /// Where so many nodes stand, by depth.
+    /// Lays out `count` nodes by depth.
     pub fn layout(self, count: u32, width: f32, height: f32) -> Layout {
         match self {
             Self::Fixed(tree) => Layout::tree(count, tree, width, height),
@@ -49,8 +50,8 @@ impl BroadcastTree {
     }
 }
 
-/// Those whom the first node tells trade places, so that the ones who tell others are spread over the row, as those others are
-/// over theirs.
+/// Reorders the root's children so that those that forward are spread along the row, above their own
+/// children.
 fn above_their_children(places: &mut [Point]) {
     let count = places.len() as u32;
     let row: Vec<u32> = (1..count).filter(|node| sender(*node) == 0).collect();
@@ -68,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_but_the_first_is_told_once_where_ranges_are_told() {
+    fn range_broadcast_reaches_each_other_node_once() {
         let told: Vec<u32> = BroadcastTree::FromFirst.edges(120).into_iter().map(|(_, node)| node).collect();
         assert_eq!(told, (1..120).collect::<Vec<_>>());
         let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() }, true);

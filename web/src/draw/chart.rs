@@ -1,11 +1,11 @@
-//! What all charts are made of: time to the right, a part of the whole upwards, and curves, steps and areas between the two.
-//! The same points go on a canvas as layers, or into an SVG that the stylesheet colours.
+//! Chart primitives, with time on the x axis and a fraction on the y axis. The points can be drawn on a
+//! canvas or as SVG.
 
 use super::layout::Point;
 use super::shapes::{Color, Ink, Layer, Shapes, layer};
 use yew::prelude::*;
 
-/// The plot's edges in pixels, and the time at its right edge. The left one is at 0.
+/// The plot's edges in pixels, and the time at its right edge. Time starts at 0.
 #[derive(Clone, Copy, Debug)]
 pub struct Plot {
     pub left: f32,
@@ -16,7 +16,7 @@ pub struct Plot {
 }
 
 impl Plot {
-    /// On a canvas, with margins in the order of CSS.
+    /// Creates a canvas plot, with margins in CSS order.
     pub fn new((width, height): (f32, f32), [top, right, bottom, left]: [f32; 4], end_us: u64) -> Self {
         Self {
             left,
@@ -27,12 +27,12 @@ impl Plot {
         }
     }
 
-    /// The whole box of an [`svg`].
+    /// Creates a plot that fills an [`svg`].
     pub fn in_svg(end_us: u64) -> Self {
         Self::new((1_000.0, 1_000.0), [0.0; 4], end_us)
     }
 
-    /// What is later than the end stands at the end.
+    /// Converts a value to a point, clamping the time to the plot's end.
     pub fn at(&self, at_us: u64, part: f32) -> Point {
         let along = (at_us.min(self.end_us) as f64 / self.end_us.max(1) as f64) as f32;
         Point::new(
@@ -45,7 +45,7 @@ impl Plot {
         values.iter().map(|&(at_us, part)| self.at(at_us, part)).collect()
     }
 
-    /// Each value holds until the next one.
+    /// Returns a step line.
     pub fn steps(&self, values: &[(u64, f32)]) -> Vec<Point> {
         let mut line: Vec<Point> = Vec::new();
         for at in self.curve(values) {
@@ -55,7 +55,7 @@ impl Plot {
         line
     }
 
-    /// Carries a line's last value on to a later moment.
+    /// Extends a line's last value to `until_us`.
     pub fn hold(&self, mut line: Vec<Point>, until_us: u64) -> Vec<Point> {
         line.extend(line.last().map(|last| Point::new(self.at(until_us, 0.0).x, last.y)));
         line
@@ -66,19 +66,19 @@ impl Plot {
         [foot(line.first()).as_slice(), line, foot(line.last()).as_slice()].concat()
     }
 
-    /// From the top at one moment to the bottom at another: the corners of a box, or an upright line.
+    /// Returns the corners of a full-height box between two times, or a vertical line if they are equal.
     pub fn span(&self, from_us: u64, to_us: u64) -> (Point, Point) {
         (self.at(from_us, 1.0), self.at(to_us, 0.0))
     }
 
-    /// Level lines that divide the height into equal steps.
+    /// Returns evenly spaced horizontal grid lines.
     pub fn grid(&self, steps: u32) -> Layer {
         let parts = (0..=steps).map(|step| step as f32 / steps as f32);
         let lines = parts.map(|part| (self.at(0, part), self.at(self.end_us, part)));
         layer(Color::Line, 1.0, Ink::Stroke(1.0), Shapes::Lines(lines.collect()))
     }
 
-    /// Where the name of a moment stands.
+    /// Returns the position of a time label.
     pub fn tick(&self, at_us: u64) -> Point {
         Point::new(self.at(at_us, 0.0).x, self.bottom + 11.0)
     }
@@ -89,13 +89,13 @@ pub fn area_between(mut upper: Vec<Point>, lower: &[Point]) -> Vec<Point> {
     upper
 }
 
-/// A line as the commands of an SVG path.
+/// Formats a line as SVG path data.
 pub fn path(line: &[Point]) -> String {
     let verb = |at| if at == 0 { 'M' } else { 'L' };
     line.iter().enumerate().map(|(at, Point { x, y })| format!("{}{x:.1} {y:.1}", verb(at))).collect()
 }
 
-/// Paths by their classes, the lowest first, stretched over the element.
+/// Renders pairs of class and path data, bottom first, stretched to fill the element.
 pub fn svg(paths: &[(&'static str, &str)], last_testid: Option<&'static str>) -> Html {
     html! {
         <svg viewBox="0 0 1000 1000" preserveAspectRatio="none" aria-hidden="true">

@@ -1,5 +1,5 @@
-//! The part of a cluster's picture that seldom changes: where nodes and names stand in each view, and the lines between them.
-//! Pure. Nodes are indices into [`Cluster::names`]; lengths are CSS pixels.
+//! The static part of a cluster view: node and label positions, and the lines between nodes. Nodes are
+//! indices into [`Cluster::names`], and lengths are in CSS pixels.
 
 use super::broadcast_tree::BroadcastTree;
 use super::layout::{Layout, Point};
@@ -8,23 +8,23 @@ use super::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use super::views::{Form, ViewKind};
 use super::zones::{Discs, Zones};
 
-/// What a figure is made from, whether it is simulated, recorded or live.
+/// The input for a figure, from a simulated, recorded or live cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cluster {
     pub names: Vec<String>,
     pub name_chars_max: usize,
-    /// The node through which a live cluster is seen, and its links. Those of other nodes are not known.
+    /// The node through which a live cluster is observed. Only its links are known.
     pub observer: Option<u32>,
     pub observer_links: Vec<(u32, u32)>,
     pub tree: Option<BroadcastTree>,
-    /// All nodes in the order in which they fill the tree, and whether each forwards writes now.
+    /// All nodes in tree order, each with whether it currently forwards writes.
     pub tree_order: Vec<(u32, bool)>,
-    /// From whom each node has the write, where that is known. The writer is its own parent.
+    /// The node from which each node received the write, if known. The writer is its own parent.
     pub parents: Vec<Option<u32>>,
-    /// Plumtree's eager links, drawn in place of the lines to the parents.
+    /// Plumtree's eager links, drawn instead of the parent edges.
     pub eager_links: Option<Vec<(u32, u32)>>,
     pub zones: Zones,
-    /// Rows leave room above and below for a caption and a legend. So much of each is not needed.
+    /// The unused part of the caption and legend margins, which row layouts can reclaim.
     pub spare_px: f32,
 }
 
@@ -32,7 +32,7 @@ pub struct Cluster {
 pub struct Figure {
     pub layout: Layout,
     pub lines: Vec<(Point, Point)>,
-    /// Lines that lead back up a tree. They are dashed, or they would hide it.
+    /// Back edges, dashed so that they do not obscure the tree.
     pub back: Vec<(Point, Point)>,
     pub names: Vec<(Point, String)>,
     pub discs: Discs,
@@ -41,7 +41,7 @@ pub struct Figure {
 }
 
 impl Figure {
-    /// Empty for a view in which nodes have no places.
+    /// Lays out a figure. It is empty for views without node positions.
     pub fn new(view_kind: ViewKind, cluster: Cluster, size: (f32, f32)) -> Self {
         let figure = match view_kind.form() {
             Form::Places(place) => place(&cluster, size),
@@ -52,7 +52,7 @@ impl Figure {
         Self { names, cluster, made_for: (view_kind, size), ..figure }
     }
 
-    /// Lays it out again if anything has changed, and says whether it did.
+    /// Recomputes the layout if the inputs changed, and returns `true` if so.
     pub fn update(&mut self, view_kind: ViewKind, cluster: Cluster, size: (f32, f32)) -> bool {
         let is_stale = self.made_for != (view_kind, size) || self.cluster != cluster;
         if is_stale {
@@ -62,7 +62,7 @@ impl Figure {
     }
 
     pub fn layers(&self) -> Vec<Layer> {
-        // The more lines, the fainter, or they would be a solid disc.
+        // Fade the lines in large clusters, where they would merge into a solid disc.
         let alpha = (20.0 / self.layout.nodes.len().max(1) as f32).clamp(0.08, 0.6);
         vec![
             layer(
@@ -95,7 +95,7 @@ pub(super) fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
 pub(super) fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let Some(tree) = cluster.tree else { return way(cluster, size) };
     let mut layout = cluster.in_rows(size, &|count, width, height| tree.layout(count, width, height));
-    // Who forwards nothing has no place in the tree: the others move up.
+    // Nodes that do not forward are moved to the end of the tree.
     let (active, others): (Vec<(u32, bool)>, _) =
         cluster.tree_order.iter().partition(|(_, forwards)| *forwards);
     for (place, (node, _)) in layout.nodes.clone().into_iter().zip([active, others].concat()) {
@@ -121,7 +121,7 @@ pub(super) fn grid(cluster: &Cluster, size: (f32, f32)) -> Figure {
 
 pub(super) fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let (discs, layout) = cluster.zones.lay_out(size);
-    // Room for the circle around the observer.
+    // Leave space for the circle around the observer.
     let names_px = if cluster.observer.is_some() { 4.0 } else { 0.0 };
     Figure { layout: Layout { names_px, ..layout }, discs, ..Figure::default() }
 }
@@ -134,7 +134,7 @@ impl Cluster {
         edges.iter().map(|&(parent, child)| (active[parent as usize], active[child as usize])).collect()
     }
 
-    /// A layout in rows that uses the spare room too.
+    /// Returns a row layout that also uses the spare margins.
     fn in_rows(&self, (width, height): (f32, f32), lay_out: &dyn Fn(u32, f32, f32) -> Layout) -> Layout {
         let mut layout = lay_out(self.names.len() as u32, width, height + 2.0 * self.spare_px);
         layout.nodes.iter_mut().for_each(|place| place.y -= self.spare_px);
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn in_a_tree_each_stands_below_its_sender_whoever_is_down() {
+    fn tree_places_nodes_below_sender_when_one_is_down() {
         let tree_order = (0..50).map(|node| (node, node != 7)).collect();
         let (names, tree) = (vec!["n".into(); 50], Some(BroadcastTree::FromFirst));
         let cluster = Cluster { names, name_chars_max: 6, tree, tree_order, ..Cluster::default() };
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_nodes_are_named_in_every_figure() {
+    fn small_cluster_is_labelled_in_every_figure() {
         let names: Vec<String> = (1..=5).map(|node| format!("n{node}")).collect();
         let zones = Zones { titles: vec![Default::default()], of_nodes: vec![0; 5], outliers: vec![] };
         let cluster = Cluster { names, name_chars_max: 6, zones, ..Cluster::default() };
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_is_laid_out_again_only_when_something_has_changed() {
+    fn layout_is_recomputed_only_on_change() {
         let mut figure = Figure::default();
         for view_kind in ViewKind::all() {
             let mut update = |count, side| {

@@ -1,13 +1,13 @@
-//! Where nodes stand: a ring, by their index alone, so that nothing moves when something happens. A large cluster's
-//! ring has several rows, staggered so that neighbours stay neighbours. Pure geometry, in CSS pixels.
+//! Ring layout, in CSS pixels. Positions depend only on node indices, so they are stable. Large rings use
+//! staggered rows that keep neighbours adjacent.
 
 use crate::browser::math::{cos, sin};
 use std::f32::consts::{PI, TAU};
 
-/// Up to so many nodes in a crowded tree, those that have room are named: the upper ones.
+/// Maximum size of a crowded tree whose upper nodes are still labelled.
 const NAMED_MAX: u32 = 100;
 
-/// A place on the canvas, in CSS pixels from its top left corner.
+/// A position in CSS pixels from the canvas's top left corner.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Point {
     pub x: f32,
@@ -19,13 +19,13 @@ impl Point {
         Self { x, y }
     }
 
-    /// The point a part of the way to another one: 0 here, 1 there.
+    /// Interpolates linearly from `self` (0) to `other` (1).
     #[must_use]
     pub fn toward(self, other: Self, part: f32) -> Self {
         Self { x: self.x + (other.x - self.x) * part, y: self.y + (other.y - self.y) * part }
     }
 
-    /// The point so far from here in a direction: radians, clockwise from the right.
+    /// Returns the point at distance `far` and `angle` radians, clockwise from the right.
     #[must_use]
     pub fn beside(self, angle: f32, far: f32) -> Self {
         Self::new(self.x + far * cos(angle.into()) as f32, self.y + far * sin(angle.into()) as f32)
@@ -40,62 +40,62 @@ impl Point {
 pub enum Shape {
     #[default]
     Ring,
-    /// Rows of so many.
+    /// A grid with this many columns.
     Grid { columns: u32 },
     /// The levels of a tree.
     Levels,
 }
 
-/// Where the names of nodes in rows stand: where there is no other node.
+/// Label placement in row layouts, chosen to avoid other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Names {
     #[default]
     Below,
-    /// On the right of each: the levels are close. In a grid, beside the first of each row.
+    /// Right of each node, if levels are close. In a grid, next to the first node of each row.
     Beside,
-    /// There is no room for all of them.
+    /// Not all labels fit.
     Nowhere,
 }
 
-/// Where the nodes of a cluster stand.
+/// The positions of a cluster's nodes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Layout {
-    /// The nodes' places, by index.
+    /// Node positions by index.
     pub nodes: Vec<Point>,
-    /// The middle of the ring.
+    /// The centre of the ring.
     pub center: Point,
-    /// Names beside the levels of a tree end there at the latest; without it, wherever they do.
+    /// The right limit for labels next to tree levels, if any.
     pub(super) right_edge: Option<f32>,
     /// The radius of the outermost row.
     pub radius: f32,
     pub node_radius: f32,
-    /// How many rows the ring has; 0 without nodes.
+    /// The number of ring rows; 0 without nodes.
     pub rows: u32,
-    /// Places on the circle: as many as nodes, or a few more so that the rows stay staggered all around.
+    /// Positions on the circle: the node count, rounded up so that the rows stay staggered.
     pub(super) slots: u32,
-    /// Every how many nodes there is room for a name; 0 for nowhere.
+    /// The interval between labelled nodes; 0 for no labels.
     pub label_every: u32,
     pub shape: Shape,
-    /// Where names stand in a grid and in the levels of a tree.
+    /// Label placement in grids and trees.
     pub names: Names,
-    /// How much further below they stand than they must, for the circle around a selected node.
+    /// Extra offset below nodes, to clear the selection circle.
     pub names_px: f32,
 }
 
-/// Room for names around the ring, and for the brackets of a cut around those.
+/// Margin around the ring for labels and partition brackets.
 const MARGIN: f32 = 49.0;
 const NODE_RADIUS_MAX: f32 = 10.0;
-/// The smallest a node may be before the ring takes another row.
+/// Node radius below which the ring gains a row.
 const NODE_RADIUS_MIN: f32 = 3.5;
-/// The part of the distance to its neighbour that a node's diameter takes.
+/// Node diameter as a fraction of the distance between neighbours.
 const DENSITY: f32 = 0.62;
-/// Most of the radius that the rows together take.
+/// Maximum fraction of the radius used by all rows.
 const ROWS_DEPTH_MAX: f32 = 0.55;
-/// Room that a name takes along the ring.
+/// Space per label along the ring.
 const LABEL_PX: f32 = 30.0;
 
 impl Layout {
-    /// The ring of so many nodes on a canvas of that size. Node 0 stands at the top, indices go clockwise.
+    /// Lays out `count` nodes clockwise on a ring, with node 0 at the top.
     pub fn ring(count: u32, width: f32, height: f32) -> Self {
         let center = Point::new(width / 2.0, height / 2.0);
         let radius = (width.min(height) / 2.0 - MARGIN).max(20.0);
@@ -132,26 +132,26 @@ impl Layout {
         self.place(from).zip(self.place(to))
     }
 
-    /// How many nodes the arrow keys skip to get a row further.
+    /// Returns the index difference between rows, for arrow key navigation.
     pub fn stride(&self) -> u32 {
         if let Shape::Grid { columns } = self.shape { columns.max(1) } else { 1 }
     }
 
-    /// The node at or near a point, if there is one within reach: `slack` pixels beyond its shape.
+    /// Returns the nearest node if `point` is within `slack` pixels of it.
     pub fn hit(&self, point: Point, slack: f32) -> Option<u32> {
         let near = (0..).zip(&self.nodes).map(|(index, place)| (place.distance(point), index));
         let (distance, index) = near.min_by(|a, b| a.0.total_cmp(&b.0))?;
         (distance <= self.node_radius + slack).then_some(index)
     }
 
-    /// Where the name of a node stands: outside the ring.
+    /// Returns a node's label position outside the ring.
     pub fn label(&self, index: u32) -> Point {
         let angle = angle(index, self.slots);
         let out = self.radius + self.node_radius + 11.0;
         self.center.beside(angle, out)
     }
 
-    /// The names for which there is room, and where they stand.
+    /// Returns the position and node of each label that fits.
     pub fn names(&self) -> Vec<(Point, u32)> {
         let count = self.nodes.len() as u32;
         match self.shape {
@@ -160,7 +160,7 @@ impl Layout {
                 let named = (0..count).step_by(self.label_every.max(1) as usize);
                 named.map(|index| (self.label(index), index)).collect()
             }
-            // The first of each row says where one is.
+            // Label only the first node of each row.
             Shape::Grid { columns } if self.names != Names::Below => {
                 let cell = self.nodes.get(columns as usize).map_or(99.0, |below| below.y - self.nodes[0].y);
                 let rows = (14.0 / cell).ceil().max(1.0) as usize;
@@ -183,8 +183,8 @@ impl Layout {
         }
     }
 
-    /// The arcs just outside the ring that span the nodes of each run of equal groups: start and end angle in
-    /// radians, clockwise from the right, and the group.
+    /// Returns an arc for each run of nodes in the same group: start angle, end angle and group. Angles are
+    /// radians, clockwise from the right.
     pub fn arcs(&self, groups: &[u8]) -> Vec<(f32, f32, u8)> {
         let count = groups.len();
         let mut arcs = Vec::new();
@@ -196,7 +196,7 @@ impl Layout {
             arcs.push((at(start) - half, at(end - 1) + half, groups[start]));
             start = end;
         }
-        // The first and the last run meet at the top.
+        // Merge the first and last runs, which meet at the top.
         if arcs.len() > 2 && arcs[0].2 == arcs[arcs.len() - 1].2 {
             let last = arcs.remove(arcs.len() - 1);
             arcs[0].0 = last.0 - TAU;
@@ -205,12 +205,12 @@ impl Layout {
     }
 }
 
-/// The direction of a node from the middle.
+/// Returns a node's angle from the centre.
 fn angle(index: u32, count: u32) -> f32 {
     TAU * index as f32 / count.max(1) as f32 - PI / 2.0
 }
 
-/// How many rows, and how large a node is.
+/// Returns the number of rows and the node radius.
 fn rows(count: u32, radius: f32) -> (u32, f32) {
     let mut best = (1, 1.0);
     for rows in 1..=32 {
@@ -236,7 +236,7 @@ fn row_gap(rows: u32, radius: f32, node_radius: f32) -> f32 {
     (2.0 * node_radius / DENSITY).min(ROWS_DEPTH_MAX * radius / (rows - 1) as f32)
 }
 
-/// 1, 2, 5, 10, 20, 50 …: the first that is not below.
+/// Rounds up to the next of 1, 2, 5, 10, 20, 50 and so on.
 pub fn round_step(at_least: u64) -> u64 {
     let mut decade = 1;
     loop {
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_stands_where_it_stood() {
+    fn node_positions_are_stable() {
         let layout = Layout::ring(50, 600.0, 600.0);
         assert_eq!(layout, Layout::ring(50, 600.0, 600.0));
         assert!((layout.nodes[0].x - 300.0).abs() < 0.01, "node 0 is at the top");
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_click_finds_the_node_under_it() {
+    fn click_hits_node_under_pointer() {
         let layout = Layout::ring(20, 600.0, 600.0);
         for (index, place) in (0..).zip(&layout.nodes) {
             assert_eq!(layout.hit(Point::new(place.x + 3.0, place.y - 3.0), 4.0), Some(index));
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn names_have_room() {
+    fn label_interval_grows_with_cluster_size() {
         assert_eq!(Layout::ring(20, 600.0, 600.0).label_every, 1);
         assert_eq!(Layout::ring(100, 600.0, 600.0).label_every, 2);
         assert_eq!(Layout::ring(1_000, 600.0, 600.0).label_every, 20);

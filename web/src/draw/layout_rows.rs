@@ -1,30 +1,29 @@
-//! Where nodes stand in rows: a grid, by their index alone, and a tree, level by level. Pure geometry, in CSS pixels.
+//! Grid and tree layouts, in CSS pixels.
 
 use super::layout::{Layout, Names, Point, Shape};
 use rumormill_core::broadcast::tree::Tree;
 
-/// Room around a grid; on its left for the rows' names.
+/// Margin around a grid. The left margin contains the row labels.
 const EDGE: f32 = 18.0;
 const NAMES_PX: f32 = 44.0;
-/// Room above, for the caption.
+/// Top margin for the caption.
 const TOP: f32 = 40.0;
-/// Room below, for the legend.
+/// Bottom margin for the legend.
 const FOOT: f32 = 40.0;
-/// What a name takes with its distance to the nodes, below a node and beside it.
+/// Space for a label below a node and next to it, including the gap.
 const NAME_HIGH_PX: f32 = 13.0;
 const NAME_WIDE_PX: f32 = 22.0;
-/// How far two nodes of a grid are apart, at most.
+/// Maximum distance between grid neighbours.
 const CELL_MAX: f32 = 130.0;
-/// The largest a node is drawn in a grid, and in a tree.
+/// Maximum node radius in a grid and in a tree.
 const GRID_RADIUS_MAX: f32 = 12.0;
 const TREE_RADIUS_MAX: f32 = 10.0;
-/// The smallest.
 const RADIUS_MIN: f32 = 1.5;
-/// The part of its cell that a node's diameter takes.
+/// Node diameter as a fraction of the cell size.
 const DENSITY: f32 = 0.66;
 
 impl Layout {
-    /// Rows from the top, indices as one reads.
+    /// Lays out nodes in row-major order.
     pub fn grid(count: u32, width: f32, height: f32) -> Self {
         let (wide, high) = ((width - NAMES_PX - EDGE).max(20.0), (height - TOP - FOOT).max(20.0));
         let columns = columns(count, wide, high);
@@ -48,7 +47,7 @@ impl Layout {
         }
     }
 
-    /// The tree of so many nodes, by depth: node 0 at the top.
+    /// Lays out a tree by depth, with node 0 at the top.
     pub fn tree(count: u32, tree: Tree, width: f32, height: f32) -> Self {
         let mut levels: Vec<Level> = Vec::new();
         let (mut first, mut slots) = (0_u64, 1_u64);
@@ -58,15 +57,14 @@ impl Layout {
             first = last;
             slots = slots.saturating_mul(u64::from(tree.arity.max(1))).min(u64::from(count));
             if tree.arity < 2 {
-                // A line rather than a tree: it is folded, or it would have a level for each node.
+                // Fold a chain, which would otherwise need one level per node.
                 slots = u64::from(count.div_ceil(8)).max(1);
             }
         }
         levelled(count, &levels, width, height)
     }
 
-    /// The nodes by how deep they are in a tree of which the parents are known; those without a parent at the
-    /// bottom.
+    /// Lays out nodes by their depth according to `parents`. Nodes without a parent are at the bottom.
     pub fn by_parents(parents: &[Option<u32>], width: f32, height: f32) -> Self {
         let (count, parents) = (parents.len() as u32, &rooted(parents));
         let mut levels =
@@ -102,12 +100,11 @@ impl Layout {
     }
 }
 
-/// The same parents, but that every way up ends at a root. One that breaks off or runs in a circle, as after a restart, goes on
-/// at the first root.
+/// Attaches broken or cyclic parent chains, which can occur after a restart, to the first root.
 fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
     let root = (0..).zip(parents).find(|(node, parent)| **parent == Some(*node)).map(|(node, _)| node);
     let mut parents = parents.to_vec();
-    // From where each node was first reached.
+    // The start node from which each node was first reached.
     let mut reached_from = vec![None; parents.len()];
     for start in 0..parents.len() {
         let mut node = start;
@@ -126,8 +123,8 @@ fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
     parents
 }
 
-/// From whom each node gets what is new, if it starts at `root`: the shortest ways over the links; the root its own
-/// parent, none for those that are not reached.
+/// Returns each node's parent in the shortest-path tree from `root`. The root is its own parent, and
+/// unreachable nodes have none.
 pub fn parents_over(links: &[(u32, u32)], root: u32, count: u32) -> Vec<Option<u32>> {
     let mut targets: Vec<Vec<u32>> = vec![Vec::new(); count as usize];
     for &(from, to) in links {
@@ -156,15 +153,15 @@ pub fn parents_over(links: &[(u32, u32)], root: u32, count: u32) -> Vec<Option<u
 
 struct Level {
     nodes: Vec<u32>,
-    /// Room for so many.
+    /// The level's capacity.
     slots: u32,
 }
 
-/// Levels below each other, crowded ones in several lines.
+/// Stacks the levels, wrapping crowded ones onto several lines.
 fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
     let (wide, high) = ((width - 2.0 * EDGE).max(20.0), (height - TOP - FOOT).max(20.0));
     let gap = high / levels.len().max(1) as f32;
-    // As many lines for each level as it takes to be as loose along as across, at most what the gap has room for.
+    // Choose the line count that equalises horizontal and vertical spacing, limited by the gap.
     let lines = |level: &Level| {
         let along = wide / level.slots.max(1) as f32;
         let room = (gap * 0.7 / 3.0).max(1.0);
@@ -210,12 +207,12 @@ fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
     }
 }
 
-/// How much further below their nodes names can stand, if the next line is that far away.
+/// Returns the extra label offset available if the next line is `away` pixels below.
 fn names_px(away: f32, node_radius: f32) -> f32 {
     (away - 2.0 * node_radius - NAME_HIGH_PX).clamp(0.0, 5.0)
 }
 
-/// As many columns as make the cells square, rounded to what is easily counted when there are many.
+/// Returns the column count that gives square cells, rounded to a multiple of 5 for large grids.
 fn columns(count: u32, wide: f32, high: f32) -> u32 {
     let square = (count as f32 * wide / high).sqrt().ceil().max(1.0) as u32;
     if square > 12 { (square / 5 * 5).max(1) } else { square }
@@ -258,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn names_in_a_tree_stand_where_no_node_is() {
+    fn tree_labels_avoid_nodes() {
         let tree = Tree { arity: 2, cycles: false };
         let names = |count, height| Layout::tree(count, tree, 560.0, height).names;
         assert_eq!(names(7, 400.0), Names::Below);
@@ -274,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_child_stands_below_its_parent() {
+    fn child_is_below_parent() {
         let tree = Tree { arity: 2, cycles: false };
         let layout = Layout::tree(15, tree, 700.0, 480.0);
         for parent in 0..7 {
@@ -287,8 +284,8 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_a_parent_stands_above_those_that_have_none() {
-        // Every choice of parents for four nodes; the fifth has none.
+    fn nodes_without_parent_are_at_bottom() {
+        // All parent assignments for four nodes; the fifth has no parent.
         for choice in 0..6_u32.pow(4) {
             let parent = |node: u32| Some(choice / 6_u32.pow(node) % 6).filter(|it| *it < 5);
             let parents: Vec<Option<u32>> = (0..4).map(parent).chain([None]).collect();
@@ -299,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn parents_are_found_over_links_and_those_out_of_reach_stand_at_the_bottom() {
+    fn parents_follow_links_and_unreachable_nodes_are_at_bottom() {
         let parents = parents_over(&[(2, 0), (2, 1), (0, 1), (1, 3), (9, 4)], 2, 5);
         assert_eq!(parents, [Some(2), Some(2), Some(2), Some(1), None]);
         let layout = Layout::by_parents(&parents, 400.0, 400.0);

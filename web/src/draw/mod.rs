@@ -1,5 +1,4 @@
-//! How the page draws a cluster, wherever what it knows of it comes from: shapes, their colours, where nodes and their names
-//! stand, and the canvas that they are painted on. It knows neither simulations nor connections.
+//! Cluster rendering: shapes, colours, layouts and canvas painting. It is independent of the data source.
 
 pub mod views;
 pub mod figure;

@@ -1,37 +1,36 @@
-//! What stands beside nodes in pictures: their names, as everywhere else, and never their numbers. Long names are cut so
-//! that one still tells them apart. Pure.
+//! Node labels. Long names are shortened so that they remain distinguishable.
 
 use super::layout::{Layout, Names, Point, Shape};
 use rumormill_core::sort::sort_by;
 use std::cmp::Ordering;
 
-/// Most characters of a name for which the Lab's pictures have room.
+/// Maximum label length in the Lab, in characters.
 pub const CHARS_MAX: usize = 6;
 
-/// What a character takes.
+/// Width of a character.
 const CHAR_PX: f32 = 6.2;
-/// What there is between two names.
+/// Gap between labels.
 const GAP_PX: f32 = 3.0;
-/// A longer name that is cut to fewer characters says nothing.
+/// Minimum useful length of a shortened name.
 const CHARS_MIN: usize = 4;
-/// How high a line of words is.
+/// Line height.
 const LINE_PX: f32 = 11.0;
-/// Half of what places beside nodes have room for: longer names stand further away.
+/// Half the default label width. Longer labels are moved further from their node.
 const HALF_PX: f32 = 6.0;
-/// Room for the circle around a selected node, between it and its name on the ring.
+/// Space for the selection circle between a ring node and its label.
 const SELECTION_PX: f32 = 3.0;
-/// What there is beside a ring for names.
+/// Space for labels next to a ring.
 const MARGIN_PX: f32 = 16.0;
 
-/// Names of at most so many characters; `names` are in their order. Of one that is too long its beginning stays, or the
-/// part in which it differs from those next to it.
+/// Shortens the sorted `names` to `most` characters, keeping the start of each or the part that differs from
+/// its neighbours.
 pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
     let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
     let alike = |a: &str, b: &str| a.bytes().zip(b.bytes()).take_while(|(a, b)| a == b).count();
     let cut = |(at, name): (usize, &&str)| {
         let before = at.checked_sub(1).map_or(0, |before| alike(name, names[before]));
         let alike = names.get(at + 1).map_or(0, |after| alike(name, after)).max(before);
-        // Names of nodes are ASCII. An ellipsis takes the place of a character.
+        // Node names are ASCII. An ellipsis counts as one character.
         if name.len() <= most {
             (*name).to_owned()
         } else if alike + 2 <= most {
@@ -39,7 +38,7 @@ pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
         } else if name.len() - alike < most {
             ["…", &name[name.len() + 1 - most..]].concat()
         } else {
-            // Where two characters have room, the one that differs is worth more than a second ellipsis.
+            // With only two characters, prefer the distinguishing one to a second ellipsis.
             let end = if most > 2 { "…" } else { "" };
             ["…", &name[alike..alike + (most - 2).max(1)], end].concat()
         }
@@ -47,7 +46,7 @@ pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
     names.iter().enumerate().map(cut).collect()
 }
 
-/// The ring of nodes with these names on a canvas of that size.
+/// Lays out a ring with enough margin for `names`.
 pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
     let room = (widest_px(names) - MARGIN_PX).clamp(0.0, width * 0.2);
     let mut layout = Layout::ring(names.len() as u32, width - 2.0 * room, height);
@@ -58,8 +57,8 @@ pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
     layout
 }
 
-/// The names for which there is room, each around its place, cut to that and to `most` characters. Whoever is `first`
-/// is named before all others.
+/// Returns the labels that fit and their centres, shortened to at most `most` characters. The node `first`
+/// has priority.
 pub fn beside(layout: &Layout, names: &[String], most: usize, first: Option<u32>) -> Vec<(Point, String)> {
     let names = cut(names, most.min(room(layout)));
     let mut places = layout.names();
@@ -98,12 +97,12 @@ pub fn beside(layout: &Layout, names: &[String], most: usize, first: Option<u32>
     words
 }
 
-/// How many characters of a name there is room for, but never so few that names say nothing.
+/// Returns the label length that fits, but at least the minimum useful length.
 fn room(layout: &Layout) -> usize {
     let room_px = match (layout.shape, layout.names) {
         (Shape::Ring, _) | (_, Names::Nowhere) => f32::MAX,
         (_, Names::Below) => closest_px(layout),
-        // Between the edge of the canvas and the first of each row.
+        // The space between the canvas edge and the first column.
         (Shape::Grid { .. }, _) => {
             layout.nodes.first().map_or(0.0, |node| node.x) - layout.node_radius - 10.0
         }
@@ -112,7 +111,7 @@ fn room(layout: &Layout) -> usize {
     (((room_px - GAP_PX) / CHAR_PX) as usize).max(CHARS_MIN)
 }
 
-/// How near two nodes of one row stand at most.
+/// Returns the smallest distance between two nodes in a row.
 fn closest_px(layout: &Layout) -> f32 {
     let mut nodes = layout.nodes.clone();
     sort_by(&mut nodes, |a, b| (a.y, a.x).partial_cmp(&(b.y, b.x)).unwrap_or(Ordering::Equal));
@@ -134,7 +133,7 @@ mod tests {
     use rumormill_core::broadcast::tree::Tree;
 
     #[test]
-    fn names_that_are_cut_are_still_told_apart() {
+    fn shortened_names_remain_distinct() {
         let check = |names: &[&str], expected: &[&str]| assert_eq!(cut(names, CHARS_MAX), expected);
         check(&["n1", "n2", "node-3"], &["n1", "n2", "node-3"]);
         check(&["berlin", "hamburg"], &["berlin", "hambu…"]);
@@ -145,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn each_name_stands_beside_its_own_node() {
+    fn each_label_is_next_to_its_node() {
         let names = ["n1", "n2", "rumorm", "n4", "n5"].map(str::to_owned);
         let tree = Layout::tree(5, Tree { arity: 2, cycles: false }, 560.0, 400.0);
         for layout in [ring(&names, 560.0, 400.0), ring(&names, 300.0, 400.0), tree] {
@@ -161,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn names_lie_neither_over_each_other_nor_over_nodes_nor_outside() {
+    fn labels_stay_on_canvas_without_overlap() {
         for count in [3_usize, 12, 50, 100, 400] {
             let names: Vec<String> = (0..count).map(|node| format!("db-{node:03}")).collect();
             for (width, height) in [(560.0, 560.0), (340.0, 400.0), (900.0, 500.0)] {
@@ -190,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn long_names_fit_in_every_figure_and_the_first_is_always_named() {
+    fn long_names_fit_and_priority_node_is_always_labelled() {
         for count in [2_usize, 7, 11, 20, 60, 400] {
             let names: Vec<String> = (0..count).map(|node| format!("ip-10-0-{node}-17.internal")).collect();
             for (width, height) in [(330.0, 400.0), (360.0, 500.0), (620.0, 140.0), (900.0, 500.0)] {

@@ -1,34 +1,34 @@
-//! How a node and a message look in every picture: a shape for each state, green for the news. Pure; who they are and what is
-//! known of them, others say.
+//! The appearance of nodes and messages in all views. Shape indicates state, and green indicates the tracked
+//! write.
 
 use super::layout::Point;
 use super::shapes::{Color, Ink, Layer, Shapes, layer, ring};
 use rumormill_core::Status;
 use serde::{Deserialize, Serialize};
 
-/// What is true of a node, or what someone believes.
+/// A node's actual or observed state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     Alive,
-    /// Up, and has not heard from another one yet.
+    /// Running, but has not received anything from a peer yet.
     Joining,
-    /// Up, but its process stands still.
+    /// The process is suspended.
     Paused,
-    /// Owes an answer.
+    /// A response from the node is overdue.
     Silent,
     Suspect,
     Down,
-    /// Said goodbye, or is not there yet.
+    /// Has left gracefully, or has not started yet.
     Left,
     Unknown,
 }
 
-/// Does a node have what the picture is about?
+/// Whether a node has the tracked write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum News {
     Has,
     Lacks,
-    /// Nobody told.
+    /// Not reported.
     Unknown,
 }
 
@@ -50,7 +50,7 @@ impl News {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Node {
-    /// Its middle.
+    /// The centre.
     pub at: Point,
     pub state: State,
     pub news: News,
@@ -60,17 +60,17 @@ pub struct Node {
 pub struct Message {
     pub from: Point,
     pub to: Point,
-    /// How much of the way it has behind it: 0 at the sender, 1 at the receiver.
+    /// Progress from the sender (0) to the receiver (1).
     pub part: f32,
-    /// Can it carry news?
+    /// Whether the message can carry updates.
     pub is_payload: bool,
     pub is_lost: bool,
 }
 
-/// The part of the way on which a lost message gets lost.
+/// The progress at which a lost message stops.
 const LOST_AT: f32 = 0.5;
 
-/// How much of its way a message's tail covers.
+/// Length of a message's tail as a fraction of its path.
 const TAIL: f32 = 0.09;
 
 impl From<Option<Status>> for State {
@@ -87,7 +87,7 @@ impl From<Option<Status>> for State {
 }
 
 impl Message {
-    /// Where it is drawn.
+    /// Returns the message's current position.
     pub fn at(&self) -> Point {
         self.from.toward(self.to, if self.is_lost { self.part.min(LOST_AT) } else { self.part })
     }
@@ -104,7 +104,7 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused);
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
     let silent = is(State::Silent).into_iter().flat_map(|at| diamond(at, radius)).collect();
-    // The news of those whose shape says something else.
+    // Nodes that have the write but whose shape shows another state.
     let doubted =
         |state, news| news == News::Has && matches!(state, State::Joining | State::Silent | State::Suspect);
     let unknown = |state, news| (state, news) == (State::Alive, News::Unknown);
@@ -133,7 +133,7 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     ]
 }
 
-/// The messages between nodes of that radius. Where they do not move, a line says from where to where each goes.
+/// Returns the message layers for nodes of `radius`. Without animation, a line connects sender and receiver.
 pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: bool) -> Vec<Layer> {
     let (mut carrying, mut talking, mut lost) = (Vec::new(), Vec::new(), Vec::new());
     let (mut tails, mut ways) = (Vec::new(), Vec::new());
@@ -163,12 +163,12 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: b
     ]
 }
 
-/// How large a message is between nodes of that radius.
+/// Returns the message size for nodes of `radius`.
 pub fn message_size(radius: f32) -> f32 {
     (radius * 0.5).clamp(2.0, 4.5)
 }
 
-/// The sign of what is paused: two bars.
+/// Returns the two bars of the pause symbol.
 fn bars(at: Point, radius: f32) -> [(Point, Point); 2] {
     let (inner, outer, half) = (radius * 0.12, radius * 0.4, radius * 0.45);
     [(-outer, -inner), (inner, outer)]
@@ -185,7 +185,7 @@ fn diamond(at: Point, radius: f32) -> [(Point, Point); 4] {
 mod tests {
     use super::*;
 
-    /// What one node is drawn with, the lowest layer first.
+    /// Returns one node's layers, bottom first.
     fn look(state: State, news: News) -> Vec<Layer> {
         let node = Node { at: Point::new(9.0, 9.0), state, news };
         let mut layers = nodes(&[node], 8.0);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn no_two_states_look_alike_in_black_and_white() {
+    fn states_are_distinct_without_colour() {
         let states = [
             State::Alive,
             State::Joining,
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_the_news_has_something_green_and_nobody_else() {
+    fn only_nodes_with_write_are_green() {
         for state in [State::Alive, State::Joining, State::Paused, State::Silent, State::Suspect] {
             let is_green = |news| look(state, news).iter().any(|layer| layer.color == Color::Fresh);
             let green = [News::Has, News::Lacks, News::Unknown].map(is_green);

@@ -1,4 +1,4 @@
-//! Paints scenes onto canvases. It knows colours and strokes, nothing of gossip.
+//! Paints layers onto a canvas.
 
 use super::palette::Palette;
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes};
@@ -6,18 +6,18 @@ use crate::browser::canvas::{Canvas, Resized};
 use std::{cell::Cell, rc::Rc};
 use yew::{Callback, NodeRef};
 
-/// Owns a canvas from when it is on the page, and follows its size.
+/// Manages a mounted canvas and tracks its size.
 #[derive(Debug, Default)]
 pub struct Painter {
     canvas: Option<Canvas>,
-    /// What it shows, and whether in the dark.
+    /// The painted layers, and whether they use the dark theme.
     painted: (Vec<Layer>, bool),
     is_resized: Rc<Cell<bool>>,
     _watch: Option<Resized>,
 }
 
 impl Painter {
-    /// Call after each rendering: the element may be a new one.
+    /// Attaches to the canvas. Call this after each render, because the element may have been replaced.
     pub fn attach(&mut self, node: &NodeRef, on_resize: Option<Callback<()>>) {
         if self.canvas.as_ref().is_some_and(Canvas::is_on_page) {
             return;
@@ -31,7 +31,8 @@ impl Painter {
         *self = Self { canvas: Canvas::attach(node), painted: Default::default(), is_resized, _watch };
     }
 
-    /// Call before painting. True if the canvas is new or has another size: then it is blank.
+    /// Resizes the canvas if needed; call this before painting. Returns `true` if the canvas is new or
+    /// resized, and therefore blank.
     pub fn fit(&mut self) -> bool {
         let is_blank = self.is_resized.take() && self.canvas.as_mut().map(Canvas::fit).is_some();
         self.painted.0.retain(|_| !is_blank);
@@ -42,7 +43,7 @@ impl Painter {
         self.canvas.as_ref().map_or((1.0, 1.0), Canvas::size)
     }
 
-    /// Paints the layers in order in place of what was there, unless that is the same.
+    /// Repaints the canvas, unless the layers and theme are unchanged.
     pub fn paint(&mut self, layers: Vec<Layer>, is_dark: bool) {
         let wanted = (layers, is_dark);
         if let Some(canvas) = self.canvas.as_mut().filter(|_| self.painted != wanted) {

@@ -1,6 +1,6 @@
-//! The canvas's colours, light and dark, as the stylesheet has them. A canvas cannot read the stylesheet's pairs.
+//! Canvas colours for both themes. They duplicate the stylesheet's, which a canvas cannot read.
 
-/// The colours of one theme, as CSS.
+/// The CSS colours of one theme.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Palette {
     pub ground: &'static str,

@@ -1,37 +1,37 @@
-//! The part of a cluster's picture that moves: nodes, messages and the selection on a [`Figure`], and what a click hits. Pure.
+//! The dynamic part of a cluster view: nodes, messages and the selection on a [`Figure`], with hit testing.
 
 use super::figure::Figure;
 use super::layout::Point;
 use super::nodes::{self, Message, Node};
 use super::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
 
-/// How far beside a message a click still finds it.
+/// Click tolerance around a message.
 pub(super) const MESSAGE_REACH_PX: f32 = 7.0;
 
 #[derive(Clone, Debug, Default)]
 pub struct Scene {
     pub nodes: Vec<Node>,
-    /// Those with an id can be clicked and inspected.
+    /// Messages with an ID can be clicked and inspected.
     pub messages: Vec<(Option<u64>, Message)>,
     pub inspected: Option<u64>,
     pub selected: Option<u32>,
-    /// The selected node's peers, and the hops by which the write came to it.
+    /// The selected node's peers. `path` contains the hops by which the write reached it.
     pub linked: Vec<u32>,
     pub path: Vec<(u32, u32)>,
-    /// Messages that stand still have a line from sender to receiver.
+    /// Whether messages are drawn without animation, with a line from sender to receiver.
     pub is_still: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hit {
-    /// By its index in the picture: in a space-time diagram, that of its lane.
+    /// The node's index in the view; in a space-time diagram, its lane.
     Node(u32),
     Message(u64),
 }
 
 impl Scene {
-    /// What passes between the nodes, then the nodes, which change far less often. The lowest layer comes first; all lie above
-    /// the figure's own.
+    /// Returns the traffic layers and the node layers, which change less often. Both are ordered bottom first
+    /// and drawn above the figure.
     pub fn layers(&self, figure: &Figure) -> [Vec<Layer>; 2] {
         let Figure { layout, cluster, .. } = figure;
         let radius = layout.node_radius;
@@ -65,7 +65,8 @@ impl Scene {
         [between, layers]
     }
 
-    /// A node's own shape comes first, then messages, then `slack` pixels around nodes.
+    /// Returns the item at `point`. Node shapes take priority, then messages, then `slack` pixels around
+    /// nodes.
     pub fn hit(&self, figure: &Figure, point: Point, slack: f32) -> Option<Hit> {
         let near =
             self.messages.iter().filter_map(|(id, message)| Some((message.at().distance(point), (*id)?)));

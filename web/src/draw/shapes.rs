@@ -1,34 +1,33 @@
-//! What every picture of the page is made of: layers of shapes, each with a colour by its role. Only types, and the few
-//! shapes that are made of others; [`super::painter`] puts them on a canvas.
+//! Drawing primitives: layers of shapes with semantic colours. [`super::painter`] paints them.
 
 use super::layout::Point;
 
-/// A colour by its role.
+/// A semantic colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Color {
-    /// What lies under all: it hides lines that pass behind a node.
+    /// The background; hides lines that pass behind a node.
     Ground,
     Line,
     Muted,
     Alive,
-    /// Believed to be something else than it is.
+    /// The observed state differs from the actual state.
     Suspect,
-    /// Down, lost, cut.
+    /// Down, lost or partitioned.
     Down,
     Left,
-    /// Has, or carries, the latest write.
+    /// Has or carries the latest write.
     Fresh,
-    /// Under the line of those who have it.
+    /// The area under the coverage curve.
     FreshSoft,
-    /// A message without state.
+    /// A message without payload.
     Talk,
     /// The selection.
     Focus,
-    /// Where most runs lie.
+    /// The percentile band of a sweep.
     Band,
 }
 
-/// Shapes of one look, painted together.
+/// Shapes that share a style and are painted together.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Layer {
     pub color: Color,
@@ -41,9 +40,9 @@ pub struct Layer {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Ink {
     Fill,
-    /// Outlined, so wide.
+    /// A solid outline of this width.
     Stroke(f32),
-    /// Outlined with dashes, so wide.
+    /// A dashed outline of this width.
     Dashed(f32),
 }
 
@@ -52,31 +51,31 @@ pub enum Ink {
 pub enum Shapes {
     /// Circles of one radius.
     Circles(f32, Vec<Point>),
-    /// Diamonds of one half width.
+    /// Diamonds with this half-width.
     Diamonds(f32, Vec<Point>),
-    /// Diagonal crosses of one half width.
+    /// Diagonal crosses with this half-width.
     Crosses(f32, Vec<Point>),
     Lines(Vec<(Point, Point)>),
     /// Arcs around a centre: radius, then start and end angle of each.
     Arcs(Point, f32, Vec<(f32, f32)>),
-    /// One line through many points.
+    /// A polyline.
     Path(Vec<Point>),
-    /// The area that a line through many points encloses.
+    /// A polygon.
     Area(Vec<Point>),
-    /// Rectangles: one corner, then the opposite one.
+    /// Rectangles, given by opposite corners.
     Boxes(Vec<(Point, Point)>),
-    /// Words beside or around their places.
+    /// Text labels and their anchor points.
     Words(Anchor, Vec<(Point, String)>),
 }
 
-/// Where words stand about their place.
+/// Text alignment relative to an anchor point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Anchor {
-    /// To its right.
+    /// The text starts at the point.
     Start,
-    /// Around it.
+    /// The text is centred on the point.
     Middle,
-    /// To its left.
+    /// The text ends at the point.
     End,
 }
 
@@ -103,19 +102,19 @@ pub fn words(anchor: Anchor, words: Vec<(Point, String)>) -> Layer {
     layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(anchor, words))
 }
 
-/// A line from node to node, but for the room that the nodes take.
+/// Shortens a line by `room` at both ends, to clear the nodes.
 pub fn trimmed((from, to): (Point, Point), room: f32) -> (Point, Point) {
     let trim = (room / from.distance(to).max(1.0)).min(0.45);
     (from.toward(to, trim), to.toward(from, trim))
 }
 
-/// Circles that are open, and as large as full ones of that radius.
+/// Returns outlined circles with the outer radius `radius`.
 pub fn ring(color: Color, radius: f32, places: Vec<Point>) -> Layer {
     let width = (radius * 0.26).clamp(1.25, 2.5);
     layer(color, 1.0, Ink::Stroke(width), Shapes::Circles(radius - width / 2.0, places))
 }
 
-/// The two strokes of an arrow's head.
+/// Returns the two strokes of an arrowhead.
 pub fn head(from: Point, to: Point, size: f32) -> [(Point, Point); 2] {
     let angle = (to.y - from.y).atan2(to.x - from.x);
     [0.5, -0.5].map(|turn: f32| {

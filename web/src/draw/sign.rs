@@ -1,4 +1,4 @@
-//! The shapes of the pictures beside words, in legends, tables and cards: the very layers that canvases get, as SVG.
+//! Inline SVG symbols for legends, tables and cards, generated from the same layers as the canvas.
 
 use super::layout::Point;
 use super::nodes::{Message, News, Node, State, messages, nodes};
@@ -6,7 +6,7 @@ use super::shapes::{Color, Ink, Layer, Shapes, head, layer};
 use std::fmt::Write;
 use yew::prelude::*;
 
-/// The side of a sign, in pixels.
+/// The side length of a symbol in pixels.
 const SIDE: f32 = 16.0;
 
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +20,7 @@ pub enum Sign {
     Square(Color, Ink),
 }
 
-/// Whether it is shown, the sign, and what it means.
+/// Visibility, symbol and description.
 pub type LegendEntry = (bool, Sign, &'static str);
 
 pub fn legend(class: &'static str, entries: &[LegendEntry]) -> Html {
@@ -60,7 +60,7 @@ pub fn node_sign(state: State, news: News) -> Html {
 }
 
 pub fn message_sign(is_payload: bool, is_lost: bool) -> Html {
-    // It comes from afar, so that its tail is seen; a lost one gets half-way.
+    // Start far away so that the tail is visible. A lost message stops halfway.
     let from = Point::new(-70.0, SIDE / 2.0);
     let to = match (is_lost, is_payload) {
         (true, _) => SIDE - from.x,
@@ -71,7 +71,7 @@ pub fn message_sign(is_payload: bool, is_lost: bool) -> Html {
     sign(&messages([Message { from, to, part: 1.0, is_payload, is_lost }].into_iter(), 7.0, true))
 }
 
-/// Layers on a square of [`SIDE`] pixels.
+/// Renders layers in a square of [`SIDE`] pixels.
 fn sign(layers: &[Layer]) -> Html {
     let seen = layers.iter().filter(|layer| !layer.shapes.is_empty() && layer.color != Color::Ground);
     html! {
@@ -101,7 +101,7 @@ fn path(layer: &Layer) -> Html {
     }
 }
 
-/// The shapes as the commands of a path. Words, arcs and areas are no signs.
+/// Returns SVG path data for the shapes. Text, arcs and areas are not supported.
 fn outline(shapes: &Shapes) -> String {
     let mut path = String::new();
     let mut add =
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shapes_are_outlined_around_their_places() {
+    fn outlines_are_centred_on_positions() {
         let at = vec![Point::new(8.0, 8.0)];
         assert_eq!(outline(&Shapes::Circles(6.0, at.clone())), "M2 8a6 6 0 1 0 12 0a6 6 0 1 0 -12 0");
         assert_eq!(outline(&Shapes::Diamonds(6.0, at.clone())), "M8 2l6 6l-6 6l-6 -6z");

@@ -1,6 +1,6 @@
-//! The space-time diagram: a lane for each node, time to the right up to now, a slanted line for each message from where it
-//! was sent to where it arrives (Lamport, "Time, Clocks, and the Ordering of Events", 1978, fig. 1). Pure; times are
-//! microseconds of one clock, whichever that is.
+//! The space-time diagram: one lane per node, time on the x axis, and a line per message from send to receipt
+//! (Lamport, "Time, Clocks, and the Ordering of Events", 1978, fig. 1). All times are microseconds on one
+//! clock.
 
 use super::layout::{Point, round_step};
 use super::nodes::{News, Node, State, nodes};
@@ -13,93 +13,93 @@ pub struct Diagram {
     /// The lanes, from the top.
     pub lanes: Vec<Lane>,
     pub messages: Vec<Message>,
-    /// What happened to nodes: the lane, when, and as what it is drawn.
+    /// Node events: lane, time and symbol.
     pub signs: Vec<(usize, u64, State, News)>,
-    /// What happened to all, such as a cut: when, and in a word.
+    /// Cluster-wide events, such as partitions: time and label.
     pub borders: Vec<(u64, String)>,
-    /// Up to when nothing is known, and why.
+    /// The time before which there is no data, and the reason.
     pub unknown: Option<(u64, &'static str)>,
     /// The selected lane.
     pub selected: Option<usize>,
-    /// The message that is looked at, by its name.
+    /// The ID of the inspected message.
     pub looked: Option<u64>,
-    /// The moment at the right end.
+    /// The time at the right edge.
     pub now_us: u64,
-    /// How much time there is from left to right.
+    /// The visible duration.
     pub window_us: u64,
-    /// How moments are named.
+    /// The format of time labels.
     pub clock: Clock,
     pub size: (f32, f32),
-    /// What is free above the lanes, for words that stand elsewhere.
+    /// Top margin for overlaid text.
     pub top: f32,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Lane {
-    /// The node's name, as short as it is to be.
+    /// The node's label, already shortened.
     pub name: String,
-    /// From when on it was what, in order.
+    /// Phases and their start times, in order.
     pub phases: Vec<(u64, Phase)>,
-    /// What stands at its right end, if anything does.
+    /// The symbol at the right end, if any.
     pub end: Option<State>,
 }
 
-/// What a node was for a time.
+/// A node's state during an interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Up,
-    /// Up, with the news.
+    /// Up, and has the tracked write.
     Fresh,
-    /// Up, and nobody told whether it has the news.
+    /// Up, but not known to have or lack the write.
     Untold,
     Down,
     Left,
 }
 
-/// A message, as far as its ends are known.
+/// A message whose send or arrival time may be unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Message {
     pub id: u64,
     /// The lanes of sender and receiver.
     pub lanes: (usize, usize),
-    /// When it was sent, if that is known.
+    /// The send time, if known.
     pub sent_us: Option<u64>,
-    /// When it arrived or will arrive, if that is known.
+    /// The actual or scheduled arrival time, if known.
     pub came_us: Option<u64>,
-    /// Can it carry news?
+    /// Whether the message can carry updates.
     pub is_payload: bool,
     pub is_lost: bool,
 }
 
-/// How moments are named.
+/// The format of time labels.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Clock {
-    /// By what the clock says.
+    /// Absolute time.
     #[default]
     Reads,
-    /// By how long ago they were. A moment of the past is "then".
+    /// Time relative to the right edge, which is labelled "now" or "then".
     Ago {
-        /// Is the moment at the right end past?
+        /// Whether the right edge is in the past.
         is_past: bool,
     },
 }
 
-/// Room below for the times, and on the right.
+/// Bottom margin for time labels, and right margin.
 const BOTTOM: f32 = 24.0;
 const RIGHT: f32 = 20.0;
-/// What a character of a name takes, and what there is beside names.
+/// Character width and padding of lane labels.
 const CHAR_PX: f32 = 6.4;
 const NAME_PX: f32 = 16.0;
-/// How far two lanes are apart, at most.
+/// Maximum distance between lanes.
 const GAP_MAX: f32 = 100.0;
-/// The part of its way on which a lost message is drawn.
+/// The fraction of a lost message's path that is drawn.
 const LOST_AT: f32 = 0.55;
-/// Of more messages, those without news have no heads: they would be a fog.
+/// Above this many messages, those without payload have no arrowheads, to reduce clutter.
 const HEADS_MAX: usize = 300;
-/// What the name of a moment takes.
+/// Width of a time label.
 const MOMENT_PX: f32 = 52.0;
 
-/// Where moments stand, from left to right.
+/// Maps times to x coordinates.
 #[derive(Clone, Copy, Debug)]
 struct Scale {
     left: f32,
@@ -118,7 +118,7 @@ impl Scale {
         self.left + self.wide * (1.0 - since_us / self.window_us.max(1) as f64) as f32
     }
 
-    /// The same, or the end beyond which it would be.
+    /// Returns the x coordinate, clamped to the visible range.
     fn within(self, at_us: u64) -> f32 {
         self.x(at_us).clamp(self.left, self.right())
     }
@@ -144,11 +144,11 @@ impl Diagram {
         self.top + self.lanes.len() as f32 * self.gap()
     }
 
-    /// From where to where a message goes, up to now, and whether it is there; none if that is not in sight.
+    /// Returns a message's visible segment and whether it has arrived, or `None` if it is out of view.
     fn way(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
         let known_us = message.sent_us.or(message.came_us)?;
         let sent_us = message.sent_us.unwrap_or(known_us);
-        // Clocks that are compared no finer must not let it arrive before it was sent.
+        // Clock offset errors must not place the arrival before the send.
         let came_us = message.came_us.unwrap_or(known_us).max(sent_us);
         if came_us.saturating_add(self.window_us) < self.now_us || sent_us > self.now_us {
             return None;
@@ -163,11 +163,11 @@ impl Diagram {
         if to.x < scale.left {
             return None;
         }
-        // What was sent before the left end comes in from there.
+        // Clip messages that were sent before the left edge.
         Some((if from.x < scale.left { clipped(from, to, scale.left) } else { from }, to, part >= 1.0))
     }
 
-    /// What is at a place of the picture: the message only if it is nearer than the lane.
+    /// Returns the item at `point`. A message is chosen only if it is closer than the lane.
     pub fn hit(&self, point: Point) -> Option<Hit> {
         let scale = self.scale();
         let near = self.messages.iter().filter_map(|message| {
@@ -185,7 +185,7 @@ impl Diagram {
         }
     }
 
-    /// The shapes, the lowest first.
+    /// Returns the layers, bottom first.
     pub fn layers(&self) -> Vec<Layer> {
         let scale = self.scale();
         let mut layers = self.moments(scale);
@@ -196,7 +196,7 @@ impl Diagram {
         layers
     }
 
-    /// Marks of time at the bottom, and what is not known of it.
+    /// Draws the time axis and the interval without data.
     fn moments(&self, scale: Scale) -> Vec<Layer> {
         let (left, bottom) = (scale.left, self.bottom());
         let most = (scale.wide / MOMENT_PX).max(1.0) as u64;
@@ -204,7 +204,7 @@ impl Diagram {
         while self.window_us / step > most {
             step *= 2;
         }
-        // Marks stand still where time goes by them, or go with it where they are named by what the clock says.
+        // Relative ticks are fixed on screen; absolute ticks scroll with time.
         let last_us = if self.clock == Clock::Reads { self.now_us / step * step } else { self.now_us };
         let (mut ticks, mut words) = (Vec::new(), Vec::new());
         for count in 0..=self.window_us / step {
@@ -326,7 +326,7 @@ impl Diagram {
         ]
     }
 
-    /// Signs on lanes, lines through all of them, and what stands at their ends.
+    /// Draws node events, cluster-wide events and the symbols at the lane ends.
     fn happened(&self, scale: Scale) -> Vec<Layer> {
         let (left, right) = (scale.left, scale.right());
         let is_in = |at_us: u64| (left..=right).contains(&scale.x(at_us));
@@ -358,7 +358,7 @@ impl Diagram {
     }
 }
 
-/// Where the line from one point to another passes a place on the way.
+/// Returns the point where the segment crosses `x`.
 fn clipped(from: Point, to: Point, x: f32) -> Point {
     if to.x - from.x < 0.01 { to } else { from.toward(to, ((x - from.x) / (to.x - from.x)).clamp(0.0, 1.0)) }
 }
@@ -373,12 +373,12 @@ fn distance_to_line(point: Point, from: Point, to: Point) -> f32 {
     point.distance(from.toward(to, along.clamp(0.0, 1.0)))
 }
 
-/// A round step that marks the time about five times.
+/// Returns a round step that gives about five ticks.
 fn step_us(window_us: u64) -> u64 {
     round_step(window_us.div_ceil(6))
 }
 
-/// How long ago a mark is.
+/// Formats a relative time label.
 fn ago(us: u64, is_past: bool) -> String {
     match us {
         0 if is_past => "then".to_owned(),
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_leans_as_far_as_both_ends_are_known() {
+    fn message_slants_only_if_both_times_are_known() {
         let diagram = diagram(Vec::new());
         let way = |sent_us, came_us| diagram.way(diagram.scale(), &message(1, sent_us, came_us, false));
         let (from, to, is_there) = way(Some(12 * S), Some(13 * S)).expect("it is in sight");
@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_under_way_ends_now_and_what_is_lost_on_the_way() {
+    fn in_flight_and_lost_messages_end_early() {
         let diagram = diagram(Vec::new());
         let way = |came_us, is_lost| {
             diagram.way(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
@@ -443,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_to_have_come_in_is_dashed_and_what_is_lost_crossed() {
+    fn unconfirmed_messages_are_dashed_and_lost_ones_crossed() {
         let open = message(1, Some(12 * S), None, false);
         let layers = diagram(vec![open, message(2, Some(14 * S), None, true)]).layers();
         let has = |color, wanted: fn(&Layer) -> bool| layers.iter().any(|l| l.color == color && wanted(l));
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lane_is_fresh_from_when_its_node_learned() {
+    fn lane_is_fresh_after_node_receives_write() {
         let mut diagram = diagram(Vec::new());
         diagram.lanes[1].phases.push((15 * S, Phase::Fresh));
         let layers = diagram.layers();
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_click_finds_the_message_or_the_lane() {
+    fn click_hits_message_or_lane() {
         let diagram = diagram(vec![message(7, Some(12 * S), Some(13 * S), false)]);
         let (from, to, _) = diagram.way(diagram.scale(), &diagram.messages[0]).expect("it is in sight");
         assert_eq!(diagram.hit(from.toward(to, 0.3)), Some(Hit::Message(7)));
@@ -471,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn time_is_marked_in_round_steps() {
+    fn time_ticks_use_round_steps() {
         assert_eq!([100_000, S, 4 * S].map(step_us), [20_000, 200_000, S]);
         assert_eq!(moment(1_250_000, 10_000), "1.250 s");
         assert_eq!(moment(1_200_000, 200_000), "1.2 s");

@@ -1,34 +1,34 @@
-//! The list of views. One with [`Form::Places`] needs only its entry here and its function in [`figure`] to appear in the Lab,
-//! in Replay and in Live.
+//! The view registry. A [`Form::Places`] view needs only an entry here and a function in [`figure`] to appear
+//! in Lab, Replay and Live.
 
 use super::figure::{self, Cluster, Figure};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ViewKind {
-    /// Nodes on a ring, in the order of their names.
+    /// Nodes on a ring, sorted by name.
     #[default]
     Ring,
-    /// Nodes by their depth in the strategy's own tree: to whom each sends what is new.
+    /// Nodes by depth in the strategy's broadcast tree.
     Tree,
-    /// Nodes by the way that the write took: from whom each learned it.
+    /// Nodes by the path that the write actually took.
     Way,
-    /// Nodes in rows, for many of them.
+    /// Nodes in rows, for large clusters.
     Grid,
-    /// Who holds whom for what.
+    /// Each node's view of every other node.
     Matrix,
-    /// A line for each node, time to the right, a slanted line for each message.
+    /// One lane per node over time, with a line for each message.
     SpaceTime,
-    /// The table, which holds everything that the others show.
+    /// A table with all data shown by the other views.
     Table,
-    /// Who has which of the latest writes. In the Lab only: members do not tell.
+    /// Which nodes have which recent writes. Lab only, because live members do not report this.
     Writes,
-    /// Nodes in a group for each zone.
+    /// Nodes grouped by zone.
     Zones,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub enum Form {
-    /// Each node has a place, which this function finds on a canvas of a given size.
+    /// Nodes are positioned by this function, given the canvas size.
     Places(fn(&Cluster, (f32, f32)) -> Figure),
     Lanes,
     Matrix,
@@ -37,13 +37,13 @@ pub enum Form {
 
 struct Entry {
     kind: ViewKind,
-    /// Its name in addresses.
+    /// The name used in URLs.
     word: &'static str,
     title: &'static str,
     form: Form,
 }
 
-/// In the order of [`ViewKind`], which is that of their keys from `1` on.
+/// Ordered like [`ViewKind`], which is also the order of the shortcut keys, starting at `1`.
 const VIEWS: &[Entry] = &[
     Entry { kind: ViewKind::Ring, word: "ring", title: "Ring", form: Form::Places(figure::ring) },
     Entry { kind: ViewKind::Tree, word: "tree", title: "Tree", form: Form::Places(figure::tree) },
@@ -85,7 +85,8 @@ impl ViewKind {
         Self::all().nth(key.parse::<usize>().ok()?.checked_sub(1)?)
     }
 
-    /// Is it drawn, rather than written into a table? The matrix of the Lab is drawn, that of Live is a table.
+    /// Returns `true` if the view always uses a canvas. The matrix is a canvas in the Lab but a table in
+    /// Live.
     pub fn is_drawn(self) -> bool {
         matches!(self.form(), Form::Places(_) | Form::Lanes)
     }
@@ -104,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_name_view_kinds() {
+    fn view_kind_names_round_trip() {
         for view_kind in ViewKind::all() {
             assert_eq!(ViewKind::parse(view_kind.as_str()), Some(view_kind));
         }

@@ -1,19 +1,19 @@
-//! Nodes by zone: a disc for each, with room around it for nodes that stand far away. Pure geometry, in CSS pixels.
+//! Zone layout, in CSS pixels: one disc per zone, with distant nodes outside it.
 
 use super::layout::{Layout, Point, Shape};
 
-/// The angle from one seed of a sunflower to the next, in radians: so any number of nodes fills a disc evenly.
+/// The golden angle in radians. A spiral with this step fills a disc evenly for any node count.
 const GOLDEN_ANGLE: f32 = 2.399_963;
 
-/// How much of its share of the canvas a disc spans.
+/// The fraction of its share of the canvas that a disc spans.
 const SPAN: f32 = 0.66;
 
-/// How near to the canvas's edge a node is drawn at most.
+/// Minimum distance between a node and the canvas edge.
 const EDGE_PX: f32 = 28.0;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Zones {
-    /// The words above and below each zone.
+    /// The captions above and below each zone.
     pub titles: Vec<[String; 2]>,
     /// The zone of each node, as an index into `titles`.
     pub of_nodes: Vec<usize>,
@@ -24,18 +24,18 @@ pub struct Zones {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outlier {
     pub node: usize,
-    /// From the disc's middle, in radians and in radii of the disc.
+    /// The angle from the disc's centre, in radians. `distance` is in disc radii.
     pub angle: f32,
     pub distance: f32,
     pub label: String,
 }
 
-/// Where the zones lie.
+/// The positions of the zones.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Discs {
     pub centers: Vec<Point>,
     pub radius: f32,
-    /// Lines of words, each around its place.
+    /// Captions and their centres.
     pub words: Vec<(Point, String)>,
 }
 
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_node_stands_in_its_zone_and_on_no_other_node() {
+    fn nodes_are_inside_their_zone_without_overlap() {
         for (count, nodes, size) in
             [(1, 1, (900.0, 600.0)), (2, 1_000, (900.0, 600.0)), (5, 50, (370.0, 330.0))]
         {
