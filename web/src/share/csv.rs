@@ -1,11 +1,10 @@
-//! Tables as comma-separated values, for spreadsheets and scripts. Names of nodes hold no commas, and nothing else here
-//! but an address is text of the user's. Pure.
+//! CSV export. Node names contain no commas, and addresses are the only other user-supplied text.
 
 use crate::lab::wire::protocol::Sample;
 use crate::live::model::rates::Rates;
 use crate::ui::RowField;
 
-/// The charts' curve: a line for each point.
+/// Exports the chart data, one row per sample.
 pub fn curve(samples: &[Sample]) -> String {
     let mut text =
         "time_s,informed,up,messages,messages_with_state,bytes,messages_with_state_arrived\n".to_owned();
@@ -17,12 +16,12 @@ pub fn curve(samples: &[Sample]) -> String {
     text
 }
 
-/// A time, to the microsecond.
+/// Formats a time in seconds with microsecond precision.
 pub(crate) fn seconds(at_us: u64) -> String {
     format!("{}.{:06}", at_us / 1_000_000, at_us % 1_000_000)
 }
 
-/// A table of the page. Where something is not known, nothing stands.
+/// Exports a table. Unknown values are empty.
 pub fn table<R>(fields: &[RowField<R>], rows: &[R]) -> String {
     let line =
         |of: &dyn Fn(&RowField<R>) -> String| fields.iter().map(of).collect::<Vec<_>>().join(",") + "\n";
@@ -30,8 +29,8 @@ pub fn table<R>(fields: &[RowField<R>], rows: &[R]) -> String {
     line(&|field| field.name.to_owned()) + &lines.collect::<String>()
 }
 
-/// A live node's traffic: a line for each second, the last of which is `newest` since the Unix epoch. Of a second that
-/// nobody watched nothing stands but its time.
+/// Exports a live node's traffic, one row per second, ending at the Unix time `newest`. Rows for unobserved
+/// seconds contain only the time.
 pub fn traffic(seconds: impl ExactSizeIterator<Item = Option<Rates>>, newest: u64) -> String {
     let mut text =
         "second,sent_messages,received_messages,sent_bytes,received_bytes,throttled,tokens\n".to_owned();
@@ -50,7 +49,7 @@ pub fn traffic(seconds: impl ExactSizeIterator<Item = Option<Rates>>, newest: u6
     text
 }
 
-/// Text that may hold a comma, as RFC 4180 writes it.
+/// Quotes a field as specified by RFC 4180.
 fn cell(text: &str) -> String {
     if text.contains([',', '"', '\n', '\r']) {
         format!("\"{}\"", text.replace('"', "\"\""))
@@ -70,7 +69,7 @@ mod tests {
     use rumormill_core::NodeId;
 
     #[test]
-    fn a_line_for_each_with_a_head_above() {
+    fn export_has_header_and_one_row_per_item() {
         let sample = Sample {
             at_us: 1_250_000,
             informed: 3,
@@ -103,7 +102,7 @@ mod tests {
         }
     }
     #[test]
-    fn what_is_not_known_of_a_live_cluster_stays_empty() {
+    fn unknown_live_values_are_empty() {
         let row = MemberRow {
             id: NodeId::new("n1").unwrap(),
             is_self: false,

@@ -1,51 +1,51 @@
-//! The parts of the dialogs that hand on what is in sight: texts to copy, and files to save.
+//! Components of the share dialogs: copyable text and file downloads.
 
 use crate::live::dial::address::{NodeAddress, PageOrigin};
 use crate::ui::{Button, ButtonKind, IconName, Notice, Tone};
 use yew::prelude::*;
 
-/// The `id` of the link's field.
+/// The `id` of the link field.
 pub const LINK_ID: &str = "share-link";
-/// The `id` of the command's field.
+/// The `id` of the command field.
 pub const COMMAND_ID: &str = "share-command";
 
-/// What is said where the browser takes no file.
+/// The error shown if the browser rejects a download.
 pub const REFUSED: &str = "The browser did not take the file. Look whether it blocks what pages save, or is out of memory or space.";
 
-/// Something that can be saved as a file.
+/// A downloadable file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kept {
-    /// What the view shows, as a picture.
+    /// An image of the current view.
     Picture,
-    /// The curve of coverage and messages, as a table.
+    /// The coverage and message counts as CSV.
     Curve,
     /// The table of nodes.
     Nodes,
-    /// Everything that happened, as lines of JSON.
+    /// The full trace as JSON Lines.
     Trace,
     Scenario,
 }
 
-/// What the user does in the dialog.
+/// A user action in the dialog.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Intent {
     Open,
     Close,
-    /// Wants the text of a field on the clipboard.
+    /// Copy this field to the clipboard.
     Copy(&'static str),
     Save(Kept),
 }
 
-/// What became of a copy.
+/// The result of a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Copied {
     /// The `id` of the field.
     pub field: &'static str,
-    /// Is it on the clipboard?
+    /// Whether the copy succeeded.
     pub done: bool,
 }
 
-/// A text to be copied, and what became of its copy.
+/// Renders a copyable field and the result of copying it.
 pub fn field(
     id: &'static str,
     label: &'static str,
@@ -80,15 +80,15 @@ pub fn field(
     }
 }
 
-/// A heading, what it is about, and its controls.
+/// Renders a section with a heading, a hint and controls.
 pub fn part(title: &'static str, hint: &str, body: Html) -> Html {
     html! { <section class="share-part" aria-label={title}><h3>{ title }</h3><p class="field-hint">{ hint }</p>{ body }</section> }
 }
 
-/// A file, its button's label and `data-testid`, and why it cannot be saved now.
+/// A file, its button's label and `data-testid`, and the reason if it is unavailable.
 pub type Offer = (Kept, &'static str, &'static str, Option<&'static str>);
 
-/// `unsaved` is why the file that was wanted last was not saved.
+/// Renders the download buttons. `unsaved` is the error from the last download.
 pub fn offers(offers: &[Offer], unsaved: Option<&AttrValue>, on: &Callback<Intent>) -> Html {
     let buttons = offers.iter().map(|&(kept, label, testid, why_not)| {
         html! {

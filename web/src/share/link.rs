@@ -1,5 +1,5 @@
-//! A run as a link: `#/lab?v=2&run=…&acts=…&t=…`. The setup and what was done are packed apart, so that a link with a
-//! damaged end still opens the cluster and says what is lost. Pure.
+//! Encodes a run as a link: `#/lab?v=2&run=…&acts=…&t=…`. The setup and actions are packed separately, so a
+//! truncated link still opens the cluster and reports the missing parts.
 
 use super::packed::{pack, unpack};
 use crate::format::{group, seconds};
@@ -10,59 +10,58 @@ use crate::route;
 use rumormill_sim::scenario::ACTS_MAX;
 use serde::{Deserialize, Serialize};
 
-/// The version of the format. Whatever changes the bytes of a [`Recipe`] or a [`Operation`] makes another one: the test with a
-/// link of old says so.
+/// The format version. Increment it when the encoding of [`Recipe`] or [`Operation`] changes; a test with a
+/// fixed link detects this.
 pub const VERSION: u32 = 2;
 
-/// Longer links are cut by too many programs: mail and chat break lines, servers refuse headers of 8 kB. A guess.
+/// Maximum practical link length. Mail and chat clients wrap longer links, and servers reject headers above 8
+/// kB.
 pub const LINK_CHARS_MAX: usize = 8_000;
 
-/// Most bytes of a setup and of what was done, unpacked.
-/// A thousand nodes may have names.
+/// Maximum unpacked size of the setup and of the actions. A setup can name a thousand nodes.
 const RECIPE_BYTES_MAX: usize = 100_000;
 const ACTS_BYTES_MAX: usize = 1_000_000;
 
-/// The latest moment that a link leads to: whoever opens it waits until it is played that far.
+/// The latest time that a link can refer to. Opening a link simulates up to that time.
 pub const AT_US_MAX: u64 = 3_600_000_000;
 
-/// How a link begins in a file.
+/// The prefix of a link in a file.
 const IN_FILE: &str = "#/lab?";
 
-/// What of the query is the link's.
+/// The query parameters that belong to the link.
 const NAMES: [&str; 4] = ["v", "run", "acts", "t"];
 
-/// How a run begins.
+/// The initial conditions of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Recipe {
-    /// The setup at its start.
+    /// The initial setup.
     pub setup: Setup,
-    /// The preset that the setup began as; empty for none.
+    /// The preset on which the setup is based, or empty.
     pub preset: String,
-    /// Of what the cluster is a model, if it is one.
+    /// The cluster that this setup models, if any.
     pub model_of: Option<String>,
 }
 
-/// A run, and a moment of it.
+/// A run and a point in its time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Shared {
-    /// How it begins.
+    /// The initial conditions.
     pub recipe: Recipe,
-    /// What is done when, in microseconds from the start.
+    /// Actions and their times, in microseconds from the start.
     pub acts: Vec<(u64, Operation)>,
-    /// The moment, in microseconds.
+    /// The time in microseconds.
     pub at_us: u64,
 }
 
-/// A link that could be opened.
+/// A successfully parsed link.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Opened {
     pub shared: Shared,
-    /// What of it could not be read, in words; empty if nothing.
+    /// A description of the unreadable parts, or empty.
     pub lost: String,
 }
 
-/// Writes a run into the query of an address. The error says why no link holds it: what is written is what [`read`] opens
-/// whole.
+/// Encodes a run as a query. Returns an explanation instead if [`read`] could not restore it completely.
 pub fn write(shared: &Shared) -> Result<String, String> {
     let Shared { recipe, acts, at_us } = shared;
     if *at_us > AT_US_MAX {
@@ -90,25 +89,24 @@ pub fn write(shared: &Shared) -> Result<String, String> {
     Ok(format!("v={VERSION}&run={run}&acts={acts}&t={at_us}"))
 }
 
-/// The query without what is the link's.
+/// Returns the query without the link's parameters.
 pub fn without(query: &str) -> String {
     route::partition(query, &NAMES).1.join("&")
 }
 
-/// The part of a query that is the link's; empty if there is none.
+/// Returns only the link's parameters.
 pub fn part(query: &str) -> String {
     route::partition(query, &NAMES).0.join("&")
 }
 
-/// The link to a run in a scenario file that the Lab saved, as the address's query: it stands in a comment before the
-/// scenario. None in any other file.
+/// Returns the query of the link in the leading comments of a scenario saved by the Lab, if any.
 pub fn in_file(bytes: &[u8]) -> Option<&str> {
     let comments = bytes.split(|byte| *byte == b'\n').take_while(|line| line.starts_with(b"#"));
     let mut comments = comments.filter_map(|line| std::str::from_utf8(line).ok());
     comments.find_map(|line| line.split_once(IN_FILE).map(|(_, query)| query.trim_end()))
 }
 
-/// Reads the run in a query; none if there is none. The error says what is wrong and what to do.
+/// Decodes the run in a query, if there is one. Errors describe the cause and the next step.
 pub fn read(query: &str) -> Option<Result<Opened, String>> {
     let value = |name: &str| route::value(query, name);
     let Some(run) = value("run") else {
@@ -155,14 +153,14 @@ fn opened(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
     if read_at_us.is_none() && lost.is_empty() {
         lost.push("Its moment is later than a link leads to, which is after an hour of the run: it stands at its start.");
     }
-    // Without what was done, the moment is another one than what was shared.
+    // The time is meaningless without the actions.
     let at_us = if read.is_some() { read_at_us.unwrap_or(0) } else { 0 };
     let shared = Shared { recipe, acts: read.unwrap_or_default(), at_us };
     Ok(Opened { shared, lost: lost.join(" ") })
 }
 
 impl Recipe {
-    /// The preset, if it is one of this page's.
+    /// Returns the preset name if this build knows it, otherwise an empty string.
     pub fn known_preset(&self) -> &'static str {
         presets::find(&self.preset).map_or("", |preset| preset.name)
     }
@@ -178,7 +176,7 @@ mod tests {
     fn shared() -> Shared {
         let preset = presets::find("partition").expect("it is there");
         let recipe = Recipe { setup: preset.setup.clone(), preset: preset.name.into(), model_of: None };
-        // Every setting that a run can change is in it: a link of old must hold them, whatever the defaults are now.
+        // Include every runtime setting, because old links must preserve them when defaults change.
         let tuned = vec![(9_700_000, Operation::Tune(recipe.setup.scenario().expect("it is valid").tuning))];
         let network = vec![(9_700_000, Operation::Network(Network::default()))];
         let by_hand = vec![(9_500_000, Operation::Crash(3)), (9_600_000, Operation::Cut(vec![3, 7]))];
@@ -205,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_in_a_file_is_found_in_the_comments_before_the_scenario_only() {
+    fn link_is_found_only_in_leading_comments() {
         let file = "# A run of the Lab.\n# Drop it: #/lab?v=1&run=x&t=5\r\nnodes: 5\n";
         assert_eq!(in_file(file.as_bytes()), Some("v=1&run=x&t=5"));
         for other in
@@ -217,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn link_round_trips() {
         let query = written(&shared());
         assert!(query.len() < 900, "{} characters", query.len());
         let looked = format!("{query}&view=grid&sel=3");
@@ -227,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_of_a_link_without_its_run_is_no_link_and_no_silence() {
+    fn link_without_run_reports_error() {
         let query = written(&shared());
         let rest: Vec<&str> = query.split('&').filter(|pair| !pair.starts_with("run=")).collect();
         let why = read(&rest.join("&")).expect("something is left").expect_err("not enough");
@@ -235,12 +233,12 @@ mod tests {
     }
 
     #[test]
-    fn a_link_of_old_still_opens() {
+    fn old_link_still_opens() {
         let opened = read(OLD).expect("it holds a run").expect("it opens");
         assert_eq!(opened.lost, "", "if the bytes changed, VERSION must: {}", written(&shared()));
         assert_eq!(opened.shared.recipe, shared().recipe);
         assert_eq!(opened.shared.acts[..8], shared().acts[..8]);
-        // As they were when the link was made, whatever the defaults are now.
+        // The values when the link was created, independent of the current defaults.
         let tuning = Tuning {
             strategy: Strategy::Hybrid,
             mode: Mode::PushPull,
@@ -272,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_at_the_limits_opens_whole_and_what_is_beyond_is_not_written() {
+    fn link_at_limits_round_trips_and_larger_is_rejected() {
         let mut most = shared();
         most.at_us = AT_US_MAX;
         most.acts = vec![(9_500_000, Operation::Crash(3)); ACTS_MAX];
@@ -284,7 +282,7 @@ mod tests {
         );
         most.acts.push((9_500_000, Operation::Heal));
         assert!(refusal(&most).starts_with("10,001 things"));
-        // A cut of half of 1,000 nodes takes about 900 bytes.
+        // A partition of half of 1,000 nodes takes about 900 bytes.
         let cuts = |count| vec![(9_500_000, Operation::Cut((500..1_000).collect())); count];
         most.acts = cuts(900);
         assert!(
@@ -299,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_end_opens_the_cluster_and_says_what_is_lost() {
+    fn truncated_link_opens_cluster_and_reports_loss() {
         let query = written(&shared());
         let cut = query.find("&t=").expect("it has a moment") - 5;
         assert!(lost(&query[..cut]).contains("What was done"));
@@ -310,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_opened_is_explained() {
+    fn invalid_link_error_explains_cause() {
         let query = written(&shared());
         assert!(refused(&query.replace("v=2", "v=9")).contains("of version 9"));
         assert!(refused(&query.replace("v=2&", "")).contains("no version"));
@@ -321,7 +319,7 @@ mod tests {
         assert!(refused(&written(&broken)).contains("1 to 1,000 nodes"));
     }
 
-    /// Made when the format was made.
+    /// A link created when this format version was introduced.
     const OLD: &str = "v=2&run=9pOkbDcAAADwKAICAAEJAAI0MAEBMQIBMgMEMTAwMAQDMjU2BQMxMjgGATAHAzEwMAgCNDIACXBhcnRpdGlvbgA&acts=\
         z8rpQZ0AAADyLgrgxlsMFBQVFhcYGRobHB0eHyAhIiMkJSYngIl6AAMFY29sb3IDcmVkwKOGAQIDBnZpc2l0cwKgy5gBAB4eALQE\
         Ymx1ZeDlpAECHh8A8DjAqKUEEODqwwQEA4D4yQQMAgMHoIXQBBECAgHAhD0KAgEBgAKAASDAhD0DBAYIgMDd7sECgK3iBECghdAE\

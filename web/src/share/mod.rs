@@ -1,5 +1,4 @@
-//! What is handed on of the Lab: a link that holds a whole run, and files. First what is pure: the link and its packing,
-//! the tables; then the dialog that offers them.
+//! Sharing of Lab runs: links, file exports and the share dialog.
 
 pub mod packed;
 pub mod link;

@@ -1,5 +1,5 @@
-//! Bytes as text for an address: compressed, with a checksum, in letters that no program changes on the way. Pure. What
-//! comes back is what was packed, or nothing: a link that was cut short or changed never opens as another run.
+//! Compressed, checksummed, URL-safe encoding. The checksum keeps a truncated or altered link from opening as
+//! a different run.
 
 use crc::{CRC_32_ISCSI, Crc, NoTable};
 use data_encoding::BASE64URL_NOPAD;
@@ -8,12 +8,12 @@ use serde::{Serialize, de::DeserializeOwned};
 const CHECKSUM: Crc<u32, NoTable> = Crc::<u32, NoTable>::new(&CRC_32_ISCSI);
 const CHECKSUM_BYTES: usize = 4;
 
-/// A number by which a change shows.
+/// Returns the CRC-32C of `bytes`.
 pub(super) fn checksum(bytes: &[u8]) -> u32 {
     CHECKSUM.checksum(bytes)
 }
 
-/// Packs a value; none if it has more bytes than [`unpack`] would take back.
+/// Packs a value, or returns `None` if it exceeds `bytes_max`, the limit also passed to [`unpack`].
 pub fn pack(value: &impl Serialize, bytes_max: usize) -> Option<String> {
     let bytes = postcard::to_allocvec(value).expect("encoding to memory does not fail");
     if bytes.len() > bytes_max {
@@ -25,14 +25,14 @@ pub fn pack(value: &impl Serialize, bytes_max: usize) -> Option<String> {
     Some(BASE64URL_NOPAD.encode(&packed))
 }
 
-/// Unpacks a value of at most so many bytes; none if the text is not exactly what was packed.
+/// Unpacks a value. Returns `None` if the text is corrupt or the value exceeds `bytes_max`.
 pub fn unpack<T: DeserializeOwned>(text: &str, bytes_max: usize) -> Option<T> {
     let packed = BASE64URL_NOPAD.decode(text.as_bytes()).ok()?;
     let (checksum, body) = packed.split_at_checked(CHECKSUM_BYTES)?;
     if CHECKSUM.checksum(body).to_le_bytes() != checksum {
         return None;
     }
-    // Whoever makes a link can make a checksum too: the length is checked before anything is allocated.
+    // The checksum can be forged, so check the length before allocating.
     let (length, compressed) = lz4_flex::block::uncompressed_size(body).ok()?;
     if length > bytes_max {
         return None;
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_packed_comes_back_and_repeats_take_little() {
+    fn value_round_trips_and_is_compressed() {
         let value: Vec<(u64, String)> = (0..200).map(|at| (at * 1_000, "color".to_owned())).collect();
         let text = pack(&value, 10_000).expect("it is small");
         assert!(text.len() < 1_500, "{} characters", text.len());
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_was_changed_on_the_way_is_nothing() {
+    fn corrupt_text_is_rejected() {
         let text = pack(&vec!["some words".to_owned(), "and others".to_owned()], 1_000).expect("it is small");
         for at in 0..text.len() {
             let cut: Option<Vec<String>> = unpack(&text[..at], 1_000);
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_grow_beyond_all_bounds_is_refused() {
+    fn oversized_value_is_rejected() {
         let value = vec![7u8; 100_000];
         assert_eq!(pack(&value, 100_000), None, "with its length it has more");
         let text = pack(&value, 200_000).expect("it fits");

@@ -1,25 +1,25 @@
-//! Scenario files that the Lab saves. `rumormill sim run` plays what stands in them; the page opens the run by the link in a
-//! comment, unless somebody has changed the scenario since. Pure.
+//! Scenario files saved by the Lab. `rumormill sim run` executes the scenario. The dashboard opens the link
+//! in the leading comment instead, unless the scenario has been edited.
 
 use super::link::{self, Opened};
 use serde_json::Value;
 
-/// What the checksum of the scenario stands behind.
+/// The prefix of the checksum line.
 const SUM: &str = "# Checksum of the scenario: ";
 
-/// What tells two scenarios apart where there is no checksum: version 0.1.0 wrote none.
+/// The fields compared in files from version 0.1.0, which have no checksum.
 const PARTS: [&str; 4] = ["nodes", "seed", "network", "tuning"];
 
-/// The scenario was changed since the Lab saved it.
+/// The scenario was edited after the Lab saved it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Changed;
 
-/// A file with these comments before its scenario.
+/// Returns the file contents: comments, checksum and scenario.
 pub fn write(comments: &str, scenario: &str) -> String {
     format!("{comments}{SUM}{:08x}\n{scenario}", sum(scenario))
 }
 
-/// The run in a file, as the address's query; none if the Lab has not saved it.
+/// Returns the run's query, or `None` if the file was not saved by the Lab.
 pub fn run_in(file: &[u8]) -> Option<Result<&str, Changed>> {
     let query = link::in_file(file)?;
     let text = String::from_utf8_lossy(file);
@@ -30,14 +30,14 @@ pub fn run_in(file: &[u8]) -> Option<Result<&str, Changed>> {
     Some(if is_same { Ok(query) } else { Err(Changed) })
 }
 
-/// A checksum of what stands in the lines, however they end.
+/// Returns a checksum that ignores comments, blank lines and trailing whitespace.
 fn sum(text: &str) -> u32 {
     let lines = text.lines().map(str::trim_end).filter(|line| !line.is_empty() && !line.starts_with('#'));
     super::packed::checksum(lines.collect::<Vec<_>>().join("\n").as_bytes())
 }
 
 fn has_parts(text: &str, query: &str) -> bool {
-    // What is wrong with the link itself is said where it is opened.
+    // Errors in the link itself are reported when it is opened.
     let Some(Ok(Opened { shared, .. })) = link::read(query) else { return true };
     let Ok(scenario) = shared.recipe.setup.scenario() else { return true };
     let scenario = serde_json::to_value(scenario).expect("scenarios encode");
@@ -54,7 +54,7 @@ mod tests {
     const RELEASED: &str = include_str!("../../../released/0.1.0/scenario.yaml");
 
     #[test]
-    fn a_scenario_opens_as_long_as_it_is_the_one_that_was_saved() {
+    fn saved_scenario_opens_unless_edited() {
         let (comments, scenario) = RELEASED.split_at(RELEASED.find("acts:").expect("it has some"));
         for file in [RELEASED.to_owned(), write(comments, scenario)] {
             let is_same = |file: &str| run_in(file.as_bytes()).map(|run| run.is_ok());
