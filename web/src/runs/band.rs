@@ -1,38 +1,39 @@
-//! Percentiles over many runs of one setup: where the coverage of 90 of 100 runs lies at each moment. Pure sums.
+//! Coverage percentiles over many runs of one setup.
 
 use super::outcome::Outcome;
 use crate::draw::chart::{Plot, area_between, path};
 use rumormill_core::sort::{sort, sort_by};
 
-/// What many runs have in common.
+/// Statistics over many runs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Band {
-    /// Microseconds since the write, and the coverage that 5, 50 and 95 of 100 runs do not exceed.
+    /// Microseconds since the write, and the 5th, 50th and 95th percentiles of coverage.
     pub points: Vec<(u64, [f32; 3])>,
     pub runs: u32,
-    /// How many of them reached everyone.
+    /// The number of runs that reached all nodes.
     pub reached: u32,
-    /// How long it took 5, 50 and 95 of 100 runs at most, those that reached everyone.
+    /// The 5th, 50th and 95th percentiles of the duration of complete runs.
     pub took_us: Option<[u64; 3]>,
-    /// The seed of the run that took longest, or that reached fewest if not all reached everyone; and how long it took.
+    /// The seed and duration of the worst run: the one with the lowest coverage, or the slowest if all
+    /// completed.
     pub unluckiest: (u64, Option<u64>),
 }
 
-/// Runs of a band: enough that its edges stand still.
+/// The number of runs per band; enough for stable percentiles.
 pub const RUNS: u64 = 100;
 
-/// Moments of the band: finer than the chart shows.
+/// The number of samples per band; finer than the chart displays.
 const POINTS: u64 = 160;
 
 const PARTS: [f64; 3] = [0.05, 0.5, 0.95];
 
 impl Band {
-    /// The coverage over time at the 5th, the 50th and the 95th percentile.
+    /// Returns the coverage over time at the 5th, 50th and 95th percentiles.
     pub fn percentiles(&self) -> [Vec<(u64, f32)>; 3] {
         [0, 1, 2].map(|rank| self.points.iter().map(|(at_us, parts)| (*at_us, parts[rank])).collect())
     }
 
-    /// The area in which 90 of 100 runs lie, and the median, as SVG paths. Runs stay where they end.
+    /// Returns SVG paths for the 5th to 95th percentile area and the median, extended to the plot's end.
     pub fn paths(&self, plot: &Plot) -> [String; 2] {
         let [low, median, high] =
             self.percentiles().map(|values| plot.hold(plot.curve(&values), plot.end_us));
@@ -40,18 +41,18 @@ impl Band {
     }
 }
 
-/// The part of the nodes that had the write at a moment.
+/// Returns the fraction of nodes that had the write at `at_us`.
 fn covered_at(outcome: &Outcome, at_us: u64) -> f32 {
     let after = outcome.steps.partition_point(|(step_us, _)| *step_us <= at_us);
     after.checked_sub(1).map_or(0.0, |step| outcome.steps[step].1)
 }
 
-/// When nothing changed any more, and what had been reached by then.
+/// Returns the time and coverage of the last change.
 fn end(outcome: &Outcome) -> (u64, f32) {
     outcome.steps.last().copied().unwrap_or_default()
 }
 
-/// The band of these runs; none without any.
+/// Computes the band, or returns `None` if there are no runs.
 pub fn band(outcomes: &[Outcome]) -> Option<Band> {
     let unluckiest = outcomes.iter().max_by(|a, b| {
         let rank = |outcome: &Outcome| (outcome.took_us.is_none(), outcome.took_us.unwrap_or(0));
@@ -75,13 +76,13 @@ pub fn band(outcomes: &[Outcome]) -> Option<Band> {
     })
 }
 
-/// The nearest rank: the smallest value that a part of all does not exceed.
+/// Returns a percentile by the nearest-rank method.
 fn rank<T: Copy + Default>(sorted: &[T], part: f64) -> T {
     let at = (part * sorted.len() as f64).ceil() as usize;
     sorted.get(at.saturating_sub(1)).copied().unwrap_or_default()
 }
 
-/// The value in the middle; none without any.
+/// Returns the median, or `None` if `values` is empty.
 pub fn median(values: &mut [u64]) -> Option<u64> {
     sort(values);
     (!values.is_empty()).then(|| rank(values, 0.5))
@@ -91,14 +92,14 @@ pub fn median(values: &mut [u64]) -> Option<u64> {
 mod tests {
     use super::*;
 
-    /// Everyone at once after so many milliseconds.
+    /// Returns a run in which all nodes receive the write after `took_ms`.
     fn outcome(seed: u64, took_ms: u64) -> Outcome {
         let took_us = took_ms * 1_000;
         Outcome { seed, steps: vec![(0, 0.1), (took_us, 1.0)], took_us: Some(took_us), ..Outcome::default() }
     }
 
     #[test]
-    fn the_band_holds_ninety_of_a_hundred_runs() {
+    fn band_contains_ninety_percent_of_runs() {
         let outcomes: Vec<Outcome> = (1..=100).map(|n| outcome(n, n)).collect();
         let band = band(&outcomes).expect("there are runs");
         assert_eq!((band.runs, band.reached, band.took_us), (100, 100, Some([5_000, 50_000, 95_000])));
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn who_never_gets_there_is_the_unluckiest() {
+    fn incomplete_run_is_ranked_worst() {
         let lost =
             |seed, covered| Outcome { seed, steps: vec![(0, 0.1), (9_000, covered)], ..Outcome::default() };
         let band =
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn medians_are_values_that_occur() {
+    fn median_is_an_input_value() {
         assert_eq!(median(&mut [9, 1, 5]), Some(5));
         assert_eq!(median(&mut [9, 1]), Some(1));
         assert_eq!(median(&mut []), None);

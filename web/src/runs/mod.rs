@@ -1,5 +1,4 @@
-//! Runs that nobody watches: many clusters simulated in workers behind what is in sight, and what they have in common.
-//! First what is run, whose turn it is and what came of it, all pure; then the workers, and the sweep over many seeds.
+//! Background simulation runs: planning, scheduling on workers, statistics and the seed sweep.
 
 pub mod plan;
 pub mod outcome;

@@ -1,30 +1,31 @@
-//! What came of a run: how its write spread, and what that cost. Pure: from the frames that its worker sends.
+//! Computes the propagation and cost of a run's write from its worker's frames.
 
 use crate::lab::wire::protocol::{Frame, Sample, Spread};
 use crate::lab::wire::series::Series;
 
-/// How the write of one run spread.
+/// The propagation of one run's write.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
     pub seed: u64,
-    /// Microseconds since the write, and the part of the nodes that have it from then on; the first step is at 0.
+    /// Coverage steps: microseconds since the write and the fraction of nodes that have it. The first step is
+    /// at 0.
     pub steps: Vec<(u64, f32)>,
-    /// Microseconds from the write until all nodes that are up had it; none if that did not happen.
+    /// Microseconds until all running nodes had the write; `None` if they never did.
     pub took_us: Option<u64>,
-    /// Nodes that are up and did not get it.
+    /// The number of running nodes that did not receive the write.
     pub missed: u32,
     pub up: u32,
-    /// Bytes of all messages from the write until the last node got it.
+    /// Bytes sent between the write and its last receipt.
     pub bytes: u64,
 }
 
-/// A run that is under way.
+/// A run in progress.
 #[derive(Debug)]
 pub struct Progress {
     /// The last frame.
     pub frame: Frame,
     series: Series,
-    /// What it was when all had the write: what happens later does not count.
+    /// The outcome at completion. Later traffic is ignored.
     complete: Option<Outcome>,
 }
 
@@ -35,7 +36,7 @@ impl Default for Progress {
 }
 
 impl Progress {
-    /// Takes in what the worker reports of a run whose write is made at `write_us`.
+    /// Applies a frame of a run whose tracked write occurs at `write_us`.
     pub fn take(&mut self, frame: Frame, write_us: u64) {
         self.series.extend(&frame.samples, &frame.done);
         self.frame = frame;
@@ -43,19 +44,19 @@ impl Progress {
             && self.frame.spread.since_us >= Some(write_us)
             && let Some(complete_us) = self.frame.spread.complete_us
         {
-            // There is a point for each node that learned it: this is the last one's.
+            // Each receipt has a sample; find the last node's.
             let samples = self.series.samples();
             let last = samples.iter().position(|it| it.at_us >= complete_us && it.informed == it.up);
             self.complete = last.map(|last| outcome(&self.frame.spread, &samples[..=last]));
         }
     }
 
-    /// Have all nodes the write?
+    /// Returns `true` if all nodes have the write.
     pub fn is_complete(&self) -> bool {
         self.complete.is_some()
     }
 
-    /// What came of it.
+    /// Returns the outcome so far.
     pub fn outcome(&self, seed: u64) -> Outcome {
         let now = || outcome(&self.frame.spread, self.series.samples());
         Outcome { seed, ..self.complete.clone().unwrap_or_else(now) }
@@ -66,7 +67,7 @@ fn outcome(spread: &Spread, samples: &[Sample]) -> Outcome {
     let Spread { informed, up, .. } = *spread;
     let missed = up.saturating_sub(informed);
     let Some(since_us) = spread.since_us else { return Outcome { missed, up, ..Outcome::default() } };
-    // Of the points at the time of the write the first one is before it, and the last one after it.
+    // Among samples at the write's time, the first precedes the write and the last follows it.
     let before = samples.partition_point(|sample| sample.at_us < since_us);
     let after = samples.partition_point(|sample| sample.at_us <= since_us).saturating_sub(1);
     let bytes = |sample: Option<&Sample>| sample.map_or(0, |sample| sample.bytes);
@@ -79,11 +80,11 @@ fn outcome(spread: &Spread, samples: &[Sample]) -> Outcome {
     }
     let took_us = spread.complete_us.map(|at_us| at_us.saturating_sub(since_us));
     if let Some(took_us) = took_us {
-        // It is known to the microsecond; the curve's own points may have been thinned out there.
+        // Use the exact completion time, because the samples may have been thinned.
         steps.retain(|(at_us, _)| *at_us < took_us);
         steps.push((took_us, 1.0));
     }
-    // Of several points with as many informed nodes the first one is when the last of them learned it.
+    // The first sample with the final count marks the last receipt.
     let last = after + samples[after..].partition_point(|sample| sample.informed < informed);
     let bytes = bytes(samples.get(last)).saturating_sub(bytes(samples.get(before.min(after))));
     Outcome { seed: 0, steps, took_us, missed, up, bytes }
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn it_costs_what_was_sent_from_the_write_until_all_had_it() {
+    fn cost_counts_bytes_from_write_to_completion() {
         let mut run = Progress::default();
         let spread = Spread { since_us: Some(500), informed: 4, up: 10, owed: true, ..Spread::default() };
         run.take(frame(vec![sample(400, 0, 90), sample(500, 0, 100), sample(500, 1, 130)], spread), 0);
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn who_gets_nothing_any_more_was_missed() {
+    fn unreached_nodes_count_as_missed() {
         let mut run = Progress::default();
         let spread = Spread { since_us: Some(0), informed: 7, up: 10, ..Spread::default() };
         run.take(frame(vec![sample(0, 1, 0), sample(50, 7, 80), sample(90, 7, 300)], spread), 0);

@@ -1,13 +1,13 @@
-//! Whose turn it is, and what came of the runs so far: a pure reducer to commands for workers, one at a time for each.
+//! Schedules runs and collects their outcomes, without I/O. Each worker has at most one outstanding command.
 
 use super::outcome::{Outcome, Progress};
 use super::plan::Plan;
 use crate::lab::wire::protocol::{Command, Frame, Look};
 
-/// A worker is asked so often whether its run is over, in microseconds of simulated time.
+/// Simulated time between checks for completion.
 const STRIDE_US: u64 = 2_000_000;
 
-/// A run: the place of its plan, and its seed.
+/// A plan index and a seed.
 type Job = (usize, u64);
 
 /// A worker and its run.
@@ -15,25 +15,25 @@ type Job = (usize, u64);
 struct Slot {
     job: Option<Job>,
     progress: Progress,
-    /// Is the worker's answer to come?
+    /// Whether a response is pending.
     waits: bool,
 }
 
-/// Some plans, each to be run with so many seeds.
+/// Plans, each to be run with `seeds` seeds.
 #[derive(Debug, Default)]
 pub struct Queue {
     plans: Vec<Plan>,
     seeds: u64,
     slots: Vec<Slot>,
-    /// Numbers runs over all workers, so that late frames of an older one are known.
+    /// A run counter across all workers, used to detect stale frames.
     run: u32,
-    /// What came of each plan.
+    /// The outcomes of each plan.
     outcomes: Vec<Vec<Outcome>>,
 }
 
 impl Queue {
-    /// Wants these plans to be run with the seeds from 1 to `seeds`. True if they are others than before: then what came
-    /// of those is forgotten, and their workers are to be ended.
+    /// Schedules `plans` with seeds 1 to `seeds`. Returns `true` if they changed; earlier outcomes are then
+    /// discarded, and the caller must terminate the workers.
     pub fn aim_at(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
         if self.plans == plans && self.seeds == seeds {
             return false;
@@ -43,12 +43,12 @@ impl Queue {
         true
     }
 
-    /// What came of a plan so far, one for each seed that is done.
+    /// Returns a plan's outcomes, one per completed seed.
     pub fn outcomes(&self, plan: usize) -> &[Outcome] {
         self.outcomes.get(plan).map_or(&[], Vec::as_slice)
     }
 
-    /// Runs that are done, and runs that there are to be.
+    /// Returns the completed and total numbers of runs.
     pub fn progress(&self) -> (u64, u64) {
         let done = self.outcomes.iter().map(|outcomes| outcomes.len() as u64).sum();
         (done, self.plans.len() as u64 * self.seeds)
@@ -59,12 +59,12 @@ impl Queue {
         done >= all
     }
 
-    /// Forgets the workers, as they are ended: their runs begin anew.
+    /// Requeues the runs in progress after the workers were terminated.
     pub fn lose_workers(&mut self) {
         self.slots.clear();
     }
 
-    /// The next commands for workers that wait for one.
+    /// Returns the next commands for idle workers.
     pub fn next(&mut self, workers: usize) -> Vec<(usize, Command)> {
         self.slots.resize_with(workers, Slot::default);
         let mut commands = Vec::new();
@@ -99,14 +99,15 @@ impl Queue {
         commands
     }
 
-    /// What is to be run next: all plans with one seed before any with the next, so that there is soon something of each.
+    /// Returns the next job. All plans run with one seed before the next seed starts, so each has early
+    /// results.
     fn draw(&self) -> Option<Job> {
         let is_done = |(plan, seed): Job| self.outcomes[plan].iter().any(|outcome| outcome.seed == seed);
         let is_new = |job: &Job| !is_done(*job) && !self.slots.iter().any(|slot| slot.job == Some(*job));
         (1..=self.seeds).flat_map(|seed| (0..self.plans.len()).map(move |plan| (plan, seed))).find(is_new)
     }
 
-    /// Takes in what a worker reports. True if a run is over with it.
+    /// Applies a worker's frame. Returns `true` if it completes a run.
     pub fn take(&mut self, worker: usize, frame: Frame) -> bool {
         let Some(slot) = self.slots.get_mut(worker).filter(|slot| slot.progress.frame.run == frame.run)
         else {
@@ -157,9 +158,9 @@ pub(crate) mod tests {
         }
     }
 
-    /// Before the write there were so many points that every other one was dropped, those of the last step too.
+    /// Covers the case where thinning drops the samples of the last step.
     #[test]
-    fn a_curve_ends_when_all_have_the_write_however_short_that_was() {
+    fn curve_reaches_full_coverage_after_short_propagation() {
         let setup = Setup { variation: Variation::LongTail, ..Setup::default() };
         let setup = setup.with(Field::Nodes, "5").with(Field::Latency, "0.10");
         let scenario = setup.scenario().expect("a valid setup");
@@ -178,7 +179,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_comes_of_it_is_the_same_however_many_workers_there_are() {
+    fn outcomes_are_independent_of_worker_count() {
         let bands = [1, 3].map(|workers| {
             let mut queue = Queue::default();
             assert!(queue.aim_at(vec![plan(Strategy::Random, 0)], 100));
@@ -195,7 +196,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn there_is_something_of_each_plan_before_there_is_more_of_one() {
+    fn plans_are_interleaved_by_seed() {
         let mut queue = Queue::default();
         queue.aim_at(vec![plan(Strategy::Hybrid, 0), plan(Strategy::Tree, 0)], 3);
         let mut machine = Machine::new(|| 0.0);
@@ -210,7 +211,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn another_plan_forgets_and_ended_workers_lose_nothing() {
+    fn new_plan_resets_outcomes_and_lost_runs_are_requeued() {
         let mut queue = Queue::default();
         queue.aim_at(vec![plan(Strategy::Hybrid, 0)], 9);
         assert_eq!(queue.next(2).len(), 2);

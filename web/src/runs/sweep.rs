@@ -1,5 +1,5 @@
-//! The Sweep: the Lab's setup again and again with other seeds. It tells how lucky the run in sight is: a band for the
-//! coverage chart, and the unluckiest seed. This is its line among the figures.
+//! The sweep component. It reruns the Lab's setup with other seeds to produce a percentile band for the
+//! coverage chart and find the worst seed.
 
 use super::band::{Band, RUNS, band};
 use super::plan::Plan;
@@ -10,26 +10,26 @@ use crate::ui::{Button, ButtonKind};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// Most workers: more would hold more memory than the band is worth.
+/// Maximum number of workers, to limit memory use.
 const WORKERS_MAX: usize = 4;
 
-/// The band is shown anew after so many runs.
+/// The number of runs between updates of the band.
 const BAND_EVERY: u64 = 5;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SweepProps {
-    /// The setup in sight.
+    /// The current setup.
     pub plan: Option<Plan>,
-    /// Does the run in sight play? On two cores or fewer the sweep then waits.
+    /// Whether the visible run is playing. With two cores or fewer, this pauses the sweep.
     pub playing: bool,
     pub on_band: Callback<Option<Rc<Band>>>,
-    /// Wants to see the run of this seed.
+    /// Opens the run with this seed.
     pub on_open: Callback<u64>,
 }
 
 #[derive(Debug)]
 pub enum Msg {
-    /// Begin, go on, or stop.
+    /// Starts, resumes or stops the sweep.
     Toggle,
     Heard(Heard),
 }
@@ -38,7 +38,7 @@ pub enum Msg {
 pub struct Sweep {
     workers: Workers,
     band: Option<Rc<Band>>,
-    /// The user wants it to run.
+    /// Whether the user has enabled the sweep.
     on: bool,
     failed: Option<String>,
     cores: usize,
@@ -114,8 +114,7 @@ impl Sweep {
         (self.failed, self.on) = (Some(why), false);
     }
 
-    /// Gives every worker that waits something to do, unless the sweep is to rest: one core is the page's, one the run's in
-    /// sight.
+    /// Assigns work to idle workers unless paused. Two cores are reserved for the UI and the visible run.
     fn go_on(&mut self, ctx: &Context<Self>) {
         let is_free = !ctx.props().playing || self.cores > 2;
         if self.on && self.failed.is_none() && is_free {
@@ -126,7 +125,7 @@ impl Sweep {
         }
     }
 
-    /// A run is over.
+    /// Updates the band after a run completes.
     fn take_stock(&mut self, ctx: &Context<Self>) {
         let (done, all) = self.workers.queue().progress();
         self.band = band(self.workers.queue().outcomes(0)).map(Rc::new);

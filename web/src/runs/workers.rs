@@ -1,4 +1,4 @@
-//! The workers that make the runs of a queue, for as long as there are any. Components own them and hand on what they say.
+//! The worker pool that executes a queue. The owning component forwards worker messages to it.
 
 use super::plan::Plan;
 use super::queue::Queue;
@@ -6,10 +6,10 @@ use crate::browser::{Background, Job};
 use crate::lab::wire::protocol::{self, Report};
 use yew::Callback;
 
-/// What a worker said, by its number: a report, or why it failed.
+/// A worker's index and its report or error.
 pub type Heard = (usize, Result<Vec<u8>, String>);
 
-/// Workers of one component, and the queue of what they are to run.
+/// A component's workers and their queue.
 #[derive(Debug)]
 pub struct Workers {
     queue: Queue,
@@ -18,17 +18,17 @@ pub struct Workers {
 }
 
 impl Workers {
-    /// None yet, and nothing to run. What they will say goes to `on_heard`, which is to call [`Workers::hear`].
+    /// Creates an empty pool. Worker messages go to `on_heard`, which must call [`Workers::hear`].
     pub fn new(on_heard: Callback<Heard>) -> Self {
         Self { queue: Queue::default(), all: Vec::new(), on_heard }
     }
 
-    /// What is run, and what came of it.
+    /// Returns the queue and its outcomes.
     pub fn queue(&self) -> &Queue {
         &self.queue
     }
 
-    /// Wants these plans to be run, as [`Queue::aim_at`] does. True if they are others than before.
+    /// Schedules plans like [`Queue::aim_at`]. Returns `true` if they changed.
     pub fn aim_at(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
         let are_others = self.queue.aim_at(plans, seeds);
         if are_others {
@@ -37,11 +37,10 @@ impl Workers {
         are_others
     }
 
-    /// Gives everyone who waits something to do, with up to `most` workers. Once all is done they end: they would hold
-    /// memory for nothing.
+    /// Assigns work to up to `most` workers, and terminates them when the queue is done to free their memory.
     ///
     /// # Errors
-    /// The browser's words if it starts no worker. Then all have ended.
+    /// Returns the browser's message if a worker cannot be started. All workers are then terminated.
     pub fn go_on(&mut self, most: usize) -> Result<(), String> {
         if self.queue.is_done() {
             self.end();
@@ -69,10 +68,10 @@ impl Workers {
         Ok(())
     }
 
-    /// Takes in what one of them said. True if a run is over with it.
+    /// Handles a worker's message. Returns `true` if it completes a run.
     ///
     /// # Errors
-    /// What went wrong, in words. Then all have ended.
+    /// Returns a description of the failure. All workers are then terminated.
     pub fn hear(&mut self, (worker, said): Heard) -> Result<bool, String> {
         let heard = match said.and_then(|bytes| protocol::decode(&bytes)) {
             Ok(Report::Frame(frame)) => Ok(self.queue.take(worker, *frame)),
@@ -85,7 +84,7 @@ impl Workers {
         heard
     }
 
-    /// Ends them all. What they were at begins anew.
+    /// Terminates all workers and requeues their runs.
     pub fn end(&mut self) {
         self.all.clear();
         self.queue.lose_workers();
