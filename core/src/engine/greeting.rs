@@ -158,9 +158,10 @@ impl<S: State> Engine<S> {
             _ => return Ok(()),
         };
         let reason = alloc::format!("'{answers}' answers where '{wanted}' was");
-        if let Some(Target::Peer(peer)) = target {
-            let address = self.membership.list().member(peer).and_then(|member| member.address.clone());
-            self.links.on_taken(peer, address);
+        if let Some(Target::Peer(peer)) = target
+            && let Some(member) = self.membership.list().member(peer)
+        {
+            self.links.on_taken(peer, member.address.clone());
         }
         Err(Refusal::new(CloseCode::Misdirected, reason))
     }

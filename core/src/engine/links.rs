@@ -33,7 +33,7 @@ impl<S: State> Engine<S> {
     pub(super) fn dial(&mut self, target: Target, now: Instant) -> bool {
         let address = match &target {
             Target::Seed(address) => Some(address.clone()),
-            Target::Peer(id) => self.membership.list().member(id).and_then(|member| member.address.clone()),
+            Target::Peer(id) => self.membership.address(id),
         };
         let Some(address) = address else { return true };
         if self.life == Life::Stopped || self.links.is_dialing(&target) || self.is_put_off(&target, now) {
@@ -145,8 +145,10 @@ impl<S: State> Engine<S> {
         self.put_off_seed(link.target.as_ref(), now);
         let peer = link.whom().cloned();
         // Nobody was there before, and it is tried again and again.
-        let is_absent =
-            link.stage == Stage::Dialing && peer.as_ref().is_some_and(|peer| self.membership.is_absent(peer));
+        let is_absent = link.stage == Stage::Dialing
+            && peer.as_ref().is_some_and(|peer| {
+                self.membership.is_absent(peer) || self.membership.redials.get(peer).is_some()
+            });
         self.stats.broken_links += u64::from(!expected && !is_absent);
         if let (Some(peer), true) = (&peer, is_lasting) {
             self.links.put_off(peer, now + self.config.tuning.interval_us * REFUSED_ROUNDS);
@@ -276,6 +278,10 @@ impl<S: State> Engine<S> {
         if let Err(refusal) = outcome {
             let target = self.links.get(id).and_then(|link| link.target.clone());
             self.put_off_seed(target.as_ref(), now);
+            if let (Some(Target::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) = (&target, refusal.code) {
+                // Another node has taken over the address.
+                self.membership.redials.remove(peer);
+            }
             self.close(id, refusal);
         }
     }

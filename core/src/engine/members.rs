@@ -34,11 +34,12 @@ impl<S: State> Engine<S> {
     /// and half a minute later its record is gone. If it is alive after all, it says so and is a member again.
     pub fn forget(&mut self, id: &NodeId, now: Instant) -> Result<(), ForgetError> {
         self.tick(now);
-        let member = self.membership.list().member(id).ok_or(ForgetError::Unknown)?;
+        let listed = self.membership.list().member(id);
+        let member = listed.or_else(|| self.membership.redials.get(id)).ok_or(ForgetError::Unknown)?;
         // One that has left is said to have left anew, or nobody would hear for how long it has been gone.
         let incarnation = match member.status {
-            Status::Down => member.incarnation,
-            Status::Left => Incarnation(member.incarnation.0 + 1),
+            Status::Down if listed.is_some() => member.incarnation,
+            Status::Down | Status::Left => Incarnation(member.incarnation.0 + 1),
             status => return Err(ForgetError::NotDown(status)),
         };
         let record = Member { status: Status::Left, incarnation, ..member.clone() };
@@ -113,6 +114,9 @@ impl<S: State> Engine<S> {
     /// comparing lists, and is told at once; whoever holds the same is not, or
     /// the two would tell each other for ever. The name, if it is news.
     pub(super) fn on_told(&mut self, told: &MemberUpdate, from: &NodeId) -> Option<NodeId> {
+        if self.on_purged_record(told, from) {
+            return None;
+        }
         let member = &told.member;
         let (id, is_gone) = (member.id.clone(), member.status.is_gone());
         if is_gone {

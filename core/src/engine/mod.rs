@@ -25,6 +25,7 @@ mod members;
 mod newcomers;
 mod notice;
 mod readiness;
+mod redial;
 mod rounds;
 mod save;
 mod send;

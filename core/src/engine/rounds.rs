@@ -33,6 +33,7 @@ impl<S: State> Engine<S> {
         self.try_one_lost();
         self.membership.share_absent(now);
         self.dial_seeds(now);
+        self.redial(now);
         let pace = self.pace();
         if self.broadcast.throttle.is_quiet(pace, now)
             || now >= self.broadcast.throttle.next_dial(pace, self.now)

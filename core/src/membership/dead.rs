@@ -26,7 +26,7 @@ const PURGED_MAX: usize = 4_096;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DeadNodes {
     since: Map<NodeId, Instant>,
-    purged: Map<NodeId, Incarnation>,
+    purged: Map<NodeId, (Incarnation, Status)>,
     /// The purged ones, oldest first.
     order: VecDeque<NodeId>,
 }
@@ -57,7 +57,7 @@ impl DeadNodes {
         now: Instant,
     ) -> bool {
         let known = members.member(&told.id);
-        let is_purged = |incarnation: &Incarnation| told.incarnation <= *incarnation;
+        let is_purged = |(incarnation, _): &(Incarnation, Status)| told.incarnation <= *incarnation;
         if known.is_none() && self.purged.get(&told.id).is_some_and(is_purged) {
             return true;
         }
@@ -100,9 +100,9 @@ impl DeadNodes {
     }
 
     /// The member's record is dropped.
-    pub(super) fn purge(&mut self, id: &NodeId, incarnation: Incarnation) {
+    pub(super) fn purge(&mut self, id: &NodeId, incarnation: Incarnation, status: Status) {
         self.since.remove(id);
-        if self.purged.insert(id.clone(), incarnation).is_none() {
+        if self.purged.insert(id.clone(), (incarnation, status)).is_none() {
             self.order.push_back(id.clone());
         }
         if self.order.len() > PURGED_MAX
@@ -115,7 +115,12 @@ impl DeadNodes {
     /// The member speaks for itself: what was purged of it counts again.
     pub(super) fn revive(&mut self, id: &NodeId) -> Option<Incarnation> {
         self.order.retain(|purged| purged != id);
-        self.purged.remove(id)
+        self.purged.remove(id).map(|(incarnation, _)| incarnation)
+    }
+
+    /// Returns the last incarnation and status of a purged member.
+    pub(super) fn purged(&self, id: &NodeId) -> Option<(Incarnation, Status)> {
+        self.purged.get(id).copied()
     }
 }
 
@@ -156,7 +161,7 @@ mod tests {
         assert_eq!(dead.due(&members, forget, at(15)), [left]);
         assert!(dead.due(&members, forget, at(60)).contains(&Due::Purge(down.id.clone())));
         members.forget(&down.id);
-        dead.purge(&down.id, down.incarnation);
+        dead.purge(&down.id, down.incarnation, down.status);
         let alive = Member { status: Status::Alive, ..down.clone() };
         assert!(dead.is_past(&alive, Duration::ZERO, &members, forget, at(61)), "someone was away");
         let later = Member { incarnation: Incarnation(down.incarnation.0 + 1), ..alive };

@@ -9,6 +9,7 @@ pub mod list;
 pub mod member;
 pub mod metadata;
 mod partners;
+mod redial;
 mod refused;
 mod refutation;
 mod suspicion;
@@ -23,7 +24,7 @@ pub(crate) use refused::TRY_EVERY;
 pub(crate) use refutation::Claim;
 
 use crate::config::Tuning;
-use crate::id::{Incarnation, NodeId};
+use crate::id::{Address, Incarnation, NodeId};
 use crate::time::{Duration, Instant};
 use absent::Absent;
 use alloc::vec::Vec;
@@ -32,6 +33,7 @@ use deaths::Deaths;
 use detector::Detector;
 use list::{MEMBERS_MAX, News};
 use metadata::OwnMetadata;
+use redial::Redials;
 use refused::Refused;
 
 /// What a node knows of all members, itself among them.
@@ -41,6 +43,7 @@ pub(crate) struct Membership {
     list: Members,
     pub(crate) detector: Detector,
     dead: DeadNodes,
+    pub(crate) redials: Redials,
     deaths: Deaths,
     absent: Absent,
     refused: Refused,
@@ -64,6 +67,7 @@ impl Membership {
             list,
             detector: Detector::default(),
             dead: DeadNodes::default(),
+            redials: Redials::default(),
             deaths: Deaths::default(),
             absent: Absent::default(),
             refused: Refused::default(),
@@ -103,6 +107,9 @@ impl Membership {
             before.as_ref().is_none_or(|it| it.metadata <= after.metadata),
             "tags and services never go back"
         );
+        if before.is_none() {
+            self.redials.remove(&after.id);
+        }
         let was = before.as_ref().map(|before| (before.incarnation, before.status));
         if was != Some((after.incarnation, after.status)) {
             let is_same_run = before.as_ref().is_some_and(|before| before.generation == after.generation);
@@ -175,11 +182,33 @@ impl Membership {
 
     /// Drops a member's record.
     pub(crate) fn purge(&mut self, id: &NodeId) {
-        if let Some(incarnation) = self.list.member(id).map(|member| member.incarnation) {
+        if let Some(member) = self.list.member(id) {
+            self.dead.purge(id, member.incarnation, member.status);
+            self.redials.add(member);
             self.list.forget(id);
-            self.dead.purge(id, incarnation);
             self.forget_absent(id);
         }
+    }
+
+    /// Stops redialling a purged member that has left according to `record`, unless the record is outdated.
+    pub(crate) fn cancel_redial(&mut self, record: &Member) {
+        let purged = self.redials.get(&record.id).map(|member| member.incarnation);
+        if let Some(incarnation) = purged.filter(|purged| *purged <= record.incarnation) {
+            self.redials.remove(&record.id);
+            self.dead.purge(&record.id, incarnation, Status::Left);
+        }
+    }
+
+    /// Returns the incarnation in which the member left or was removed, even if it has been purged since.
+    pub(crate) fn left_in(&self, id: &NodeId) -> Option<Incarnation> {
+        let listed = self.list.member(id).map(|member| (member.incarnation, member.status));
+        let (incarnation, status) = listed.or_else(|| self.dead.purged(id))?;
+        (status == Status::Left).then_some(incarnation)
+    }
+
+    /// Returns the address at which to dial a member, including a purged member on the redial list.
+    pub(crate) fn address(&self, id: &NodeId) -> Option<Address> {
+        self.list.member(id).or_else(|| self.redials.get(id))?.address.clone()
     }
 
     /// A node that was purged greets with what it was purged with, or with less: it
@@ -197,7 +226,7 @@ impl Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{Address, Generation};
+    use crate::id::Generation;
     use crate::rng::Rng;
     use alloc::format;
 

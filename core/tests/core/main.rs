@@ -10,6 +10,7 @@ mod mad;
 mod membership;
 mod plumtree;
 mod ranges;
+mod redial;
 mod vectors;
 mod wire;
 

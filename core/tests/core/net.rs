@@ -36,6 +36,8 @@ pub(crate) struct Net<S: State = Store> {
     pub(crate) engines: BTreeMap<NodeId, Engine<S>>,
     pub(crate) events: Vec<(NodeId, Event)>,
     pub(crate) closes: Vec<(NodeId, CloseCode)>,
+    /// The address of every dial attempt, oldest first.
+    pub(crate) dials: Vec<Address>,
     /// Pairs that cannot reach each other; a frame or a dial is lost in silence.
     pub(crate) cuts: BTreeSet<(NodeId, NodeId)>,
     /// Nodes whose address refuses all links, though they live.
@@ -113,6 +115,7 @@ impl<S: State> Net<S> {
             engines: BTreeMap::new(),
             events: Vec::new(),
             closes: Vec::new(),
+            dials: Vec::new(),
             cuts: BTreeSet::new(),
             refused: BTreeSet::new(),
             released: BTreeSet::new(),
@@ -286,6 +289,7 @@ impl<S: State> Net<S> {
     }
 
     fn dial(&mut self, from: NodeId, link: LinkId, to: &Address) {
+        self.dials.push(to.clone());
         let mut listeners = self.engines.keys().filter(|id| !self.refused.contains(id));
         let listener = listeners.find(|id| address(id.as_str()) == *to).cloned();
         let failure = if listener.is_none() { LinkFailure::Refused } else { LinkFailure::NoAnswer };

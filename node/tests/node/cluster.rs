@@ -307,3 +307,26 @@ async fn services_are_seen_by_all_and_go_down_with_their_node() {
     nodes[0].leave().await.expect("it runs");
     assert_eq!(ask(&nodes[0], "GET", "/readyz", &[], "").await.status, 503);
 }
+
+#[tokio::test]
+async fn partition_heals_after_forget_ms_without_a_live_seed() {
+    let faults = Faults::new();
+    let tuning = Tuning { forget_us: quick().probe_us * 10, ..quick() };
+    let mut nodes = cluster(3, |builder| builder.faults(faults.clone()).tuning(tuning)).await;
+    let seed = nodes.remove(0);
+    seed.leave().await.expect("leave");
+    seed.shutdown().await;
+
+    faults.cut(&[nodes[0].id().clone()], &[nodes[1].id().clone()]);
+    for node in &nodes {
+        until("the node to purge all other members", async || {
+            (node.members().await.expect("the node runs").len() == 1).then_some(())
+        })
+        .await;
+    }
+    nodes[0].set("during", 1).await.expect("set");
+    faults.heal();
+    all_read(&nodes, "during", &json!(1)).await;
+    holds(&nodes[0], nodes[1].id(), Status::Alive).await;
+    holds(&nodes[1], nodes[0].id(), Status::Alive).await;
+}
