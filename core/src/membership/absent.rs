@@ -1,6 +1,7 @@
-//! Members that were here a moment ago. A node that starts again may know nobody:
-//! the first of a cluster has nobody to join. So for ten minutes three others look
-//! for each member that left or fell silent, however seldom the rounds are.
+//! Dials members that have recently left or become unresponsive, in case they have restarted.
+//!
+//! A restarted node may not know any peer: the first node of a cluster has no seed. For ten minutes, three
+//! other members therefore dial each absent member, independently of the gossip interval.
 
 use super::Membership;
 use super::member::{Member, Status};
@@ -9,16 +10,17 @@ use crate::ordered::Map;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
-/// For how long. A guess: what an update takes, with the restart of a large machine.
+/// How long an absent member is dialled. Long enough for an upgrade that includes rebooting a large machine.
 const LOOK_FOR: Duration = Duration::from_secs(600);
 
-/// How often. A guess: several times while a node that starts waits for others before it is ready.
+/// Interval between dials. Several of them fit into the time that a starting node waits for peers before it
+/// becomes ready.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// How many members look for each. A guess: two of them may be restarted next.
+/// Number of members that dial each absent member. One remains even if two of them are restarted next.
 const LOOKERS: u32 = 3;
 
-/// Who is missing since when, and when this node looks for them next.
+/// When each absent member was first missed, and when this node next dials them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Absent {
     since: Map<NodeId, Instant>,
@@ -26,7 +28,7 @@ pub(crate) struct Absent {
 }
 
 impl Membership {
-    /// The member is as its record says from now on.
+    /// Updates the set of absent members from a changed record.
     pub(super) fn note_absent(&mut self, member: &Member, now: Instant) {
         if matches!(member.status, Status::Joining | Status::Alive) || member.is_client() {
             self.absent.since.remove(&member.id);
@@ -36,24 +38,25 @@ impl Membership {
             self.absent.since.insert(member.id.clone(), now - self.gone_for(&member.id, now));
         }
         if self.looks_for(&member.id) {
-            // One that says goodbye still answers for a moment.
+            // Wait a little longer at first, because a leaving member still accepts connections for a moment.
             self.absent.look_at.get_or_insert(now + LOOK_EVERY * 2);
         }
     }
 
-    /// Does this node look for that one? Those do whose names follow.
+    /// Returns `true` if this node is one of the successors of `id` on the ring, which are responsible for
+    /// dialling it.
     fn looks_for(&self, id: &NodeId) -> bool {
         let (count, own) = (self.list.tree_count(), self.list.tree_position(&self.id));
         let (before, is_there) = self.list.tree_place(id);
         own.is_some_and(|own| (own + count - before - u32::from(is_there)) % count < LOOKERS)
     }
 
-    /// When this node next looks for somebody; never, if for nobody.
+    /// Returns when this node next dials absent members, or `None` if it is responsible for none.
     pub(crate) fn look_at(&self) -> Option<Instant> {
         self.absent.look_at
     }
 
-    /// For whom this node is to look now.
+    /// Returns the absent members to dial now, and schedules the next attempt.
     pub(crate) fn take_absent(&mut self, now: Instant) -> Vec<NodeId> {
         self.absent.since.retain(|_, since| now.since(*since) < LOOK_FOR);
         let wanted = self.absent.since.keys().filter(|id| self.looks_for(id)).cloned().collect::<Vec<_>>();
@@ -61,19 +64,20 @@ impl Membership {
         wanted
     }
 
-    /// The others may have changed who looked for somebody.
+    /// Schedules a check of which absent members this node is responsible for, since the ring may have
+    /// changed.
     pub(crate) fn share_absent(&mut self, now: Instant) {
         if self.absent.look_at.is_none() && !self.absent.since.is_empty() {
             self.absent.look_at = Some(now);
         }
     }
 
-    /// Is the member one for whom others look?
+    /// Returns `true` if the member has recently left or become unresponsive.
     pub(crate) fn is_absent(&self, id: &NodeId) -> bool {
         self.absent.since.contains_key(id)
     }
 
-    /// The member is forgotten.
+    /// Stops tracking a purged member.
     pub(super) fn forget_absent(&mut self, id: &NodeId) {
         self.absent.since.remove(id);
     }

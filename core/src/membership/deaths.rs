@@ -1,9 +1,12 @@
-//! Deaths that others tell of. Whoever does may have been cut off, and hold all to be
-//! down whom it could not reach. So another one's word is enough only for a node that
-//! has suspected the member for a moment, in which the member could have denied it. All
-//! others ask the member first. And a node that was cut off itself doubts all deaths that
-//! it knows of: it tells nobody of them, nobody believes it before it has been back for
-//! a while, and it takes them back as soon as anybody says that the member lives.
+//! Decides whether to believe another node's report that a member is down.
+//!
+//! The reporter may have been partitioned, and may have marked every member that it could not reach as down.
+//! A report is therefore accepted directly only by a node that has already suspected the member for long
+//! enough to receive a refutation. Other nodes probe the member first.
+//!
+//! A node that was partitioned treats its own `Down` records as doubtful. It does not forward them, and it
+//! drops one as soon as a peer reports the member as alive. Other nodes ignore its reports until it has been
+//! back for a while.
 
 use super::Membership;
 use super::detector::RETURNING;
@@ -13,40 +16,43 @@ use crate::ordered::{Map, Set};
 use crate::time::{Duration, Instant};
 use alloc::sync::Arc;
 
-/// How long a node has suspected a member that it holds to be down at another one's word. A guess: a denial takes less.
+/// How long this node must have suspected a member before it accepts a report that the member is down. A
+/// refutation normally arrives sooner.
 const SUSPECTED_MIN: Duration = Duration::from_millis(500);
 
-/// How long a member is not asked again whether it is down, whoever says so. Two halves of a cluster that meet tell each other
-/// of deaths in every answer: each would lead to the next question, and that to the next answer. A guess: several round trips.
+/// Minimum interval between two probes that verify reports about one member: several round trips.
+///
+/// When a partition heals, every response can carry such reports. Without this limit, each report would cause
+/// a probe, and each probe another response.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
-/// What to do with another one's word that a member is gone.
+/// How to handle a report that a member is down or has left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// Take it in like any other record.
+    /// Merge the record.
     Believe,
-    /// Ask the member.
+    /// Probe the member first.
     Check,
-    /// Forget it.
+    /// Discard the record.
     Ignore,
 }
 
-/// What is known of deaths that only some believe in.
+/// State for verifying reports that members are down.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Deaths {
-    /// The members that were asked, when, and how they are said to be: until they answer.
+    /// When each reported member was probed, and the reported record until the probe is resolved.
     checked: Map<NodeId, (Instant, Option<Member>)>,
-    /// When those came back who were held to be gone.
+    /// When each member that was down or had left became active again.
     returned: Map<NodeId, Instant>,
-    /// Those who may live, as this node was cut off when it took them for down.
+    /// Members that this node marked as down while it was partitioned, and that may be alive.
     doubted: Set<NodeId>,
 }
 
 impl Membership {
-    /// Another node tells that a member is gone.
+    /// Decides how to handle a report from `from` that a member is down or has left.
     pub(crate) fn weigh(&mut self, told: &Member, from: &NodeId, now: Instant) -> Verdict {
         let ours = self.list.member(&told.id).filter(|ours| told.standing() > ours.standing());
-        // Whoever goes himself knows best.
+        // A member's report of its own departure is always trusted.
         let is_trusted = told.id == *from
             || self.list.is_active(from)
                 && self.deaths.returned.get(from).is_none_or(|at| now.since(*at) >= RETURNING);
@@ -72,31 +78,33 @@ impl Membership {
         }
     }
 
-    /// The member is asked whether this is true.
+    /// Records that the member is being probed to verify the report `told`.
     pub(crate) fn check_death(&mut self, told: Member, now: Instant) {
         self.deaths.checked.retain(|_, (at, told)| told.is_some() || now.since(*at) < ASKED_AGAIN_AFTER);
         self.deaths.checked.insert(told.id.clone(), (now, Some(told)));
     }
 
-    /// The member gave an answer, to this node or another one.
+    /// Records that the member responded to a direct or an indirect probe.
     pub(crate) fn on_answer(&mut self, id: &NodeId) {
         self.take_death(id);
         self.refused.0.remove(id);
     }
 
-    /// The member gave no answer: what was said of it, if it was asked for that.
+    /// Removes and returns the report that a probe of this member was verifying, if any.
     pub(crate) fn take_death(&mut self, id: &NodeId) -> Option<Member> {
         self.deaths.checked.get_mut(id)?.1.take()
     }
 
-    /// This node was cut off, and may be wrong about all whom it holds to be down.
+    /// Marks all `Down` records as doubtful, because this node was partitioned.
     pub(crate) fn doubt_deaths(&mut self) {
         let down = self.list.iter().filter(|member| member.status == Status::Down);
         self.deaths.doubted = down.map(|member| member.id.clone()).collect();
     }
 
-    /// Somebody says that the member lives. If this node may be wrong about it, its record goes, and is returned. Its
-    /// tags and services were not wrong, and a greeting has none: they go on in what was told.
+    /// Removes and returns a doubtful `Down` record if `told` reports the same incarnation as active.
+    ///
+    /// The record's tags and services are still valid, and a handshake carries none, so they are copied to
+    /// `told`.
     pub(super) fn take_back(&mut self, told: &mut Member) -> Option<Arc<Member>> {
         if !told.status.is_active() || !self.deaths.doubted.contains(&told.id) {
             return None;
@@ -109,15 +117,15 @@ impl Membership {
         Some(Arc::new(wrong))
     }
 
-    /// Does this node keep to itself that the member is down?
+    /// Returns `true` if the member's `Down` record is doubtful and must not be forwarded.
     pub(crate) fn is_doubted(&self, id: &NodeId) -> bool {
         self.deaths.doubted.contains(id)
     }
 
-    /// The member's status is another one than before.
+    /// Updates this state after the member's status or incarnation has changed.
     pub(super) fn note_death(&mut self, member: &Member, was_gone: bool, now: Instant) {
         self.deaths.doubted.remove(&member.id);
-        // That others suspect it as well settles nothing.
+        // A suspicion from another node does not resolve the pending probe.
         if member.status != Status::Suspect {
             self.take_death(&member.id);
         }

@@ -1,14 +1,16 @@
-//! The failure detector: members that were asked owe an answer. Where one is
-//! late others are asked to try, and who answers nobody is suspected; a
-//! suspicion that is not denied in time is a death. (SWIM; Das, Gupta and
-//! Motivala 2002.) It is told what happens and says what to do next; how a
-//! question or a suspicion travels is not known here.
+//! The failure detector, after SWIM (Das, Gupta and Motivala 2002).
 //!
-//! Two rules keep it calm. **How long a member has to answer follows the member:**
-//! it grows with the time that its answers take, and doubles each time it denies
-//! a suspicion, as TCP waits longer for those who are far (RFC 6298). And **who
-//! gets no answers doubts itself**: a node that hears nothing where others do is
-//! probably the slow one, and waits longer (Lifeguard; Dadgar et al. 2018, §4.1).
+//! A probed member must respond within a timeout. If the response is late, other members are asked to probe
+//! it indirectly. A member that responds to no probe is suspected, and is marked as down unless it refutes
+//! the suspicion in time. The detector only tracks state and returns the next steps; the engine sends the
+//! messages.
+//!
+//! Two mechanisms reduce false positives:
+//!
+//! - **The timeout adapts to each member.** It grows with the member's response time and doubles whenever the
+//!   member refutes a suspicion, similar to TCP's retransmission timeout (RFC 6298).
+//! - **A node accounts for its own health.** A node that receives no responses is probably the slow one, so
+//!   it waits longer (Lifeguard; Dadgar et al. 2018, §4.1).
 
 use super::suspicion::Suspicions;
 use crate::config::Tuning;
@@ -19,100 +21,97 @@ use alloc::vec::Vec;
 
 pub use super::suspicion::Suspicion;
 
-/// How often a member that owes an answer is asked in the time that it has. A
-/// guess: what is lost by chance should not look like silence.
+/// Number of times a probe is sent within its timeout, so that random packet loss does not cause a suspicion.
 const ASKS: u64 = 4;
 
-/// The longest that a member may be given to answer, as a multiple of
-/// `probe_us`. A guess: so one that only a few can reach is suspected about once
-/// a minute.
+/// Maximum per-member probe timeout, as a multiple of `probe_us`. With the defaults, a member that only a few
+/// nodes can reach is suspected about once a minute.
 const PATIENCE_MAX: u64 = 64;
 
-/// How many times longer than its answers take a member may take. A guess.
+/// Ratio of the probe timeout to the measured response time.
 const SPARE: u64 = 3;
 
-/// Most members that a node probes on behalf of others at one time, and most
-/// askers for each. A guess, far above what a node is asked in a probe's time.
+/// Maximum number of concurrent indirect probes that a node performs, and of requesters for each. Far more
+/// than normally arrive within one probe timeout.
 const RELAYS_MAX: usize = 64;
 
-/// For how long after it was out of touch a node may hear that it was replaced, or may
-/// be wrong about others. A guess: a few rounds, in which it meets somebody who knows.
+/// How long after a period of isolation a node may learn that it was replaced, or may have wrong records of
+/// other members. A few rounds, which is enough to reach an up-to-date peer.
 pub(super) const RETURNING: Duration = Duration::from_secs(10);
 
-/// What is to be done.
+/// An action that the engine must perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Ask the member again.
+    /// Resend the probe.
     Ask(NodeId),
-    /// Ask others to try the member, and say [how many](Detector::helped).
+    /// Request indirect probes, and report their number with [`Detector::helped`].
     Help(NodeId),
-    /// Say that the member did not answer.
+    /// Suspect the member.
     Suspect(NodeId),
-    /// Nobody denied that the member is gone.
+    /// The suspicion has timed out without a refutation.
     Down(NodeId),
-    /// Tell the one that asked for help that the member has not answered here.
+    /// Notify the requester of an indirect probe that the target has not responded.
     Nack { target: NodeId, asker: NodeId },
 }
 
-/// One member that owes an answer.
+/// A probe that is waiting for a response.
 #[derive(Debug, Clone, Copy)]
 struct Probe {
     since: Instant,
     again_at: Instant,
-    /// Since when this node has not been able to ask; that time does not count.
+    /// Since when this node has been unable to send the probe. That time does not count towards the timeout.
     held_at: Option<Instant>,
-    /// How many were asked to help; none if nobody was yet.
+    /// The number of indirect probes requested, or `None` if that step has not been reached.
     helpers: Option<u8>,
-    /// How many of them said that they got no answer either.
+    /// The number of relays that reported no response.
     nacks: u8,
-    /// Was it suspected for that? An answer may still come, and tells how long
-    /// it took.
+    /// Whether the probe has timed out. It is kept because a late response still measures the response time.
     failed: bool,
 }
 
 impl Probe {
-    /// For how long the member could have answered.
+    /// Returns how long the member has had to respond.
     fn waited(&self, now: Instant) -> Duration {
         self.held_at.unwrap_or(now).since(self.since)
     }
 }
 
-/// A member that is probed for others.
+/// An indirect probe that this node performs for other nodes.
 #[derive(Debug, Clone)]
 struct Relay {
     askers: Set<NodeId>,
-    /// When to say that there is no answer yet; none once it was said.
+    /// When to send a negative acknowledgement, or `None` once it has been sent.
     nack_at: Option<Instant>,
     until: Instant,
 }
 
-/// What a node knows of who answers.
+/// The state of the failure detector.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Detector {
     owing: Map<NodeId, Probe>,
-    /// How long answers took of late, on average.
+    /// Moving average of recent response times.
     round_trip: Duration,
-    /// How late this node was of late: it hears answers as late as its own timer.
+    /// Recent lateness of this node's timer. Responses are processed just as late.
     lag: Duration,
-    /// Those who have longer than usual to answer, and how long.
+    /// Probe timeouts of the members that have a longer one than the default.
     patience: Map<NodeId, Duration>,
     relays: Map<NodeId, Relay>,
-    /// Members that live but did not answer this node when it asked last, and who
-    /// said that they live, if one did.
+    /// Members that are alive but did not respond to this node's last direct probe, each with the relay that
+    /// reached it, if any.
     out_of_reach: Map<NodeId, Option<NodeId>>,
     pub(crate) suspicions: Suspicions,
-    /// Lifeguard's local health multiplier, less one: 0 is healthy.
+    /// Lifeguard's local health multiplier minus one. 0 means healthy.
     health: u8,
-    /// When this node last heard from others after it had been out of touch.
+    /// When this node last received a message after a period of isolation.
     returned_at: Option<Instant>,
-    /// When anyone answered last, and whether silence was held to be this node's
-    /// own since.
+    /// When this node last received any message, and whether it has since attributed failed probes to its own
+    /// health.
     heard_at: Instant,
     doubts_itself: bool,
 }
 
 impl Detector {
-    /// The member was asked and now owes an answer.
+    /// Records that the member is being probed. Resumes the timeout if it was paused.
     pub(crate) fn asked(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) {
         if let Some(probe) = self.owing.get_mut(id) {
             if let Some(at) = probe.held_at.take() {
@@ -125,16 +124,15 @@ impl Detector {
         self.owing.insert(id.clone(), probe);
     }
 
-    /// The member was to be asked, and this node cannot: until it can, silence
-    /// says nothing.
+    /// Pauses the probe's timeout because this node is currently unable to send it.
     pub(crate) fn held(&mut self, id: &NodeId, now: Instant) {
         if let Some(probe) = self.owing.get_mut(id) {
             probe.held_at.get_or_insert(now);
         }
     }
 
-    /// The member spoke to this node: it owes nothing any more. Who asked this
-    /// node to try it.
+    /// Records a message from the member, which resolves its probe. Returns the nodes that requested an
+    /// indirect probe of it.
     pub(crate) fn heard(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) -> Set<NodeId> {
         if self.is_out_of_touch(tuning, now) {
             self.returned_at = Some(now);
@@ -145,7 +143,7 @@ impl Detector {
             self.health = self.health.saturating_sub(u8::from(probe.helpers.is_none()));
             let took = probe.waited(now);
             self.round_trip = (self.round_trip * 7 + took) / 8;
-            // One quick answer proves little: most of what was granted before is left.
+            // The timeout shrinks slowly, because one fast response proves little.
             let before = self.patience.remove(id).unwrap_or_default().as_micros();
             let patience = (took * SPARE).max(Duration::from_micros(before / 8 * 7));
             if patience > tuning.probe_us {
@@ -155,48 +153,48 @@ impl Detector {
         self.relays.remove(id).map(|relay| relay.askers).unwrap_or_default()
     }
 
-    /// Has this node heard from nobody for so long that others may have held it to
-    /// be down, or had it not a moment ago? Another one may have taken its place.
+    /// Returns `true` if this node is isolated or was until recently. Another node may then have replaced it.
     pub(crate) fn may_be_replaced(&self, tuning: &Tuning, now: Instant) -> bool {
         let has_just_returned = self.returned_at.is_some_and(|at| now.since(at) < RETURNING);
         has_just_returned || self.is_out_of_touch(tuning, now)
     }
 
-    /// Has this node heard from nobody for so long that others may hold it to be down?
+    /// Returns `true` if this node has received nothing for so long that other nodes may have marked it as
+    /// down.
     pub(crate) fn is_out_of_touch(&self, tuning: &Tuning, now: Instant) -> bool {
-        // No suspicion ends sooner.
+        // This is the shortest duration of a suspicion.
         self.heard_at > Instant::ZERO && now.since(self.heard_at) >= tuning.probe_us * 4
     }
 
-    /// A helper got an answer from the member where this node did not.
+    /// Records that an indirect probe through `helper` succeeded.
     pub(crate) fn on_ack(&mut self, id: &NodeId, helper: &NodeId) {
         if self.owing.remove(id).is_some() {
             self.out_of_reach.insert(id.clone(), Some(helper.clone()));
         }
     }
 
-    /// Did this node ask the member in vain, all the time that it had? Then it
-    /// need not try it for others, nor have it try others.
+    /// Returns `true` if the member did not respond to this node's last direct probe. It is then neither used
+    /// as a relay nor probed for other nodes.
     pub(crate) fn gave_up(&self, id: &NodeId) -> bool {
         self.out_of_reach.contains_key(id) || self.has_failed(id)
     }
 
-    /// Did this node ask the member in vain, and nobody else get an answer since?
+    /// Returns `true` if the member's probe timed out and no response has arrived since.
     pub(crate) fn has_failed(&self, id: &NodeId) -> bool {
         self.owing.get(id).is_some_and(|probe| probe.failed)
     }
 
-    /// Has the member longer than usual to answer?
+    /// Returns `true` if the member has an extended probe timeout.
     pub(super) fn is_patient(&self, id: &NodeId) -> bool {
         self.patience.contains_key(id)
     }
 
-    /// Who got an answer from a member when this node did not.
+    /// Returns the relay that reached the member when this node could not.
     pub(crate) fn last_helper(&self, target: &NodeId) -> Option<&NodeId> {
         self.out_of_reach.get(target)?.as_ref()
     }
 
-    /// The member lives, though it was suspected: it gets twice the time from now on.
+    /// Records that the member refuted a suspicion, and doubles its probe timeout.
     pub(crate) fn on_denied(&mut self, id: &NodeId, tuning: &Tuning) {
         if self.owing.remove(id).is_some() {
             self.out_of_reach.or_insert_with(id.clone(), || None);
@@ -206,28 +204,28 @@ impl Detector {
         *patience = (*patience * 2).max(least).min(most);
     }
 
-    /// The member is gone: of its next life nothing is known.
+    /// Discards the state of a member that is no longer active.
     pub(crate) fn on_gone(&mut self, id: &NodeId) {
         self.owing.remove(id);
         self.patience.remove(id);
         self.out_of_reach.remove(id);
     }
 
-    /// So many were asked to try a member.
+    /// Records the number of indirect probes that were requested.
     pub(crate) fn helped(&mut self, id: &NodeId, helpers: u8) {
         if let Some(probe) = self.owing.get_mut(id) {
             probe.helpers = Some(helpers);
         }
     }
 
-    /// One of them got no answer either.
+    /// Records that a relay received no response either.
     pub(crate) fn on_nack(&mut self, id: &NodeId) {
         if let Some(probe) = self.owing.get_mut(id) {
             probe.nacks = probe.nacks.saturating_add(1).min(probe.helpers.unwrap_or_default());
         }
     }
 
-    /// Someone asks this node to try a member. False if there is no room.
+    /// Starts an indirect probe of `target` for `asker`. Returns `false` if there are too many already.
     pub(crate) fn relay(&mut self, target: &NodeId, asker: &NodeId, tuning: &Tuning, now: Instant) -> bool {
         let (nack_at, until) = (now + self.pause(target, tuning), now + self.patience(target, tuning));
         if self.relays.len() >= RELAYS_MAX && !self.relays.contains_key(target) {
@@ -244,7 +242,7 @@ impl Detector {
         true
     }
 
-    /// What is due now, in a cluster of so many active members.
+    /// Returns the steps that are due at `now` in a cluster of `active` members.
     pub(crate) fn due(&mut self, tuning: &Tuning, active: u32, now: Instant) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::new();
         steps.extend(self.suspicions.take_ended(tuning, active, now).into_iter().map(Step::Down));
@@ -253,14 +251,16 @@ impl Detector {
             .iter()
             .filter(|(id, probe)| !probe.failed && probe.waited(now) >= self.patience(id, tuning));
         let failed: Vec<(NodeId, Probe)> = failed.map(|(id, probe)| (id.clone(), *probe)).collect();
-        // Several at once, and nobody else was heard since: that is this node's own silence, or may be.
+        // If several probes fail together and nothing has been received since they began, this node may be
+        // the faulty one.
         let is_alone = failed.len() > 1 && failed.iter().all(|(_, probe)| probe.since >= self.heard_at);
         if is_alone && !self.doubts_itself {
             self.doubts_itself = true;
             self.worsen(1, tuning);
         } else {
             for (id, Probe { helpers, nacks, .. }) in failed {
-                // Helpers that do not even say no are as silent as the member; so is a node that has none.
+                // Each relay that sent no negative acknowledgement worsens the local health. So does having
+                // no relay.
                 let silent = helpers.filter(|helpers| *helpers > 0).map_or(1, |helpers| helpers - nacks);
                 self.worsen(silent, tuning);
                 self.owing.get_mut(&id).expect("it owes an answer").failed = true;
@@ -290,22 +290,24 @@ impl Detector {
         steps
     }
 
-    /// When something of this is due.
+    /// Returns when the next step is due.
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
         let probes = self.owing.values().filter(|probe| !probe.failed).map(|probe| probe.again_at);
         let relays = self.relays.values().map(|relay| relay.nack_at.unwrap_or(relay.until));
         probes.chain(relays).chain(self.suspicions.deadline(tuning, active)).min()
     }
 
-    /// This node was woken so much later than it wanted. If that is much, it was
-    /// stopped, or its machine is too busy, which is nobody else's fault.
+    /// Records that this node's timer fired `late`.
+    ///
+    /// A long delay means that the process was paused or its machine is overloaded, so the delay is not
+    /// counted against other members.
     pub(crate) fn on_late(&mut self, late: Duration, tuning: &Tuning, now: Instant) {
         self.lag = late.min(tuning.probe_us).max(self.lag / 8 * 7);
         if late * 2 < tuning.probe_us {
             return;
         }
         for probe in self.owing.values_mut() {
-            // Whoever was asked after that has had all the time since.
+            // A probe that began during the delay is shifted only by the part that it overlapped.
             let late = late.min(now.since(probe.since));
             (probe.since, probe.again_at) = (probe.since + late, probe.again_at + late);
             probe.held_at = probe.held_at.map(|at| at + late);
@@ -317,18 +319,17 @@ impl Detector {
         self.worsen(1, tuning);
     }
 
-    /// Something speaks against this node's own health.
+    /// Worsens the local health by `by`, up to the configured maximum.
     pub(crate) fn worsen(&mut self, by: u8, tuning: &Tuning) {
         self.health = self.health.saturating_add(by).min(tuning.local_health_max);
     }
 
-    /// How many times longer than usual this node waits, less one.
+    /// Returns the local health multiplier minus one.
     pub(crate) fn health(&self) -> u8 {
         self.health
     }
 
-    /// Those who owe an answer, since when, until when, and how many were asked
-    /// to help.
+    /// Returns the pending probes as tuples of member, start time, deadline and number of indirect probes.
     pub(crate) fn owing(&self, tuning: &Tuning) -> impl Iterator<Item = (&NodeId, Instant, Instant, u8)> {
         self.owing.iter().filter(|(_, probe)| !probe.failed).map(|(id, probe)| {
             let until = probe.since + self.patience(id, tuning);
@@ -336,13 +337,13 @@ impl Detector {
         })
     }
 
-    /// How long a member has to answer, given how well this node does.
+    /// Returns the member's probe timeout, adjusted for the local health.
     fn patience(&self, id: &NodeId, tuning: &Tuning) -> Duration {
         let usual = tuning.probe_us.max((self.round_trip + self.lag) * SPARE) * (u64::from(self.health) + 1);
         self.patience.get(id).copied().unwrap_or_default().max(usual)
     }
 
-    /// How long to wait for an answer before asking again.
+    /// Returns the interval at which a probe of this member is resent.
     pub(crate) fn pause(&self, id: &NodeId, tuning: &Tuning) -> Duration {
         self.patience(id, tuning) / ASKS
     }
@@ -360,7 +361,7 @@ mod tests {
         Instant::from_micros(ms * 1_000)
     }
 
-    /// What is due in a cluster of five.
+    /// Returns the steps that are due in a cluster of five.
     fn due(detector: &mut Detector, ms: u64) -> Vec<Step> {
         detector.due(&Tuning::default(), 5, at(ms))
     }
@@ -416,7 +417,7 @@ mod tests {
         assert!(!due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
         let steps = due(&mut detector, 2_000);
         assert_eq!(steps, [Step::Suspect(id("a")), Step::Suspect(id("b"))], "but not for ever");
-        // Where another one answers meanwhile, the silence is theirs.
+        // If another member responds in the meantime, the probed members are at fault.
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
         asked(&mut detector, "b", 0);
@@ -441,7 +442,7 @@ mod tests {
         detector.on_denied(&id("a"), &tuning);
         detector.on_gone(&id("a"));
         assert_eq!(patience(&detector), 1_000, "its next life may be better");
-        // An answer that comes after the suspicion tells how long it took.
+        // A response that arrives after the suspicion still measures the response time.
         asked(&mut detector, "a", 0);
         assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
         heard(&mut detector, "a", 3_000);

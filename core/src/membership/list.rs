@@ -1,7 +1,7 @@
-//! The member list: who is in the cluster, as this node knows. A mergeable
-//! value: every node ends with the same list whatever order news came in. How
-//! silence is noticed, how news travels and who is forgotten when is the
-//! engine's business, not the list's.
+//! The member list, as one node sees it.
+//!
+//! The list is a CRDT: nodes that merge the same records in any order have the same list. Failure detection,
+//! dissemination and purging are handled elsewhere.
 
 use super::member::{Member, Status};
 use crate::hash::{self, StateHash};
@@ -11,25 +11,25 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use hashbrown::hash_table::{Entry, HashTable};
 
-/// Most members in a list; records of further nodes are refused. A guess:
-/// sixteen thousand records are about a megabyte.
+/// Maximum number of members. Records of additional nodes are rejected. A full list takes about a megabyte.
 pub const MEMBERS_MAX: usize = 16_384;
 
-/// Most parts into which a list is divided to be compared.
+/// Maximum number of parts into which a list is divided for comparison.
 pub const PARTS_MAX: usize = 1_024;
 
-/// How many members a part has, on average, up to the largest number of parts.
-/// A guess: the hashes, of four bytes each, take a fiftieth of what the records
-/// do, and while fifty nodes join a thousand most parts are still the same.
+/// Average number of members in a part, until the list reaches [`PARTS_MAX`] parts.
+///
+/// With this size, the four-byte part hashes take about 2% of the space of the records, and most parts still
+/// match while fifty nodes join a cluster of a thousand.
 const PART_MEMBERS: usize = 4;
 
-/// Can a list be divided into so many parts? Where it is divided into fewer, each of
-/// them is made of whole smaller ones.
+/// Returns `true` if `parts` is a valid number of parts. It must be a power of two, so that each part of a
+/// coarse division is a union of parts of a finer one.
 pub(crate) fn is_division(parts: usize) -> bool {
     parts.is_power_of_two() && parts <= PARTS_MAX
 }
 
-/// In which of the most parts of a list a member is.
+/// Returns the member's part in the finest division.
 fn part_of(id: &NodeId) -> u16 {
     (hash_of(id) % PARTS_MAX as u64) as u16
 }
@@ -38,123 +38,121 @@ fn hash_of(id: &NodeId) -> u64 {
     hash::part(id.as_str(), &[])
 }
 
-/// What a merge changed in a list.
+/// The change that a merge made to a member's record.
 #[derive(Debug, Clone)]
 pub struct News {
-    /// The record that stood there; none if the node was not known.
+    /// The previous record, or `None` if the member was unknown.
     pub before: Option<Arc<Member>>,
-    /// The one that stands there now.
+    /// The current record.
     pub after: Arc<Member>,
 }
 
-/// The member list, sorted by name. Cloning is cheap: lists and records are
-/// shared until they change, which lets a simulator start a thousand nodes
-/// that all know each other.
+/// The member list, sorted by name.
+///
+/// Cloning is cheap because lists and records are copy-on-write. This lets the simulator start a thousand
+/// nodes that all know each other.
 #[derive(Debug, Clone, Default)]
 pub struct Members(Arc<List>);
 
 #[derive(Debug, Clone, Default)]
 struct List {
     records: Vec<Arc<Member>>,
-    /// In which of the most parts each of them is: whoever looks for those in some
-    /// parts need not touch the others.
+    /// Each record's part in the finest division, so that selecting parts does not have to read the records.
     parts: Vec<u16>,
-    /// A hash of each: lists are compared far more often than they change.
+    /// Each record's hash. It is cached because lists are compared much more often than they change.
     hashes: Vec<u64>,
-    /// The same records, found by name: in a large cluster members are looked up
-    /// far more often than they change.
+    /// An index of the records by name. In a large cluster, lookups are much more frequent than changes.
     by_name: MemberMap,
-    /// Indices of the active records that can be dialled, ascending: the
-    /// tree's list.
+    /// The ring: indices of the active records that have an address, in ascending order.
     in_tree: Vec<u32>,
-    /// How many records are active, and how many have tags.
+    /// The number of active records, and the number of records that have tags.
     active: u32,
     tagged: u32,
-    /// Of all records but those that are gone: they are forgotten at different
-    /// times, and nobody is to notice.
+    /// Hash of all records except those that are down or have left. Nodes purge those at different times,
+    /// which must not make their lists differ.
     hash: StateHash,
-    /// The same for each of the most parts, because lists are compared far more
-    /// often than they change. None while there are no records.
+    /// The same hash for each part of the finest division. Empty until the first record is added.
     part_hashes: Vec<u32>,
 }
 
 impl Members {
-    /// The record of a node.
+    /// Returns a member's record.
     pub fn member(&self, id: &NodeId) -> Option<&Member> {
         self.0.by_name.get(id).map(|member| &**member)
     }
 
-    /// The status of a node, if it is known.
+    /// Returns a member's status, or `None` if the member is unknown.
     pub fn status(&self, id: &NodeId) -> Option<Status> {
         self.member(id).map(|member| member.status)
     }
 
-    /// Is the node known and active?
+    /// Returns `true` if the member is known and active.
     pub fn is_active(&self, id: &NodeId) -> bool {
         self.status(id).is_some_and(Status::is_active)
     }
 
-    /// All records, by name.
+    /// Returns all records, sorted by name.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Member> + ExactSizeIterator {
         self.0.records.iter().map(|member| &**member)
     }
 
-    /// How many records there are.
+    /// Returns the number of records.
     pub fn len(&self) -> usize {
         self.0.records.len()
     }
 
-    /// Is the list empty?
+    /// Returns `true` if the list has no records.
     pub fn is_empty(&self) -> bool {
         self.0.records.is_empty()
     }
 
-    /// How many members are active, those that cannot be dialled included.
+    /// Returns the number of active members, including those without an address.
     pub fn active_count(&self) -> u32 {
         self.0.active
     }
 
-    /// Are there active members that cannot be dialled? Most clusters have none to look for.
+    /// Returns `true` if an active member has no address. Lets most clusters skip a scan of the list.
     pub(crate) fn has_clients(&self) -> bool {
         self.active_count() != self.tree_count()
     }
 
-    /// Has any member tags? Most clusters have none to look for.
+    /// Returns `true` if any member has tags. Lets most clusters skip a scan of the list.
     pub(crate) fn has_tags(&self) -> bool {
         self.0.tagged > 0
     }
 
-    /// How many members are in the tree: the active ones that can be dialled.
+    /// Returns the number of members on the ring, from which broadcast trees are built. These are the active
+    /// members that have an address.
     pub fn tree_count(&self) -> u32 {
         self.0.in_tree.len() as u32
     }
 
-    /// The member at a position of the tree's list.
+    /// Returns the member at a position on the ring.
     pub fn tree_at(&self, position: u32) -> Option<&Member> {
         let at = *self.0.in_tree.get(position as usize)?;
         Some(&self.0.records[at as usize])
     }
 
-    /// The position of a node in the tree's list, if it is in there.
+    /// Returns a member's position on the ring, or `None` if it is not on the ring.
     pub fn tree_position(&self, id: &NodeId) -> Option<u32> {
         let (before, is_there) = self.tree_place(id);
         is_there.then_some(before)
     }
 
-    /// How many members of the tree's list have a name that sorts before this one, and is this one among them?
+    /// Returns the number of ring members whose names sort before `id`, and whether `id` itself is on the
+    /// ring.
     pub(crate) fn tree_place(&self, id: &NodeId) -> (u32, bool) {
         let (at, is_known) = self.position(id).map_or_else(|next| (next, false), |at| (at, true));
         let found = self.0.in_tree.binary_search(&(at as u32));
         (found.unwrap_or_else(|before| before) as u32, is_known && found.is_ok())
     }
 
-    /// A hash that lists share in which the same nodes take part in the same
-    /// way. Those that are gone do not count.
+    /// Returns a hash of the list, ignoring members that are down or have left.
     pub fn hash(&self) -> StateHash {
         self.0.hash
     }
 
-    /// Into how many parts this list is best divided: one, if it is short.
+    /// Returns the number of parts into which to divide this list for comparison. A short list has one part.
     pub(crate) fn parts(&self) -> usize {
         match self.len() / PART_MEMBERS {
             0..4 => 1,
@@ -162,9 +160,10 @@ impl Members {
         }
     }
 
-    /// A hash of each of so many parts. Those that are gone do not count.
+    /// Divides the list into `parts` parts and returns the hash of each, ignoring members that are down or
+    /// have left.
     pub(crate) fn part_hashes(&self, parts: usize) -> Vec<u32> {
-        // Each of them is made of whole smaller ones.
+        // Each part is a union of parts of the finest division.
         let mut hashes = alloc::vec![0; parts];
         for (part, hash) in self.0.part_hashes.iter().enumerate() {
             hashes[part % parts] ^= hash;
@@ -172,7 +171,8 @@ impl Members {
         hashes
     }
 
-    /// The members in these parts of so many, by name, each with a hash of its record.
+    /// Divides the list into `of` parts and returns the records in the selected `parts`, sorted by name, each
+    /// with its hash.
     pub(crate) fn within<'a>(
         &'a self,
         of: usize,
@@ -184,7 +184,7 @@ impl Members {
         wanted.map(|(_, (hash, member))| (*hash as u32, &**member))
     }
 
-    /// Takes in a record. If it was news, what is known now, and what was before.
+    /// Merges a record. Returns the previous and the resulting record, or `None` if the list did not change.
     pub fn merge(&mut self, member: Member) -> Option<News> {
         let before = self.0.by_name.get(&member.id).cloned();
         let after = match &before {
@@ -219,8 +219,8 @@ impl Members {
         Some(News { before, after })
     }
 
-    /// Uses the record of a pool where it is the same as this list's; else this one
-    /// is the pool's from now on.
+    /// Replaces this list's record with the pool's copy if the two are equal. Otherwise stores this list's
+    /// record in the pool.
     pub(crate) fn share(&mut self, id: &NodeId, pool: &mut MemberMap) {
         let Some(record) = self.0.by_name.get(id) else { return };
         match pool.get(id) {
@@ -235,7 +235,7 @@ impl Members {
         }
     }
 
-    /// Drops the record of a node.
+    /// Removes a member's record.
     pub fn forget(&mut self, id: &NodeId) {
         if let Ok(at) = self.position(id) {
             let list = Arc::make_mut(&mut self.0);
@@ -253,7 +253,7 @@ impl Members {
     }
 }
 
-/// Records of members, found by name.
+/// A set of member records, indexed by name.
 #[derive(Debug, Clone, Default)]
 pub struct MemberMap(HashTable<Arc<Member>>);
 
@@ -262,7 +262,7 @@ impl MemberMap {
         self.0.find(hash_of(id), |member| member.id == *id)
     }
 
-    /// Puts a record in, in the place of the same member's if there is one.
+    /// Inserts a record, replacing any record of the same member.
     fn put(&mut self, member: Arc<Member>) {
         let is_it = |other: &Arc<Member>| other.id == member.id;
         match self.0.entry(hash_of(&member.id), is_it, |other| hash_of(&other.id)) {
@@ -279,19 +279,19 @@ impl MemberMap {
 }
 
 impl List {
-    /// Another record of the same member takes this place.
+    /// Replaces the record at index `at` with another record of the same member.
     fn replace(&mut self, at: usize, member: Arc<Member>) {
         self.by_name.put(member.clone());
         self.records[at] = member;
     }
 
-    /// The tree's places of all records from this one on.
+    /// Returns the entries of `in_tree` that refer to index `at` or later.
     fn in_tree_from(&mut self, at: usize) -> &mut [u32] {
         let first = self.in_tree.partition_point(|place| (*place as usize) < at);
         &mut self.in_tree[first..]
     }
 
-    /// The record at this place counts from now on.
+    /// Adds the record at index `at` to the counts, the ring and the hashes.
     fn count(&mut self, at: usize) {
         let member = &self.records[at];
         self.active += u32::from(member.status.is_active());
@@ -304,7 +304,8 @@ impl List {
         self.toggle(at);
     }
 
-    /// It counts no more: it changes, or goes.
+    /// Removes the record at index `at` from the counts, the ring and the hashes, before it is replaced or
+    /// removed.
     fn discount(&mut self, at: usize) {
         self.toggle(at);
         self.active -= u32::from(self.records[at].status.is_active());

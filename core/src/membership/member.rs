@@ -1,5 +1,5 @@
-//! What is known of one member, and how two records of one become one that knows all
-//! that either does. Who the others are is the [list](super::list)'s business.
+//! The record of one member, and how two records of the same member merge. The [list](super::list) contains
+//! the records of all members.
 
 use super::metadata::{Metadata, Service, Tags};
 use crate::base::record;
@@ -12,52 +12,55 @@ use core::cmp::Ordering;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// Most accusers that a suspicion names: as many independent confirmations as
-/// Lifeguard counts (Dadgar et al. 2018, §4.2: K = 3), and the first accuser.
+/// Maximum number of accusers in a suspicion: the first accuser, plus the independent confirmations that
+/// Lifeguard counts (Dadgar et al. 2018, §4.2: K = 3).
 pub const ACCUSERS_MAX: usize = 4;
 
-/// How far ahead of a node's own clock the numbers of a record may be, in
-/// milliseconds: 280 years. Lives are numbered by clocks, and one that begins
-/// anew in 1970 must still believe the others. That the greatest number moves on
-/// with time always leaves a greater one, to deny what was said with it.
+/// How far a record's generation, incarnation and metadata version may be ahead of the local clock, in
+/// milliseconds (about 280 years).
+///
+/// Generations are derived from clocks, and a node whose clock was reset to 1970 must still accept the
+/// records of other nodes. Because the bound advances with time, a node can always refute a record with a
+/// greater incarnation.
 pub const AHEAD_MAX: u64 = 1 << 43;
 
-/// What the cluster believes of a member. At equal incarnations the later one
-/// in this order wins: a suspicion beats life, death beats suspicion, and what
-/// a node says of its own leaving beats what others believe of it.
+/// A member's status.
+///
+/// At equal incarnations, the variant that is declared later takes precedence: `Suspect` overrides `Alive`,
+/// `Down` overrides `Suspect`, and a member's own announcement that it is leaving overrides them all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// Started, and has not yet heard from another member.
+    /// The member has started and has not yet reached another member.
     Joining,
-    /// Takes part.
+    /// The member is running normally.
     Alive,
-    /// Did not answer someone; takes part until it is down.
+    /// The member failed a probe. It remains active until it is marked as down.
     Suspect,
-    /// Was suspected and did not deny it in time.
+    /// The member did not refute a suspicion in time.
     Down,
-    /// Hands over what it has, and will be gone.
+    /// The member is handing off its data before it leaves.
     Leaving,
-    /// Said goodbye.
+    /// The member left gracefully, or an operator removed it.
     Left,
 }
 
 impl Status {
-    /// All statuses, in order.
+    /// All statuses, in order of precedence.
     pub const ALL: [Self; 6] =
         [Self::Joining, Self::Alive, Self::Suspect, Self::Down, Self::Leaving, Self::Left];
 
-    /// Is it gossiped with, and in the tree if it can be dialled?
+    /// Returns `true` if a member with this status takes part in gossip.
     pub fn is_active(self) -> bool {
         matches!(self, Self::Joining | Self::Alive | Self::Suspect)
     }
 
-    /// Is it over with this life of the node?
+    /// Returns `true` if the member is down or has left.
     pub fn is_gone(self) -> bool {
         matches!(self, Self::Down | Self::Left)
     }
 
-    /// The status in one lower-case word, as in the API.
+    /// Returns the lower-case name that the API uses.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Joining => "joining",
@@ -76,38 +79,39 @@ impl fmt::Display for Status {
     }
 }
 
-/// What is known of one node: its standing, who accuses it, and what it says of itself.
+/// A member's record: its status, its accusers, and its tags and services.
 ///
-/// Records of one node merge: of two standings the greater holds, by
-/// incarnation, then status, then by fields that only differ where two nodes
-/// claim one name; the accusers of one suspicion add up; of metadata the later
-/// version holds.
+/// When two records of one member are merged, the one with the greater [`standing`](Self::standing) wins.
+/// That compares the incarnation, then the status, and then fields that differ only if two nodes claim the
+/// same name. The accusers of one suspicion are combined. The metadata with the later version is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// The node's name.
     pub id: NodeId,
-    /// How late this record is: who denies what is said of it takes a greater one.
+    /// The SWIM incarnation number. The member increases it to refute a suspicion or a report that it is
+    /// down.
     pub incarnation: Incarnation,
-    /// What is believed of it.
+    /// The member's status.
     pub status: Status,
-    /// Which run of the node this is. Of two nodes with one name the one that was
-    /// started earlier keeps it.
+    /// Identifies one run of the node. If two nodes have the same name, the one that started earlier keeps
+    /// it.
     pub generation: Generation,
-    /// Where it can be dialled; none if it cannot. Such a member is a client node:
-    /// nobody's partner but its relay's, and not in the tree.
+    /// The address at which the member can be dialled. A member without one is a client node: it gossips only
+    /// with its relay and is not on the ring.
     pub address: Option<Address>,
-    /// Through whom a member that cannot be dialled takes part.
+    /// The member to which a client node is connected.
     pub relay: Option<NodeId>,
-    /// Who did not get an answer, if it is suspected; the least names of them.
+    /// The members whose probes failed, if this member is suspected. Limited to the [`ACCUSERS_MAX`] names
+    /// that sort first.
     #[serde(deserialize_with = "record::bounded::<ACCUSERS_MAX, _, _>")]
     pub accusers: Vec<NodeId>,
-    /// What it says of itself.
+    /// The member's tags and services.
     #[serde(with = "record::one")]
     pub metadata: Metadata,
 }
 
 impl Member {
-    /// A node in the first moment of a run.
+    /// Creates the initial record of a generation.
     pub fn new(id: NodeId, generation: Generation, status: Status, address: Option<Address>) -> Self {
         Self {
             id,
@@ -121,18 +125,18 @@ impl Member {
         }
     }
 
-    /// Is it active without being dialable?
+    /// Returns `true` if the member has no address and therefore cannot be dialled.
     pub fn is_client(&self) -> bool {
         self.address.is_none()
     }
 
-    /// Is it gossiped with, and does it have a place in the tree?
+    /// Returns `true` if the member is on the ring, that is, if it is active and has an address.
     pub fn is_in_tree(&self) -> bool {
         self.status.is_active() && !self.is_client()
     }
 
-    /// This record with everything that another one of the same node knows
-    /// better. Commutative, associative, idempotent.
+    /// Returns the merge of two records of the same member. The operation is commutative, associative and
+    /// idempotent.
     pub fn joined(&self, other: &Self) -> Self {
         let (mut joined, lesser) = match self.standing().cmp(&other.standing()) {
             Ordering::Less => (other.clone(), self),
@@ -150,44 +154,44 @@ impl Member {
         joined
     }
 
-    /// Takes the tags and services of another record of the same node, if they are newer.
+    /// Adopts the tags and services of another record of the same member if they are newer.
     pub(super) fn join_metadata(&mut self, other: &Self) {
         if self.metadata < other.metadata {
             self.metadata = other.metadata.clone();
         }
     }
 
-    /// Does this record know anything better than that one?
+    /// Returns `true` if merging this record into `other` would change `other`.
     pub fn adds_to(&self, other: &Self) -> bool {
         self != other && other.joined(self) != *other
     }
 
-    /// Everything of the record that orders totally.
+    /// Returns the record's precedence in a merge: all fields that are totally ordered.
     pub fn standing(&self) -> impl Ord + use<'_> {
         (self.incarnation, self.status, self.generation, &self.address, &self.relay)
     }
 
-    /// How far ahead of a clock its numbers are, in milliseconds.
+    /// Returns how far the record's greatest number is ahead of `now`, in milliseconds.
     pub(crate) fn ahead(&self, now: Instant) -> u64 {
         let Metadata { version, generation, .. } = &self.metadata;
         let latest = [self.incarnation.0, self.generation.0, *version, generation.0].into_iter().max();
         latest.unwrap_or(0).saturating_sub(now.as_micros() / 1_000)
     }
 
-    /// Its services, if this very run of the node published them.
+    /// Returns the services that the member's current generation has published.
     pub fn services(&self) -> &[Service] {
         if self.metadata.generation == self.generation { &self.metadata.services } else { &[] }
     }
 
-    /// Its tags, if this very run of the node has said them.
+    /// Returns the member's tags, or `None` if its current generation has not published any metadata.
     pub fn tags(&self) -> Option<&Tags> {
         (self.metadata.generation == self.generation).then_some(&*self.metadata.tags)
     }
 
-    /// Two records that make no difference to others have one hash.
+    /// Returns the hash that is used to compare member lists.
     pub(super) fn hash(&self) -> u64 {
         let text = |text: Option<&str>| text.map_or(0, |text| hash::part(text, &[]));
-        // Who accuses a member does not count: only its accusers need to know, and they hear of it directly.
+        // Accusers are left out. Only the other accusers need to know them, and they are notified directly.
         hash::part(
             self.id.as_str(),
             &[

@@ -1,8 +1,7 @@
-//! What a member says of itself beside that it lives: its tags, and the
-//! services that it offers with their health. (Riak Core's node watcher, Serf's
-//! tags, Consul's services.) It is part of the member's record, so it spreads,
-//! merges and goes with the member. Whether the member itself lives is not
-//! known here.
+//! A member's tags, and the services that it offers with their health.
+//!
+//! These correspond to Riak Core's node watcher, Serf's tags and Consul's services. Metadata is part of the
+//! member's record, so it is disseminated, merged and purged with that record.
 
 use crate::base::record;
 use crate::id::Generation;
@@ -17,45 +16,45 @@ use core::fmt;
 use core::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
-/// Most services of one member. A guess.
+/// Maximum number of services of one member.
 pub const SERVICES_MAX: usize = 32;
 
-/// Most tags of one member or service. A guess.
+/// Maximum number of tags of one member or service.
 pub const TAGS_MAX: usize = 32;
 
-/// Longest name of a service or a tag, in bytes.
+/// Maximum length of the name of a service or tag, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
 
-/// Longest reason, address or value of a tag, in bytes. A guess: a sentence or two.
+/// Maximum length of a reason, an address or a tag's value, in bytes. Enough for a sentence or two.
 pub const TEXT_BYTES_MAX: usize = 256;
 
-/// Most bytes of text that a member says of itself in all. A guess: memberlist
-/// allows 512, Consul several thousand; records of a thousand members at this
-/// size still fit a frame.
+/// Maximum total size of the strings in a member's metadata, in bytes.
+///
+/// For comparison, memberlist allows 512 bytes and Consul several thousand. The records of a thousand members
+/// of this size still fit into one frame.
 pub const METADATA_BYTES_MAX: usize = 8 * 1024;
 
-/// Longest time to live of a service's health, in milliseconds: 30 days. Whoever
-/// needs longer needs none.
+/// Maximum TTL of a service's health, in milliseconds (30 days).
 pub const TTL_MS_MAX: u64 = 30 * 24 * 3_600 * 1_000;
 
-/// Labels by name, like `zone` = `eu-1`. A label without a value has an empty one.
+/// Labels by name, such as `zone` = `eu-1`. A label without a value maps to the empty string.
 pub type Tags = BTreeMap<String, String>;
 
-/// How well a service does.
+/// The health of a service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Health {
-    /// As it should be.
+    /// The service is working normally.
     #[default]
     Up,
-    /// It serves, though not as it should.
+    /// The service is available but impaired.
     Degraded,
-    /// It does not serve.
+    /// The service is unavailable.
     Down,
 }
 
 impl Health {
-    /// The word for it in configuration, API and command line.
+    /// Returns the name that the configuration, the API and the CLI use.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Up => "up",
@@ -71,7 +70,7 @@ impl fmt::Display for Health {
     }
 }
 
-/// A word that names no health.
+/// The error returned when a string is not the name of a [`Health`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("unknown health; allowed: up, degraded, down")]
 pub struct UnknownHealth;
@@ -86,69 +85,69 @@ impl FromStr for Health {
     }
 }
 
-/// Why tags or a service were refused. Nothing changed.
+/// The reason why tags or a service were rejected. The metadata is unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidMetadata {
-    /// The name of a service or a tag is empty, too long, or holds something else.
+    /// The name of a service or tag is empty, is too long or contains an invalid character.
     #[error("the name of a {0} must be 1 to {NAME_BYTES_MAX} letters, digits, '-', '_', '.' or '/'")]
     Name(&'static str),
-    /// A text is too long or holds control characters.
+    /// A string is too long or contains control characters.
     #[error("{0} must be at most {TEXT_BYTES_MAX} bytes long and without control characters")]
     Text(&'static str),
-    /// The time to live is nothing, or very long.
+    /// The TTL is zero or exceeds [`TTL_MS_MAX`].
     #[error("a time to live must be 1 ms to 30 days; leave it out for a health that lasts")]
     Ttl,
-    /// The member has as many services as it may.
+    /// The member already has the maximum number of services.
     #[error("a node may have {SERVICES_MAX} services at most: withdraw one first")]
     TooManyServices,
-    /// There are more tags than there may be.
+    /// There are too many tags.
     #[error("a node or a service may have {TAGS_MAX} tags at most")]
     TooManyTags,
-    /// All of it together is too long.
+    /// The total size exceeds [`METADATA_BYTES_MAX`].
     #[error("tags and services of a node may hold {METADATA_BYTES_MAX} bytes of text in all")]
     TooLarge,
 }
 
-/// One service of one member.
+/// A service that a member offers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Service {
-    /// What it is called, as a kind: several members may offer `web`.
+    /// The service's name. Several members may offer a service with the same name, such as `web`.
     pub name: String,
-    /// How it does.
+    /// The service's health.
     #[serde(default)]
     pub health: Health,
-    /// Why; empty if nothing was said.
+    /// The reason for its health. May be empty.
     #[serde(default)]
     pub reason: String,
-    /// The name or number of the host where it can be reached; none for that of its node.
+    /// The host name or IP address of the service, or `None` to use the node's host.
     #[serde(default)]
     pub address: Option<String>,
-    /// The port there; none if it has none.
+    /// The port of the service, if it has one.
     #[serde(default)]
     pub port: Option<u16>,
-    /// Its labels.
+    /// The service's tags.
     #[serde(default, deserialize_with = "read_tags")]
     pub tags: Tags,
-    /// For how long its health holds, in milliseconds, unless it is published
-    /// again; none for ever. So the service of a program that died is down soon.
+    /// How long the health remains valid unless the service is published again, in milliseconds. `None` means
+    /// indefinitely. A TTL ensures that the service of a crashed application is marked as down.
     #[serde(default)]
     pub ttl_ms: Option<u64>,
 }
 
 impl Service {
-    /// A service that is up, and nothing else said of it.
+    /// Creates a service that is up and has no other attributes.
     pub fn new(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
-    /// This service in another health, and why.
+    /// Returns this service with the given health and reason.
     #[must_use]
     pub fn with_health(self, health: Health, reason: &str) -> Self {
         Self { health, reason: reason.to_owned(), ..self }
     }
 
-    /// Is it within all limits?
+    /// Checks the service against all limits.
     pub fn check(&self) -> Result<(), InvalidMetadata> {
         check_name("service", &self.name)?;
         check_text("a reason", &self.reason)?;
@@ -166,7 +165,7 @@ impl Service {
     }
 }
 
-/// Are these tags within all limits?
+/// Checks the tags against all limits.
 pub fn check_tags(tags: &Tags) -> Result<(), InvalidMetadata> {
     if tags.len() > TAGS_MAX {
         return Err(InvalidMetadata::TooManyTags);
@@ -177,7 +176,7 @@ pub fn check_tags(tags: &Tags) -> Result<(), InvalidMetadata> {
     })
 }
 
-/// Reads no more tags than there may be.
+/// Deserializes at most [`TAGS_MAX`] tags.
 fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
     struct Few;
     impl<'de> de::Visitor<'de> for Few {
@@ -199,12 +198,12 @@ fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
     d.deserialize_map(Few)
 }
 
-/// Reads no more services than there may be.
+/// Deserializes at most [`SERVICES_MAX`] services.
 fn read_services<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Service>, D::Error> {
     record::list::deserialize_upto(d, SERVICES_MAX, |_| 1)
 }
 
-/// Reads a tag as people write it: `zone=eu-1`, or `canary` alone.
+/// Parses a tag of the form `zone=eu-1` or `canary`.
 pub fn read_tag(text: &str) -> Result<(String, String), InvalidMetadata> {
     let (name, value) = text.split_once('=').unwrap_or((text, ""));
     check_name("tag", name)?;
@@ -214,7 +213,7 @@ pub fn read_tag(text: &str) -> Result<(String, String), InvalidMetadata> {
 
 fn check_name(of: &'static str, name: &str) -> Result<(), InvalidMetadata> {
     let allowed = |b: u8| b.is_ascii_alphanumeric() || b"-_./".contains(&b);
-    // Names become part of paths, which are rewritten on the way if they hold such parts.
+    // Names are used in URL paths, and clients and proxies normalise these segments away.
     let is_lost = |part: &str| matches!(part, "" | "." | "..");
     let is_valid = (1..=NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(allowed)
@@ -231,23 +230,24 @@ fn bytes_of(tags: &Tags) -> usize {
     tags.iter().map(|(name, value)| name.len() + value.len()).sum()
 }
 
-/// Tags and services of one member. Only the member itself makes a new version,
-/// always greater than any that it has heard of.
+/// The tags and services of one member.
+///
+/// Only the member itself creates a new version, which is always greater than any version that it has seen.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Metadata {
-    /// Counts the changes.
+    /// Increases with every change.
     pub version: u64,
-    /// Which run of the member said it: what an earlier one said means nothing.
+    /// The generation that published this metadata. Metadata of an earlier generation is ignored.
     pub generation: Generation,
     /// The member's labels.
     pub tags: Arc<Tags>,
-    /// Its services, by name.
+    /// The member's services, sorted by name.
     #[serde(with = "record::list")]
     pub services: Arc<[Service]>,
 }
 
 impl Metadata {
-    /// Is all of it within its limits?
+    /// Checks the metadata against all limits.
     pub fn check(&self) -> Result<(), InvalidMetadata> {
         check_tags(&self.tags)?;
         self.services.iter().try_for_each(Service::check)?;
@@ -260,7 +260,7 @@ impl Metadata {
         Ok(())
     }
 
-    /// How many bytes of text there are.
+    /// Returns the total size of all strings, in bytes.
     pub fn bytes(&self) -> usize {
         bytes_of(&self.tags) + self.services.iter().map(Service::bytes).sum::<usize>()
     }
@@ -288,16 +288,16 @@ impl<'de> Deserialize<'de> for Metadata {
     }
 }
 
-/// What this node says of itself, and until when the health of its services holds.
+/// This node's own metadata and the expiry times of its services.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OwnMetadata {
     published: Metadata,
-    /// When the health of those services that have a time to live ends.
+    /// When the health of each service with a TTL expires.
     ends: Map<String, Instant>,
 }
 
 impl OwnMetadata {
-    /// Other tags. True if that is a change.
+    /// Replaces the tags. Returns `true` if they changed.
     pub(crate) fn set_tags(&mut self, tags: Tags) -> Result<bool, InvalidMetadata> {
         if *self.published.tags == tags {
             return Ok(false);
@@ -306,8 +306,8 @@ impl OwnMetadata {
         Ok(true)
     }
 
-    /// One service more, or another health of one. True if that is a change: to
-    /// say the same again only lets it hold for longer.
+    /// Adds or updates a service. Returns `true` if it changed. Publishing an identical service only renews
+    /// its TTL.
     pub(crate) fn publish(&mut self, service: Service, now: Instant) -> Result<bool, InvalidMetadata> {
         let (name, ttl) = (service.name.clone(), service.ttl_ms);
         let mut services = self.published.services.to_vec();
@@ -332,7 +332,7 @@ impl OwnMetadata {
         Ok(is_change)
     }
 
-    /// One service less. False if there is none of that name.
+    /// Removes a service. Returns `false` if there is none with that name.
     pub(crate) fn withdraw(&mut self, name: &str) -> bool {
         let services: Arc<[Service]> =
             self.published.services.iter().filter(|service| service.name != name).cloned().collect();
@@ -344,13 +344,12 @@ impl OwnMetadata {
         was_there
     }
 
-    /// When the health of a service ends next.
+    /// Returns when the next TTL expires.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.ends.values().min().copied()
     }
 
-    /// Services that were not published again in time are down from now on. True
-    /// if there are any.
+    /// Marks the services whose TTL has expired as down. Returns `true` if there were any.
     pub(crate) fn expire(&mut self, now: Instant) -> bool {
         let due: Vec<String> =
             self.ends.iter().filter(|(_, end)| now >= **end).map(|(name, _)| name.clone()).collect();
@@ -368,15 +367,15 @@ impl OwnMetadata {
         true
     }
 
-    /// The next version, for the member's record.
+    /// Increments the version and returns the metadata for this node's record.
     pub(crate) fn next(&mut self, generation: Generation) -> Metadata {
         self.published.generation = generation;
         self.published.version += 1;
         self.published.clone()
     }
 
-    /// Others hold a version of this node's that it does not know: an earlier run
-    /// counted further.
+    /// Ensures that the next version is greater than `version`, which an earlier generation of this node
+    /// published.
     pub(crate) fn outdo(&mut self, version: u64) {
         self.published.version = self.published.version.max(version);
     }

@@ -1,6 +1,5 @@
-//! Whom a round asks: random members, rather those with an open link, some of the
-//! suspected and one of the lost; and whom a survey asks next. What is asked is
-//! not known here.
+//! Selects the members to contact in a gossip round (random partners, some suspects and one lost member), and
+//! the targets of the next status request.
 
 use super::Membership;
 use super::member::{ACCUSERS_MAX, Member, Status};
@@ -9,36 +8,37 @@ use crate::rng::Rng;
 use crate::sort::sort;
 use alloc::vec::Vec;
 
-/// One partner in so many is drawn from all members where a strategy keeps
-/// links of its own; the others are those already linked. A new link costs
-/// more than a hundred summaries' worth of handshake, and repair along the open
-/// ones finds a difference as surely. A guess: with ten, an idle node dials
-/// once in ten rounds, and keeps such a partner for as long (`link_idle_us`).
+/// If the strategy keeps links open, one partner in this many is drawn from all members, and the rest from
+/// connected peers.
+///
+/// A handshake costs more than a hundred summaries, and anti-entropy over open links finds differences just
+/// as reliably. With this value an idle node dials once in ten rounds, which matches how long it keeps an
+/// unused link (`link_idle_us`).
 const DRAWN_FROM_ALL: u64 = 10;
 
-/// Where so many members are suspected that this times as many would be half of
-/// all, half of the partners are drawn from all. A guess.
+/// Weight of a suspect in the probability of drawing a partner from all members. That probability is this
+/// weight times the suspected fraction of the cluster, and at most one half.
 const SUSPECTS_COUNT: u64 = 4;
 
-/// How many members try one that is held to be down in each round, on average.
-/// A guess: one that came back unknown to itself is found within a round.
+/// Average number of members that dial each down member in a round, so that a member that has come back is
+/// usually found within one round.
 const TRYING_THE_LOST: u64 = 4;
 
-/// How many members ask a suspect in each round, on average. A guess: twice as
-/// many as confirmations count, because some may be asking in vain themselves.
+/// Average number of members that probe each suspect in a round. It is twice the number of accusers that
+/// count, because some probes may be lost.
 const ASKING_A_SUSPECT: u64 = 2 * ACCUSERS_MAX as u64;
 
-/// Most suspects that a node asks in a round. A guess: each may take a new link.
+/// Maximum number of suspects that one node probes in a round. Each probe may need a new link.
 const SUSPECTS_ASKED_MAX: u64 = 4;
 
-/// In one of so many rounds a member that left is tried, not one that is down.
-/// A guess: who said goodbye is not expected back.
+/// One round in this many tries a member that has left instead of one that is down. Members that left are
+/// less likely to return.
 const LEFT_TRIED_EVERY: u64 = 8;
 
 impl Membership {
-    /// Different random active members other than this node: most of them among
-    /// the `linked` if the strategy keeps links of its own. A member that cannot be
-    /// dialled knows its relay and no other partner.
+    /// Returns up to `count` distinct random active members other than this node.
+    ///
+    /// If `keeps_links` is set, most are drawn from `linked`. A client node draws only from `linked`.
     pub(crate) fn partners(
         &self,
         count: u32,
@@ -51,7 +51,8 @@ impl Membership {
             let drawn = rng.sample(linked.len() as u32, count);
             return drawn.into_iter().map(|at| linked[at as usize].clone()).collect();
         }
-        // Where many are suspected, more may be gone, and perhaps all that were linked with them.
+        // If many members are suspected, more may have failed, possibly including all nodes that were
+        // connected to them.
         let suspects = self.detector.suspicions.suspects().count() as u64;
         let active = u64::from(members.active_count());
         let mut partners = Vec::new();
@@ -68,7 +69,7 @@ impl Membership {
         partners
     }
 
-    /// Different random members other than this node that can be dialled.
+    /// Returns up to `count` distinct random members of the ring, other than this node.
     fn drawn_from_tree(&self, count: u32, rng: &mut Rng) -> Vec<NodeId> {
         let members = self.list();
         let own = members.tree_position(&self.id);
@@ -78,9 +79,11 @@ impl Membership {
         positions.filter_map(|at| members.tree_at(at)).map(|member| member.id.clone()).collect()
     }
 
-    /// One member that is held to be down, and now and then one that left: how a
-    /// healed partition, a node that everyone gave up, and one that came back and
-    /// finds nobody whom it knew, find their way. None in most rounds.
+    /// Returns a member to dial that is down or, occasionally, one that has left. Returns `None` in most
+    /// rounds.
+    ///
+    /// This heals partitions, and finds members that were wrongly marked as down or that restarted without
+    /// knowing a live peer.
     pub(crate) fn one_lost(&self, round: u64, rng: &mut Rng) -> Option<NodeId> {
         let wanted = if round.is_multiple_of(LEFT_TRIED_EVERY) { Status::Left } else { Status::Down };
         let lost = self.list().iter().filter(|member| member.status == wanted && !member.is_client());
@@ -90,9 +93,10 @@ impl Membership {
         lost.get(pick).filter(|_| is_due).map(|id| (*id).clone())
     }
 
-    /// Some of those who are suspected by fewer than can be counted: asked, so that
-    /// a suspicion is soon confirmed or denied, whoever happens to be linked with
-    /// the suspect. Each suspect is asked by a few members in a round.
+    /// Returns a random sample of the suspects that still need confirmations.
+    ///
+    /// A few members probe each suspect in every round, so a suspicion is soon confirmed or refuted
+    /// regardless of which nodes are connected to the suspect.
     pub(crate) fn suspects_to_ask(&self, rng: &mut Rng) -> Vec<NodeId> {
         let doubted = |member: &&Member| {
             member.status == Status::Suspect
@@ -101,7 +105,7 @@ impl Membership {
                 && !member.accusers.contains(&self.id)
         };
         let suspects: Vec<&NodeId> = self.list().iter().filter(doubted).map(|member| &member.id).collect();
-        // So many questions in the whole cluster, and this node's share of them.
+        // This node's share of the probes that the whole cluster should send.
         let active = u64::from(self.list().active_count());
         let share = suspects.len() as u64 * ASKING_A_SUSPECT + rng.below(active);
         let count = (share / active).min(SUSPECTS_ASKED_MAX) as u32;
@@ -109,7 +113,7 @@ impl Membership {
         drawn.into_iter().map(|at| suspects[at as usize].clone()).collect()
     }
 
-    /// The next `count` active members after the last one surveyed.
+    /// Returns the next `count` active members to send a status request to, in round-robin order.
     pub(crate) fn next_to_survey(&mut self, count: u32) -> Vec<NodeId> {
         let others = self.list.iter().filter(|member| member.status.is_active());
         let others: Vec<&NodeId> = others.map(|member| &member.id).filter(|id| **id != self.id).collect();

@@ -1,7 +1,9 @@
-//! Members whose address refuses links. Where a process is gone its machine still
-//! answers, so a death shows within a second, and not only by silence. A restart looks
-//! the same for a moment, and a firewall or a proxy for ever: so the address is tried for
-//! a while, and several members must have been refused.
+//! Fast failure detection for members whose address refuses connections.
+//!
+//! When a process dies, its host still responds with "connection refused". That reveals the failure within a
+//! second, long before a timeout would. A restart looks the same for a moment, and a firewall or proxy can
+//! look the same permanently. The address is therefore retried for a while, and several members must confirm
+//! the refusal.
 
 use super::Membership;
 use super::member::{Member, Status};
@@ -11,29 +13,35 @@ use crate::ordered::Map;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
-/// How long an address refuses links before its member is held to be down. A guess: more than a restart takes.
+/// How long an address must refuse connections before its member is marked as down. Longer than a typical
+/// restart.
 const REFUSED_MIN: Duration = Duration::from_millis(900);
 
-/// How often it is tried meanwhile.
+/// Interval between dials during that time.
 pub(crate) const TRY_EVERY: Duration = Duration::from_millis(225);
 
-/// How many members accuse the one that is gone, if there are so many others. A guess: a firewall stands between two.
+/// Number of members that must confirm the refusal, if the cluster has that many others. A firewall between
+/// two nodes is then not enough.
 const ACCUSERS: usize = 3;
 
-/// Who is refused since when, and when they are tried again.
+/// For each member that refuses connections, the time of the first refusal and the time of the next dial.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Refused(pub(super) Map<NodeId, (Instant, Instant)>);
 
 impl Membership {
-    /// Does it say anything about a member that its address refuses links? Not where it has denied a suspicion since: then
-    /// something stands between. And whoever gives members longer than usual wants to wait.
+    /// Returns `true` if a refused connection counts as evidence that the member is down.
+    ///
+    /// It does not count if the member has an extended probe timeout, for example after refuting a suspicion,
+    /// because something between the nodes is then the likely cause. Nor does it count if the operator has
+    /// configured slower failure detection than the default.
     pub(crate) fn may_be_gone(&self, id: &NodeId, tuning: &Tuning) -> bool {
         let usual = Tuning::default();
         let is_usual = tuning.probe_us <= usual.probe_us && tuning.suspicion_mult <= usual.suspicion_mult;
         is_usual && !self.own().is_client() && self.list.is_active(id) && !self.detector.is_patient(id)
     }
 
-    /// The member's address refuses links, also now. True if it has for long enough, and others find the same.
+    /// Records a refused connection. Returns `true` if the refusals have lasted long enough and enough
+    /// members confirm them.
     pub(crate) fn on_refused(&mut self, id: &NodeId, now: Instant) -> bool {
         let (since, again_at) = self.refused.0.or_insert_with(id.clone(), || (now, now));
         *again_at = now + TRY_EVERY;
@@ -43,7 +51,7 @@ impl Membership {
         has_lasted && is_found_by(ACCUSERS.min(others))
     }
 
-    /// Who is to be tried again by now.
+    /// Returns the members that are due to be dialled again, and schedules their next dial.
     pub(crate) fn take_refused(&mut self, now: Instant) -> Vec<NodeId> {
         let due = self.refused.0.iter_mut().filter(|(_, (_, again_at))| now >= *again_at);
         let due = due.map(|(id, (_, again_at))| {
@@ -53,12 +61,12 @@ impl Membership {
         due.collect()
     }
 
-    /// When that is next.
+    /// Returns the time of the next such dial.
     pub(crate) fn refused_deadline(&self) -> Option<Instant> {
         self.refused.0.values().map(|(_, again_at)| *again_at).min()
     }
 
-    /// The member's status is another one than before.
+    /// Stops tracking a member that is no longer suspected.
     pub(super) fn note_refused(&mut self, member: &Member) {
         if member.status != Status::Suspect {
             self.refused.0.remove(&member.id);

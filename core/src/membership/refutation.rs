@@ -1,18 +1,17 @@
-//! What others say of this node: a rumor of its death is refuted by a greater
-//! incarnation, and another node of the same name is met by a rule.
+//! Handles records that other nodes have about this node: refutes false suspicions and resolves name
+//! conflicts.
 //!
-//! The rule: of two members with one name the one whose process began
-//! earlier keeps it (by the nodes' own clocks; if equal, the lesser address),
-//! and the other stops and says why. (Of a member and a newcomer see
-//! `engine::newcomers`.) Whether the other one is alive shows in
-//! that it answers: a claim is refuted once, as an old rumor would be, and only
-//! a claim that outdoes the refutation is another node's. So a node that starts
-//! again at a new address is not stopped by its own past, and a second node
-//! started by mistake does not push out the first.
+//! If two members have the same name, the one whose process started earlier keeps it, according to the nodes'
+//! own clocks. The lesser address breaks a tie. The other node stops and reports the reason.
+//! (`engine::newcomers` handles a conflict between a member and a joining node.)
 //!
-//! The exception: a node that was out of touch (it hung, or its machine slept) for
-//! so long that others may have held it to be down gives way to one that began
-//! later. That one replaced it.
+//! A conflicting record may only be stale, so it is first refuted once. Only a record that supersedes this
+//! refutation proves that another node is alive. A node that restarts at a new address is therefore not
+//! stopped by its own old record, and a second node that is started by mistake does not displace the first.
+//!
+//! There is one exception. If a node was unreachable for long enough to be marked as down, for example
+//! because its machine was suspended, it yields to a node that started later, which is assumed to be its
+//! replacement.
 
 use super::Membership;
 use super::member::{Member, Status};
@@ -20,30 +19,31 @@ use crate::config::Tuning;
 use crate::id::Incarnation;
 use crate::time::Instant;
 
-/// What to make of a record of this very node.
+/// The result of receiving a record about this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Claim {
-    /// It says nothing that is not known.
+    /// The record contains nothing new.
     Known,
-    /// Another node has this name, and keeps it.
+    /// Another node has the same name and keeps it.
     Lost,
-    /// This node answers with an incarnation of its own.
+    /// This node refutes the record.
     Refuted {
-        /// The incarnation.
+        /// The incarnation of the refutation.
         by: Incarnation,
-        /// Did it speak of this very run, which was suspected without reason?
+        /// Whether the record was about this node's current generation, which makes it a false suspicion.
         was_wronged: bool,
     },
 }
 
 impl Membership {
-    /// Takes in what others hold of this node's standing.
+    /// Decides how to respond to a received record about this node.
     pub(crate) fn on_claim(&mut self, record: &Member, tuning: &Tuning, now: Instant) -> Claim {
         let own = self.own();
         if record.standing() <= own.standing() {
             return Claim::Known;
         }
-        // At one address only one node can listen; of client nodes, which have none, any two may be two.
+        // Only one node can listen at an address. Client nodes have no address, so they may always be
+        // distinct.
         let is_elsewhere = record.address.is_none() || record.address != own.address;
         let is_other = record.generation != own.generation && is_elsewhere;
         let is_gone = matches!(record.status, Status::Down | Status::Left);
@@ -55,7 +55,7 @@ impl Membership {
         if is_other {
             self.name_claimed = Some(by);
         } else if was_wronged {
-            // Whoever is suspected without reason may be the slow one.
+            // A false suspicion suggests that this node is slow (Lifeguard).
             self.detector.worsen(1, tuning);
         }
         Claim::Refuted { by, was_wronged }
@@ -70,7 +70,7 @@ impl Membership {
         is_later && self.name_claimed.is_some_and(|claimed| record.incarnation > claimed)
     }
 
-    /// This node's record in a later incarnation.
+    /// Returns this node's record with the given incarnation and without any suspicion.
     pub(crate) fn refreshed(&self, incarnation: Incarnation) -> Member {
         let own = self.own().clone();
         let status = if own.status == Status::Joining { Status::Joining } else { Status::Alive };

@@ -1,7 +1,7 @@
-//! Since when this node has known of each suspicion, and how long one lasts:
-//! the longer the larger the cluster, and the shorter the more members confirm
-//! it on their own. (SWIM; Das et al. 2002, §4.2. Lifeguard; Dadgar et al.
-//! 2018, §4.2.)
+//! Suspicion timers.
+//!
+//! A suspicion lasts longer in a larger cluster (SWIM; Das et al. 2002, §4.2), and gets shorter with each
+//! independent confirmation (Lifeguard; Dadgar et al. 2018, §4.2).
 
 use crate::config::Tuning;
 use crate::id::{Incarnation, NodeId};
@@ -10,29 +10,29 @@ use crate::ordered::{Map, Set};
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
-/// How much of the way from the longest to the shortest time so many
-/// confirmations out of so many go: log(c + 1) / log(k + 1), in thousandths.
+/// `WAY[k][c]` is log(c + 1) / log(k + 1) in thousandths: how far `c` of `k` possible confirmations reduce
+/// the timeout from its maximum towards its minimum.
 const WAY: [[u64; ACCUSERS_MAX]; ACCUSERS_MAX] =
     [[1_000; 4], [0, 1_000, 1_000, 1_000], [0, 631, 1_000, 1_000], [0, 500, 792, 1_000]];
 
-/// A suspicion under way.
+/// A pending suspicion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suspicion<'a> {
-    /// Who is suspected.
+    /// The suspected member.
     pub id: &'a NodeId,
-    /// When this node takes it for down, if it does not deny that until then
-    /// and nobody else confirms it.
+    /// When this node will mark the member as down, unless a refutation or another confirmation arrives
+    /// first.
     pub ends_at: Instant,
-    /// How many confirm it, beside the first accuser.
+    /// The number of confirmations, not counting the first accuser.
     pub confirmations: u32,
 }
 
-/// The suspicions under way.
+/// All pending suspicions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Suspicions {
     known: Map<NodeId, Known>,
-    /// Since when, by how many confirm it: all of one kind last equally long,
-    /// so the oldest of each is all that a deadline needs to look at.
+    /// Start times, grouped by the number of confirmations. All suspicions in a group have the same timeout,
+    /// so only the oldest of each group determines the deadline.
     oldest: [Set<(Instant, NodeId)>; ACCUSERS_MAX],
 }
 
@@ -44,7 +44,7 @@ struct Known {
 }
 
 impl Suspicions {
-    /// The member is suspected in that life; perhaps it was before.
+    /// Starts a suspicion, unless one is already pending for this incarnation.
     pub(crate) fn begin(&mut self, id: &NodeId, incarnation: Incarnation, now: Instant) {
         if self.known.get(id).is_none_or(|known| known.incarnation != incarnation) {
             self.end(id);
@@ -52,7 +52,7 @@ impl Suspicions {
         }
     }
 
-    /// So many accuse the member.
+    /// Updates the number of accusers of a suspected member.
     pub(crate) fn confirm(&mut self, id: &NodeId, accusers: usize) {
         let confirmations = accusers.saturating_sub(1).min(ACCUSERS_MAX - 1);
         let known = self.known.get(id).copied();
@@ -62,25 +62,25 @@ impl Suspicions {
         }
     }
 
-    /// For how long this node has known that the member is suspected in that life.
+    /// Returns how long this node has known that the member is suspected in this incarnation.
     pub(super) fn lasted(&self, id: &NodeId, incarnation: Incarnation, now: Instant) -> Duration {
         let known = self.known.get(id).filter(|known| known.incarnation == incarnation);
         known.map_or(Duration::ZERO, |known| now.since(known.since))
     }
 
-    /// The member is not suspected any more.
+    /// Ends the suspicion of a member.
     pub(crate) fn end(&mut self, id: &NodeId) {
         if let Some(Known { since, confirmations, .. }) = self.known.remove(id) {
             self.oldest[confirmations].remove(&(since, id.clone()));
         }
     }
 
-    /// Who is suspected, by name.
+    /// Returns the suspected members, sorted by name.
     pub(crate) fn suspects(&self) -> impl Iterator<Item = &NodeId> {
         self.known.iter().map(|(id, _)| id)
     }
 
-    /// Who is suspected, until when and by how many, as far as is known now.
+    /// Returns the pending suspicions with their current deadlines.
     pub(crate) fn iter<'a>(&'a self, tuning: &'a Tuning, active: u32) -> impl Iterator<Item = Suspicion<'a>> {
         self.known.iter().map(move |(id, known)| Suspicion {
             id,
@@ -89,7 +89,7 @@ impl Suspicions {
         })
     }
 
-    /// When the next one ends, as far as is known now.
+    /// Returns when the next suspicion times out.
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
         let ends = self.oldest.iter().enumerate().filter_map(|(confirmations, oldest)| {
             let (since, _) = oldest.first()?;
@@ -98,7 +98,8 @@ impl Suspicions {
         ends.min()
     }
 
-    /// Those whose time is over now, by name. They stay suspected until more is known.
+    /// Returns the members whose suspicion has timed out since the last call, sorted by name. They remain
+    /// suspected until their status changes.
     pub(crate) fn take_ended(&mut self, tuning: &Tuning, active: u32, now: Instant) -> Vec<NodeId> {
         let mut over = Vec::new();
         for (confirmations, oldest) in self.oldest.iter_mut().enumerate() {
@@ -112,7 +113,7 @@ impl Suspicions {
         over
     }
 
-    /// This node did nothing for so long until now: no denial could have reached it.
+    /// Extends all suspicions because this node was paused for `by` and could not have received a refutation.
     pub(crate) fn shift(&mut self, by: Duration, now: Instant) {
         for (id, known) in core::mem::take(self).known {
             self.keep(&id, Known { since: (known.since + by).min(now), ..known });
@@ -125,14 +126,14 @@ impl Suspicions {
     }
 }
 
-/// How long a suspicion lasts that so many confirm, from when it was heard of.
+/// Returns the timeout of a suspicion, measured from when this node learned of it.
 fn lasts(tuning: &Tuning, active: u32, confirmations: usize) -> Duration {
     let others = active.saturating_sub(2) as usize;
     timeout(tuning, active, others, confirmations)
 }
 
-/// How long a suspicion lasts in a cluster of so many, of whom so many could
-/// confirm it and so many did.
+/// Returns the timeout of a suspicion in a cluster of `members`, of which `others` could confirm it and
+/// `confirmations` have.
 fn timeout(tuning: &Tuning, members: u32, others: usize, confirmations: usize) -> Duration {
     let shortest =
         tuning.probe_us.as_micros() * u64::from(tuning.suspicion_mult) * log10_thousandths(members) / 1_000;
@@ -142,11 +143,11 @@ fn timeout(tuning: &Tuning, members: u32, others: usize, confirmations: usize) -
     Duration::from_micros(longest - (longest - shortest) / 1_000 * way)
 }
 
-/// log10 of the count, at least one, in thousandths. By halves of a power of
-/// two: a suspicion's time need not be finer.
+/// Returns max(1, log10(`count`)) in thousandths. The resolution is half a power of two, which is sufficient
+/// for a timeout.
 fn log10_thousandths(count: u32) -> u64 {
     let count = u64::from(count.max(1));
-    // log2 of the square, rounded down, is twice the logarithm.
+    // The integer log2 of the square is the logarithm in units of one half.
     let halves = u64::from((count * count).ilog2());
     (halves * 301 / 2).max(1_000)
 }

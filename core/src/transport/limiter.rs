@@ -1,40 +1,39 @@
-//! The limit on what one node sends to all others together, so that gossip
-//! never crowds out the work that it serves. Counts tokens; knows nothing of
-//! messages, peers or queues. What to do with a denied send is the engine's
-//! business (it is kept and goes out later).
+//! The rate limiter for all messages that a node sends, which keeps gossip from starving the application.
 //!
-//! Repair may take all tokens, news only what lies above the reserve, so that many writes
-//! cannot stop repair. Greetings, answers to probes and surveys take none: a node at its limit is slow, not dead.
+//! The limiter only counts tokens. The engine keeps a throttled message queued and sends it later.
+//!
+//! Anti-entropy may use all tokens, but eager broadcasts may use only those above the reserve, so a high
+//! write rate cannot stop anti-entropy. Handshakes, probe responses and status requests need no token, so a
+//! throttled node is slow but is not marked as down.
 
 use crate::config::LimiterConfig;
 use crate::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
-/// What a send is for.
+/// The purpose of a message, which determines whether it may use the reserve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
-    /// Forwarding something new at once.
+    /// Immediate forwarding of new writes. Cannot use the reserve.
     Eager,
-    /// Anti-entropy and membership: may use the reserve.
+    /// Anti-entropy and membership. May use the reserve.
     Repair,
 }
 
-/// A token in the bucket's finer unit: microtokens, so that refilling by
-/// microseconds is exact integer arithmetic.
+/// One token in microtokens. This unit makes refilling by the microsecond exact in integer arithmetic.
 const TOKEN: u64 = 1_000_000;
 
-/// The tokens of one node.
+/// A node's rate limiter.
 #[derive(Debug, Clone)]
 pub struct Limiter {
     config: LimiterConfig,
     microtokens: u64,
-    /// Bucket: when it was last refilled. Window: when this one began.
+    /// For a bucket, the time of the last refill. For a window, the start of the current window.
     since: Instant,
 }
 
 impl Limiter {
-    /// A full limiter.
+    /// Creates a limiter with all tokens available.
     pub fn new(config: LimiterConfig, now: Instant) -> Self {
         let microtokens = match config {
             LimiterConfig::Unlimited => 0,
@@ -44,7 +43,7 @@ impl Limiter {
         Self { config, microtokens, since: now }
     }
 
-    /// Takes a token if there is one for this purpose.
+    /// Takes a token. Returns `false` if none is available for this purpose.
     pub fn take(&mut self, purpose: Purpose, now: Instant) -> bool {
         self.refill(now);
         if matches!(self.config, LimiterConfig::Unlimited) {
@@ -57,15 +56,15 @@ impl Limiter {
         granted
     }
 
-    /// Whole tokens left, reserve included; `None` when unlimited.
+    /// Returns the number of whole tokens left, including the reserve, or `None` if there is no limit.
     pub fn tokens(&self, now: Instant) -> Option<u32> {
         let mut copy = self.clone();
         copy.refill(now);
         (!matches!(self.config, LimiterConfig::Unlimited)).then_some((copy.microtokens / TOKEN) as u32)
     }
 
-    /// From when on a send for this purpose is granted, unless others come
-    /// first; perhaps in the past. `None` if it never will be.
+    /// Returns the earliest time at which a token is available for this purpose, which may be in the past.
+    /// Returns `None` if none will ever be.
     pub fn ready_at(&self, purpose: Purpose) -> Option<Instant> {
         let missing = self.needed(purpose).saturating_sub(self.microtokens);
         match self.config {
@@ -80,7 +79,7 @@ impl Limiter {
         }
     }
 
-    /// The configuration in force.
+    /// Returns the limiter's configuration.
     pub fn config(&self) -> LimiterConfig {
         self.config
     }

@@ -1,10 +1,10 @@
-//! The table of links: which are being dialled, which greet, which carry gossip,
-//! and with whom. It says which link to use and which to close; opening, closing
-//! and what travels are not its business.
+//! The link table: the stage and the peer of every link.
 //!
-//! A link is not a peer: two nodes may dial each other at once, and then both
-//! ends prefer the one dialled by the lesser name and let the other go idle, so
-//! that nothing under way is lost.
+//! The table decides which link to use and which links to close. The engine performs the actions.
+//!
+//! A peer can have several links, because two nodes may dial each other concurrently. Both then prefer the
+//! link that the node with the lesser name dialled. The other link is closed only once it is idle, so no
+//! message in flight is lost.
 
 use crate::id::{Address, Incarnation, LinkId, NodeId};
 use crate::ordered::{Map, Set};
@@ -14,40 +14,39 @@ use crate::wire::{CloseCode, Codec, Refusal};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// How long a link may be up without a greeting. A guess.
+/// How long a link may be open without completing the handshake.
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Most frames of gossip handed to a link before it reports them written. A
-/// guess: enough to keep a link busy, few enough to coalesce on a slow one.
+/// Maximum number of unwritten gossip frames on a link. Enough to keep the link busy, but few enough that
+/// updates are coalesced on a slow link.
 pub const LINK_FRAMES_MAX: usize = 64;
 
-/// Most bytes of them; the last frame may pass it. A guess: two pages of a
-/// repair, which a link of 10 Mbit/s writes in a tenth of a second.
+/// Maximum total size of these frames, which the last frame may exceed. This is two repair batches, or about
+/// 100 ms at 10 Mbit/s.
 const LINK_BYTES_MAX: u32 = 128 * 1024;
 
-/// Most frames of any kind handed to a link before it reports them written:
-/// gossip, with answers to probes, greetings and surveys on top. A link that
-/// is this far behind is closed.
+/// Maximum number of unwritten frames of any kind, including probe responses, handshakes and status requests.
+/// A link that reaches this limit is closed.
 pub const CONTROL_FRAMES_MAX: usize = 2 * LINK_FRAMES_MAX;
 
-/// How long a link must have been quiet before it may make room for another.
+/// How long a link must have been idle before it can be evicted in favour of a new one.
 const EVICTABLE_AFTER: Duration = Duration::from_secs(1);
 
-/// Most links that a node dialled and keeps for `link_idle_us` although it has
-/// no use for them now; those beyond are closed after two thirds of that time.
-/// Guesses: rounds alone make about one such link, more come to be where members
-/// come and go, and the tree with them; and what is closed much sooner may have
-/// messages under way on slow links.
+/// Maximum number of unneeded outgoing links that are kept for the full `link_idle_us`. Any others are closed
+/// after two thirds of that time.
+///
+/// Gossip rounds leave about one such link, and membership changes leave more. Closing them much sooner could
+/// lose messages in flight on slow links.
 const SPARE_LINKS_MAX: usize = 2;
 
-/// Whom a dialled link is for.
+/// The destination of an outgoing link.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Target {
     Peer(NodeId),
     Seed(Address),
 }
 
-/// How far a link is.
+/// The stage of a link's setup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stage {
     Dialing,
@@ -55,40 +54,40 @@ pub(crate) enum Stage {
     Established { peer: NodeId, incarnation: Incarnation },
 }
 
-/// One link.
+/// The state of one link.
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
     pub(crate) codec: Codec,
     pub(crate) stage: Stage,
-    /// None if it was accepted.
+    /// `None` for an incoming link.
     pub(crate) target: Option<Target>,
-    /// When gossip last went either way.
+    /// When gossip was last sent or received.
     pub(crate) used_at: Instant,
-    /// Sizes of the frames handed out and not yet reported as written.
+    /// The sizes of the frames that the driver has not yet reported as written.
     unsent: VecDeque<u32>,
-    /// The name of whoever is at the other end, if he may speak for himself only.
+    /// The peer's name, if it is a browser client, which may submit only its own writes and its own record.
     pub(crate) guest: Option<NodeId>,
-    /// Has this end said who it is?
+    /// Whether this node has sent its `Hello`.
     has_greeted: bool,
-    /// What the other end can do beyond its version.
+    /// The feature bits from the peer's `Hello`.
     features: u64,
-    /// Which link it was of all that were established.
+    /// The link's position in the order in which links were established.
     number: u64,
 }
 
 impl Link {
-    /// Has it as much to write as it should have at one time?
+    /// Returns `true` if no more gossip should be queued on this link.
     pub(crate) fn is_busy(&self) -> bool {
         let bytes: u32 = self.unsent.iter().sum();
         self.unsent.len() >= LINK_FRAMES_MAX || bytes >= LINK_BYTES_MAX
     }
 
-    /// Is it so far behind that its peer cannot be reading?
+    /// Returns `true` if so many frames are unwritten that the peer is evidently not reading.
     pub(crate) fn is_stalled(&self) -> bool {
         self.unsent.len() >= CONTROL_FRAMES_MAX
     }
 
-    /// With whom it was established.
+    /// Returns the peer, if the link is established.
     pub(crate) fn peer(&self) -> Option<&NodeId> {
         match &self.stage {
             Stage::Established { peer, .. } => Some(peer),
@@ -96,7 +95,7 @@ impl Link {
         }
     }
 
-    /// With whom it was established, or whom it was to reach.
+    /// Returns the peer of an established link, or else the member that is being dialled.
     pub(crate) fn whom(&self) -> Option<&NodeId> {
         match &self.target {
             Some(Target::Peer(peer)) => Some(self.peer().unwrap_or(peer)),
@@ -109,17 +108,16 @@ impl Link {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Links {
     table: Map<LinkId, Link>,
-    /// The established ones, the preferred one first.
+    /// The established links of each peer, with the preferred link first.
     by_peer: Map<NodeId, Vec<LinkId>>,
     dialed: u64,
-    /// How many links were ever established.
+    /// The number of links that have ever been established.
     established: u64,
-    /// How many they were when one broke, if nobody has been heard since.
+    /// The value of `established` when a link broke, if no message has been received since.
     broken_at: Option<u64>,
-    /// Until when peers are not to be dialled, because that came to nothing.
+    /// The end of each peer's backoff after a failed dial.
     put_off: Map<NodeId, Instant>,
-    /// Members at whose address another node answered: they are not dialled
-    /// there again.
+    /// Members at whose address a different node responded. They are not dialled at that address again.
     taken: Map<NodeId, Option<Address>>,
 }
 
@@ -128,12 +126,12 @@ impl Links {
         self.table.len() as u32
     }
 
-    /// How many there are to pages, which have a room of their own.
+    /// Returns the number of links to browser clients, which have a separate limit.
     pub(crate) fn to_guests(&self) -> u32 {
         self.table.values().filter(|link| link.guest.is_some()).count() as u32
     }
 
-    /// How many there are to others than pages.
+    /// Returns the number of links, excluding those to browser clients.
     pub(crate) fn to_nodes(&self) -> u32 {
         self.len() - self.to_guests()
     }
@@ -142,22 +140,22 @@ impl Links {
         self.table.get(&id)
     }
 
-    /// Peers with an established link.
+    /// Returns the peers that have an established link.
     pub(crate) fn peers(&self) -> Set<NodeId> {
         self.by_peer.keys().cloned().collect()
     }
 
-    /// The links established with a peer, the preferred one first.
+    /// Returns the established links to a peer, with the preferred link first.
     pub(crate) fn with(&self, peer: &NodeId) -> &[LinkId] {
         self.by_peer.get(peer).map_or(&[], Vec::as_slice)
     }
 
-    /// The link to send on: the one that both ends prefer.
+    /// Returns the link to send on. Both ends choose the same one.
     pub(crate) fn preferred(&self, peer: &NodeId) -> Option<LinkId> {
         self.with(peer).first().copied()
     }
 
-    /// The incarnation with which a peer speaks on its preferred link.
+    /// Returns the incarnation from the peer's handshake on the preferred link.
     pub(crate) fn incarnation(&self, peer: &NodeId) -> Option<Incarnation> {
         match &self.table.get(&self.preferred(peer)?)?.stage {
             Stage::Established { incarnation, .. } => Some(*incarnation),
@@ -165,7 +163,7 @@ impl Links {
         }
     }
 
-    /// Is a link to the peer established or being dialled?
+    /// Returns `true` if a link to the peer is established or being dialled.
     pub(crate) fn is_linked(&self, peer: &NodeId) -> bool {
         self.by_peer.contains_key(peer) || self.is_dialing(&Target::Peer(peer.clone()))
     }
@@ -174,7 +172,7 @@ impl Links {
         self.table.values().any(|link| link.target.as_ref() == Some(target) && link.peer().is_none())
     }
 
-    /// A link is being dialled from now on. Its name.
+    /// Adds an outgoing link and returns its ID.
     pub(crate) fn dial(&mut self, target: Target, now: Instant) -> LinkId {
         self.dialed += 1;
         let id = LinkId::Dialed(self.dialed);
@@ -182,7 +180,7 @@ impl Links {
         id
     }
 
-    /// Someone dialled this node.
+    /// Adds an incoming link.
     pub(crate) fn accept(&mut self, id: LinkId, now: Instant) {
         self.insert(id, None, now);
     }
@@ -205,7 +203,7 @@ impl Links {
         );
     }
 
-    /// The link can carry frames. False if it is none that waited for this.
+    /// Records that the link is connected. Returns `false` if it is unknown or already established.
     pub(crate) fn on_up(&mut self, id: LinkId, codec: Codec, now: Instant) -> bool {
         let link = self.table.get_mut(&id).filter(|link| link.peer().is_none());
         let is_known = link.is_some();
@@ -215,45 +213,46 @@ impl Links {
         is_known
     }
 
-    /// This end is about to say who it is. False if it has, or if there is no such link: once is enough.
+    /// Records that this node is sending its `Hello`. Returns `false` if it has already done so or if the
+    /// link is unknown.
     pub(crate) fn may_greet(&mut self, id: LinkId) -> bool {
         self.table.get_mut(&id).is_some_and(|link| !core::mem::replace(&mut link.has_greeted, true))
     }
 
-    /// Whoever is at the other end may speak for himself only, and under this name.
+    /// Marks the link as belonging to the browser client `name`.
     pub(crate) fn on_guest(&mut self, id: LinkId, name: NodeId) {
         if let Some(link) = self.table.get_mut(&id) {
             link.guest = Some(name);
         }
     }
 
-    /// May this peer speak for himself only? One link that says so is enough.
+    /// Returns `true` if any link to the peer marks it as a browser client.
     pub(crate) fn is_guest(&self, peer: &NodeId) -> bool {
         self.with(peer).iter().any(|id| self.table.get(id).is_some_and(|link| link.guest.is_some()))
     }
 
-    /// The link is in use: it is not to be closed as idle.
+    /// Resets the link's idle timer.
     pub(crate) fn on_used(&mut self, id: LinkId, now: Instant) {
         if let Some(link) = self.table.get_mut(&id) {
             link.used_at = now;
         }
     }
 
-    /// A frame of so many bytes was handed to the link.
+    /// Records that a frame of this size was passed to the driver.
     pub(crate) fn on_handed(&mut self, id: LinkId, bytes: u32) {
         if let Some(link) = self.table.get_mut(&id) {
             link.unsent.push_back(bytes);
         }
     }
 
-    /// The oldest frame that was handed to the link is written.
+    /// Records that the driver has written the oldest pending frame.
     pub(crate) fn on_written(&mut self, id: LinkId) {
         if let Some(link) = self.table.get_mut(&id) {
             link.unsent.pop_front();
         }
     }
 
-    /// The other end has said who it is.
+    /// Marks the link as established after the peer's `Hello`.
     pub(crate) fn establish(&mut self, id: LinkId, own: &NodeId, peer: &NodeId, incarnation: Incarnation) {
         self.established += 1;
         if let Some(link) = self.table.get_mut(&id) {
@@ -269,27 +268,29 @@ impl Links {
         sort_by(links, |a, b| rank(a).cmp(&rank(b)));
     }
 
-    /// The other end has said what it can do.
+    /// Records the feature bits from the peer's `Hello`.
     pub(crate) fn on_features(&mut self, id: LinkId, features: u64) {
         if let Some(link) = self.table.get_mut(&id) {
             link.features = features;
         }
     }
 
-    /// Can a peer do all this, as it said on the link that is used?
+    /// Returns `true` if the peer announced all of these features on the preferred link.
     pub(crate) fn can(&self, peer: &NodeId, features: u64) -> bool {
         let link = self.preferred(peer).and_then(|link| self.table.get(&link));
         link.is_some_and(|link| link.features & features == features)
     }
 
-    /// An established link broke. True if it is the first since anybody was heard.
+    /// Records that an established link broke. Returns `true` if it is the first since a message was last
+    /// received.
     pub(crate) fn on_broken(&mut self) -> bool {
         let is_first = self.broken_at.is_none();
         self.broken_at.get_or_insert(self.established);
         is_first
     }
 
-    /// Somebody speaks on this link. Is he the first since one broke, and was this one established after that?
+    /// Records a message on this link. Returns `true` if it is the first message since a link broke, and this
+    /// link was established after that break.
     pub(crate) fn is_heard_anew(&mut self, id: LinkId) -> bool {
         let number = self.table.get(&id).map_or(0, |link| link.number);
         self.broken_at.take().is_some_and(|broken_at| number > broken_at)
@@ -308,55 +309,57 @@ impl Links {
         Some(link)
     }
 
-    /// Takes all links out.
+    /// Removes all links and returns their IDs.
     pub(crate) fn drain(&mut self) -> Vec<LinkId> {
         self.by_peer.clear();
         core::mem::take(&mut self.table).into_keys().collect()
     }
 
-    /// Which member is being dialled by this link, if one is.
+    /// Returns the member that this link is dialling, if it is not yet connected.
     pub(crate) fn dialled(&self, id: LinkId) -> Option<NodeId> {
         let link = self.table.get(&id).filter(|link| link.stage == Stage::Dialing)?;
         link.whom().cloned()
     }
 
-    /// The peer is not to be dialled before then: the last time that came to nothing.
+    /// Suspends dialling the peer until `until`, after a failed attempt.
     pub(crate) fn put_off(&mut self, peer: &NodeId, until: Instant) {
         self.put_off.insert(peer.clone(), until);
     }
 
-    /// Is it too early to dial the peer again?
+    /// Returns `true` if dialling the peer is in backoff.
     pub(crate) fn is_put_off(&self, peer: &NodeId, now: Instant) -> bool {
         self.put_off.get(peer).is_some_and(|until| now < *until)
     }
 
-    /// Forgets who may be dialled again.
+    /// Removes the backoffs that have expired.
     pub(crate) fn end_put_offs(&mut self, now: Instant) {
         self.put_off.retain(|_, until| now < *until);
     }
 
-    /// Everybody may be dialled again at once.
+    /// Removes all backoffs.
     pub(crate) fn forget_put_offs(&mut self) {
         self.put_off.clear();
     }
 
-    /// Another node answered where the peer was to be.
+    /// Records that a different node responded at the peer's address.
     pub(crate) fn on_taken(&mut self, peer: &NodeId, address: Option<Address>) {
         self.taken.insert(peer.clone(), address);
     }
 
-    /// Does another node answer at this address of the peer?
+    /// Returns `true` if a different node responded at this address of the peer.
     pub(crate) fn is_taken(&self, peer: &NodeId, address: &Option<Address>) -> bool {
         self.taken.get(peer) == Some(address)
     }
 
-    /// The member is forgotten.
+    /// Discards the state of a purged member.
     pub(crate) fn forget(&mut self, peer: &NodeId) {
         self.taken.remove(peer);
     }
 
-    /// Which links to close because nobody needs them, or they never greeted.
-    /// The end that dialled decides; the other only clears up after it.
+    /// Returns the links to close because they are idle and unneeded, or because their handshake timed out.
+    ///
+    /// The node that dialled a link normally closes it. The other node waits three times as long, as a
+    /// fallback.
     pub(crate) fn unneeded(
         &self,
         idle: Duration,
@@ -390,9 +393,10 @@ impl Links {
         closing
     }
 
-    /// The link to close when another needs its place: the one that has been
-    /// quiet longest, of those that should have greeted by now, or else of those
-    /// whose ends are no neighbours.
+    /// Returns the link to evict in favour of a new one.
+    ///
+    /// Links with an overdue handshake are chosen first, and then links to peers that are not neighbours.
+    /// Within each group, the link that has been idle longest is chosen.
     pub(crate) fn evictable(
         &self,
         is_neighbour: impl Fn(&NodeId) -> bool,
@@ -424,7 +428,7 @@ mod tests {
         Instant::ZERO + Duration::from_secs(s)
     }
 
-    /// A link of the node "m" that is established since then.
+    /// Adds a link of node "m" that was established at `since`.
     fn established(links: &mut Links, link: Option<LinkId>, peer: &str, since: Instant) -> LinkId {
         let link = link.unwrap_or_else(|| links.dial(Target::Peer(id(peer)), since));
         if matches!(link, LinkId::Accepted(_)) {

@@ -1,5 +1,4 @@
-//! What a node sends on: its links, the addresses to join through, and how much
-//! it may send. What it sends is not known here.
+//! The link table, the seed list and the rate limiter. This layer does not know the contents of messages.
 
 pub mod limiter;
 pub(crate) mod links;

@@ -1,5 +1,5 @@
-//! Seeds: the addresses through which this node was told to join, who answered
-//! there, and when to try each again. Whether they are needed is decided elsewhere.
+//! The seed list: the addresses through which this node joins, the node that responded at each, and the retry
+//! backoff. The engine decides whether a seed needs to be dialled.
 
 use crate::config::Tuning;
 use crate::id::{Address, NodeId};
@@ -7,22 +7,22 @@ use crate::rng::Rng;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
-/// Longest pause between two tries at a seed. A guess.
+/// Maximum delay between two attempts to dial a seed.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// The addresses to join through, in the order in which they were given.
+/// The seeds, in the order in which they were added.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Seeds(Vec<Seed>);
 
-/// An address to join through.
+/// A join address.
 #[derive(Debug, Clone)]
 pub(crate) struct Seed {
     pub(crate) address: Address,
-    /// Who answered there last.
+    /// The node that last responded at this address.
     pub(crate) found: Option<NodeId>,
     failures: u32,
     retry_at: Instant,
-    /// It turned out to be this very node.
+    /// Whether the address leads to this node itself.
     is_self: bool,
 }
 
@@ -38,13 +38,12 @@ impl Seeds {
         self.0.retain(|seed| seed.address != *address);
     }
 
-    /// Those that may be tried now.
+    /// Returns the seeds that are not in backoff.
     pub(crate) fn due(&self, now: Instant) -> impl Iterator<Item = &Seed> {
         self.0.iter().filter(move |seed| !seed.is_self && now >= seed.retry_at)
     }
 
-    /// Nobody of use answered there: it is tried again later, and ever later if
-    /// that goes on.
+    /// Records a failed attempt and schedules the next one with exponential backoff.
     pub(crate) fn on_failed(&mut self, address: &Address, tuning: &Tuning, rng: &mut Rng, now: Instant) {
         if let Some(seed) = self.seed(address) {
             seed.failures += 1;
@@ -53,27 +52,27 @@ impl Seeds {
         }
     }
 
-    /// A node of the cluster answered there.
+    /// Records that a node of this cluster responded at the address.
     pub(crate) fn on_found(&mut self, address: &Address, node: &NodeId) {
         if let Some(seed) = self.seed(address) {
             (seed.failures, seed.found) = (0, Some(node.clone()));
         }
     }
 
-    /// This very node answered there.
+    /// Records that the address leads to this node itself.
     pub(crate) fn on_self(&mut self, address: &Address) {
         if let Some(seed) = self.seed(address) {
             seed.is_self = true;
         }
     }
 
-    /// Who answered there last.
+    /// Returns the node that last responded at the address.
     pub(crate) fn found_at<'a>(&'a self, address: &Address, own: &'a NodeId) -> Option<&'a NodeId> {
         let seed = self.0.iter().find(|seed| seed.address == *address)?;
         if seed.is_self { Some(own) } else { seed.found.as_ref() }
     }
 
-    /// Do all of them lead to this very node?
+    /// Returns `true` if every seed leads to this node itself.
     pub(crate) fn are_all_self(&self) -> bool {
         self.0.iter().all(|seed| seed.is_self)
     }
