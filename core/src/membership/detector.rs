@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_member_is_asked_again_then_others_are_asked_then_it_is_suspected() {
+    fn unresponsive_member_is_retried_then_probed_indirectly_then_suspected() {
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
         asked(&mut detector, "a", 100);
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn health_worsens_to_its_limit_and_recovers_answer_by_answer() {
+    fn local_health_is_capped_and_recovers_with_each_response() {
         let mut detector = Detector::default();
         detector.worsen(50, &Tuning::default());
         assert_eq!(detector.health(), 8);
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_nobody_answers_doubts_itself_first() {
+    fn node_without_any_response_lowers_its_own_health_first() {
         let mut detector = Detector::default();
         for name in ["a", "b"] {
             asked(&mut detector, name, 0);
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_to_answer_follows_the_member() {
+    fn probe_timeout_adapts_to_the_member() {
         let (mut detector, tuning) = (Detector::default(), Tuning::default());
         let patience = |detector: &Detector| detector.patience(&id("a"), &tuning).as_millis();
         assert_eq!(patience(&detector), 1_000);
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_asked_for_help_hears_no_and_later_perhaps_yes() {
+    fn relay_sends_nack_and_then_forwards_a_late_response() {
         let (mut detector, tuning) = (Detector::default(), Tuning::default());
         assert!(detector.relay(&id("t"), &id("a"), &tuning, at(0)));
         assert!(detector.relay(&id("t"), &id("b"), &tuning, at(50)));
@@ -465,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_out_of_reach_helps_nobody_and_whoever_reached_a_member_is_remembered() {
+    fn unreachable_member_and_its_relay_are_remembered() {
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
         assert!(!detector.gave_up(&id("a")), "it may still answer");
@@ -480,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn time_in_which_this_node_cannot_ask_does_not_count_and_wipes_nothing_out() {
+    fn probe_timeout_pauses_while_the_probe_cannot_be_sent() {
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
         detector.held(&id("a"), at(900));
@@ -492,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn time_in_which_this_node_did_nothing_counts_against_nobody() {
+    fn local_pause_does_not_count_against_members() {
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
         detector.on_late(Duration::from_secs(60), &Tuning::default(), at(60_000));

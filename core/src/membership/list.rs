@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn any_order_of_news_ends_in_the_same_list() {
+    fn merge_order_does_not_affect_the_list() {
         let mut news = Vec::new();
         for name in ["a", "b", "c"] {
             for incarnation in 1..3 {
@@ -394,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn accusers_add_up_to_a_few_and_metadata_keeps_their_own_pace() {
+    fn accusers_are_capped_and_metadata_merges_independently() {
         let mut list = Members::default();
         list.merge(member("a", 3, Status::Alive));
         for accuser in ["e", "d", "f", "h", "g", "i"] {
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn kept_hashes_of_parts_are_those_of_the_records_in_them() {
+    fn cached_part_hashes_match_the_records() {
         let names = (0..100).map(|number| alloc::format!("n{number}"));
         let mut list: Members = names.map(|name| member(&name, 1, Status::Alive)).collect();
         list.merge(member("n7", 2, Status::Suspect));
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_gone_or_forgotten_makes_no_difference_to_the_hash() {
+    fn down_and_purged_members_do_not_affect_the_hash() {
         let mut knows: Members = ["a", "b"].map(|name| member(name, 1, Status::Alive)).into_iter().collect();
         let never_knew = knows.clone();
         knows.merge(member("c", 1, Status::Alive));
@@ -438,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_cannot_be_dialled_is_active_and_not_in_the_tree() {
+    fn member_without_address_is_active_but_not_on_the_ring() {
         let client = Member { address: None, ..member("b", 1, Status::Alive) };
         let list: Members = [member("a", 1, Status::Alive), client].into_iter().collect();
         assert_eq!((list.active_count(), list.tree_count()), (2, 1));
@@ -446,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_life_beats_death_and_not_the_other_way_round() {
+    fn later_incarnation_supersedes_down_and_left() {
         let mut list = Members::default();
         assert!(list.merge(member("a", 1, Status::Down)).is_some());
         assert!(list.merge(member("a", 2, Status::Alive)).is_some());
@@ -455,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_do_not_share_changes() {
+    fn clone_is_unaffected_by_later_changes() {
         let mut list: Members = [member("a", 1, Status::Alive)].into_iter().collect();
         let copy = list.clone();
         list.merge(member("a", 1, Status::Down));

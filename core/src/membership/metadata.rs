@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn services_stand_by_name_and_change_only_when_they_do() {
+    fn services_are_sorted_and_republishing_is_not_a_change() {
         let mut own = OwnMetadata::default();
         for name in ["web", "api"] {
             assert_eq!(own.publish(Service::new(name), NOW), Ok(true));
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn health_with_a_time_to_live_ends_unless_it_is_said_again() {
+    fn health_expires_unless_its_ttl_is_renewed() {
         let mut own = OwnMetadata::default();
         let web = Service { ttl_ms: Some(1_000), ..Service::new("web") };
         own.publish(web.clone(), NOW).expect("valid");
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_outside_its_limits_is_refused_and_says_what_is_allowed() {
+    fn metadata_outside_the_limits_is_rejected() {
         let long = "x".repeat(TEXT_BYTES_MAX);
         let bad = |change: fn(&mut Service)| {
             let mut service = Service::new("web");

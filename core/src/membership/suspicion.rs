@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_suspicion_lasts_as_lifeguard_has_it() {
+    fn suspicion_timeout_follows_lifeguard() {
         let tuning = Tuning::default();
         let secs = |members, confirmations| timeout(&tuning, members, 3, confirmations).as_millis();
         assert_eq!((secs(5, 0), secs(5, 3)), (24_000, 4_000));
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_suspicion_runs_from_when_it_was_heard_of_and_anew_for_a_new_life() {
+    fn suspicion_timer_restarts_only_for_a_new_incarnation() {
         let tuning = Tuning { suspicion_max_mult: 1, ..Tuning::default() };
         let id = NodeId::new("a").expect("valid");
         let at = |s: u64| Instant::from_micros(s * 1_000_000);

@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_bursts_then_refills_evenly() {
+    fn bucket_allows_a_burst_and_refills_evenly() {
         let config = LimiterConfig::Bucket { capacity: 3, refill_per_s: 2, reserve: 0 };
         let mut limiter = Limiter::new(config, at(0));
         for _ in 0..3 {
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_is_set_back_as_the_reference_does() {
+    fn window_resets_like_riak_core() {
         let mut limiter = Limiter::new(LimiterConfig::RIAK, at(0));
         let granted = (0..100).filter(|_| limiter.take(Purpose::Eager, at(9_999))).count();
         assert_eq!(granted, 45);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn only_repair_reaches_the_reserve() {
+    fn only_repair_may_use_the_reserve() {
         let config = LimiterConfig::Bucket { capacity: 4, refill_per_s: 1, reserve: 2 };
         let mut limiter = Limiter::new(config, at(0));
         let eager = (0..9).filter(|_| limiter.take(Purpose::Eager, at(0))).count();
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn zero_sends_nothing_and_unlimited_everything() {
+    fn zero_capacity_denies_all_and_unlimited_grants_all() {
         let none = LimiterConfig::Bucket { capacity: 0, refill_per_s: 9, reserve: 0 };
         let mut limiter = Limiter::new(none, at(0));
         assert!(!limiter.take(Purpose::Repair, at(1_000_000)));
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn time_that_runs_backwards_adds_nothing() {
+    fn earlier_timestamp_adds_no_tokens() {
         let config = LimiterConfig::Bucket { capacity: 1, refill_per_s: 1, reserve: 0 };
         let mut limiter = Limiter::new(config, at(5_000));
         assert!(limiter.take(Purpose::Eager, at(5_000)));

@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn both_ends_prefer_the_link_that_the_lesser_name_dialled() {
+    fn link_dialled_by_the_lesser_name_is_preferred() {
         for (peer, accepted_is_preferred) in [("a", true), ("z", false)] {
             let mut links = Links::default();
             let dialed = established(&mut links, None, peer, at(0));
@@ -453,7 +453,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_needs_is_closed_and_neighbours_stay() {
+    fn idle_links_are_closed_except_to_neighbours() {
         let mut links = Links::default();
         let spare = established(&mut links, None, "a", at(0));
         established(&mut links, None, "b", at(0));

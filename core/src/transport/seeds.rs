@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_is_tried_ever_later_until_somebody_answers_there() {
+    fn seed_backoff_grows_until_a_node_responds() {
         let (mut seeds, mut rng) = (Seeds::default(), Rng::new(1));
         let tuning = Tuning { jitter_percent: 0, ..Tuning::default() };
         let address = Address::new("ws://a:1/").expect("valid");
