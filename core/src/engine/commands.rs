@@ -1,6 +1,7 @@
-//! The commands of an engine that gossips a [`Store`]: each writes here at once
-//! and spreads from here, or is refused and changes nothing. What has a time to
-//! live reads as nothing after it, unless it is written again.
+//! Write operations of an engine that replicates a [`Store`].
+//!
+//! Each operation is applied locally and then broadcast, or fails without any effect. A value with a TTL
+//! expires unless it is written again.
 
 use super::Engine;
 use crate::store::{Key, Merged, Store, Value, WriteError};
@@ -20,8 +21,7 @@ impl Engine<Store> {
         self.write(now, |store| store.set(key, value, ttl, now).map(nothing))
     }
 
-    /// Writes to a multi-value register, in place of all that this node has
-    /// seen there.
+    /// Writes to a multi-value register, replacing all values that this node has seen in it.
     pub fn put(
         &mut self,
         key: &Key,
@@ -32,13 +32,12 @@ impl Engine<Store> {
         self.write(now, |store| store.put(key, value, ttl, now).map(nothing))
     }
 
-    /// Writes several values to a multi-value register, as if nodes had written
-    /// them at once.
+    /// Writes several values to a multi-value register, as if they were concurrent writes.
     pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<(), WriteError> {
         self.write(now, |store| store.put_all(key, values, now).map(nothing))
     }
 
-    /// Adds to a counter and returns its sum as this node sees it.
+    /// Adds to a counter and returns its new value on this node.
     pub fn increment(
         &mut self,
         key: &Key,
@@ -49,7 +48,7 @@ impl Engine<Store> {
         self.write(now, |store| store.increment(key, by, ttl, now))
     }
 
-    /// Adds a value to a set. False if it was there.
+    /// Adds an element to a set. Returns `false` if it was already present.
     pub fn add(
         &mut self,
         key: &Key,
@@ -60,19 +59,21 @@ impl Engine<Store> {
         self.write(now, |store| store.add(key, element, ttl, now))
     }
 
-    /// Removes a value from a set. False if it was not there.
+    /// Removes an element from a set. Returns `false` if it was not present.
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<bool, WriteError> {
         self.write(now, |store| store.remove(key, element, now))
     }
 
-    /// Deletes whatever can be read under a key. False if nothing can.
+    /// Deletes all values of a key. Returns `false` if the key had none.
     pub fn delete(&mut self, key: &Key, now: Instant) -> bool {
         let deleted = self.write(now, |store| Ok::<_, Infallible>(store.delete(key, now)));
         deleted.unwrap_or_else(|never| match never {})
     }
 
-    /// The machine's clock says this now. It may have been set since the node began, which must stop no timer; but
-    /// what is written from now on is stamped by it.
+    /// Reports the current wall-clock time.
+    ///
+    /// Subsequent writes are timestamped with it. Timers keep using the monotonic `now`, so setting the
+    /// system clock does not affect them.
     pub fn set_unix(&mut self, unix: Instant, now: Instant) {
         self.state.set_unix(unix, now);
     }

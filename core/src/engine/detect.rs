@@ -1,6 +1,6 @@
-//! What follows from who answers and who does not: questions, suspicions and
-//! deaths, as the [detector](crate::membership::detector) says, in messages and
-//! member records. Who is asked in a round is decided in `membership::partners`.
+//! Connects the [failure detector](crate::membership::detector) to the protocol: sends probes, and turns
+//! timeouts into suspicions and `Down` records. `membership::partners` selects the members to probe in each
+//! round.
 
 use super::{Engine, Life};
 use crate::id::{Incarnation, NodeId};
@@ -16,7 +16,7 @@ use crate::wire::Message;
 use alloc::vec::Vec;
 
 impl<S: State> Engine<S> {
-    /// Does what the detector wants done by now.
+    /// Performs the failure detector's steps that are due.
     pub(super) fn detect(&mut self, now: Instant) {
         for id in self.membership.take_refused(now) {
             self.dial(Target::Peer(id), now);
@@ -25,7 +25,7 @@ impl<S: State> Engine<S> {
             self.membership.detector.due(&self.config.tuning, self.membership.list().active_count(), now)
         {
             match step {
-                // The question may be what was lost: it is the same again.
+                // The probe itself may have been lost, so send the same request again.
                 Step::Ask(id) => {
                     let store = self.config.tuning.strategy.repairs();
                     self.outbox(&id).ask(PendingSummary { store, cause: Cause::Silence });
@@ -46,14 +46,14 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// When something of this is due.
+    /// Returns when the next failure detection step is due.
     pub(super) fn detection_deadline(&self) -> Option<Instant> {
         let active = self.membership.list().active_count();
         let answers = self.membership.detector.deadline(&self.config.tuning, active);
         answers.into_iter().chain(self.membership.refused_deadline()).min()
     }
 
-    /// The address of a member refuses links: nobody listens there.
+    /// Handles a refused connection to a member, which suggests that its process has exited.
     pub(super) fn on_refused_dial(&mut self, id: &NodeId, now: Instant) {
         let is_linked = self.links.preferred(id).is_some();
         if is_linked || self.life != Life::Running || !self.membership.may_be_gone(id, &self.config.tuning) {
@@ -62,7 +62,8 @@ impl<S: State> Engine<S> {
         let own = &self.config.id;
         if self.membership.list().member(id).is_some_and(|member| !member.accusers.contains(own)) {
             self.accuse(id);
-            // Others have to find the same. What goes to all waits for no link, and this has to get there.
+            // Other nodes must confirm the refusal. Broadcasts use only existing links, so dial the nearest
+            // members explicitly.
             for other in self.nearest() {
                 if self.links.preferred(&other).is_none() {
                     self.outbox(&other).members.insert(id.clone(), Cause::Silence);
@@ -77,9 +78,11 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A peer spoke: it is not silent, and if it is suspected or held to be
-    /// gone it should hear of that, to deny it. Not from one that leaves: two that
-    /// say goodbye at once would tell each other without end.
+    /// Records a message from a peer. If the peer is suspect, down or has left, sends it that record so that
+    /// it can refute it.
+    ///
+    /// A leaving node does not send the record, because two leaving nodes would exchange their records
+    /// forever.
     pub(super) fn heard_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
         self.membership.on_answer(peer);
         if self.membership.detector.is_out_of_touch(&self.config.tuning, self.now) {
@@ -98,7 +101,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Another node asks whether a member answers this one.
+    /// Handles a request to probe `target` on behalf of `from`.
     pub(super) fn on_probe_request(&mut self, from: &NodeId, target: NodeId, now: Instant) {
         let is_self = target == self.config.id;
         let relayed = !is_self
@@ -112,7 +115,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A helper says whether it got an answer.
+    /// Handles the result of an indirect probe.
     pub(super) fn on_probe_reply(&mut self, from: &NodeId, target: &NodeId, heard: bool) {
         if heard && from == target {
             self.keep_name(target);
@@ -125,8 +128,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A member is suspected: if it is a link away it is asked at once, so that it
-    /// hears of it, and others of who confirms it.
+    /// Notifies and probes a newly suspected member if it is connected, so that the suspicion is quickly
+    /// refuted or confirmed.
     pub(super) fn on_suspected(&mut self, id: &NodeId) {
         if self.links.preferred(id).is_some() {
             self.outbox(id).members.insert(id.clone(), Cause::Correction);
@@ -134,8 +137,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Says that a member gave no answer; others may agree. Who takes part through another node sees the cluster through that
-    /// one's eyes, and accuses nobody.
+    /// Suspects a member, or confirms an existing suspicion. A client node never does so, because it reaches
+    /// the cluster only through its relay.
     pub(super) fn accuse(&mut self, id: &NodeId) {
         if self.is_client() {
             return;
@@ -146,7 +149,8 @@ impl<S: State> Engine<S> {
             let own = self.config.id.clone();
             record.accusers = alloc::vec![own.clone()];
             self.on_member(record, None);
-            // Those whom a suspicion names are the first whose time for it ends: sooner, if it is confirmed.
+            // Notify the other accusers directly. Their timers expire first, and the confirmation shortens
+            // them.
             let named =
                 self.membership.list().member(id).map_or(Vec::new(), |member| member.accusers.clone());
             if named.contains(&own) {
@@ -157,8 +161,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Declares down a member that did not deny a suspicion in time. Who only heard of it asks first: a denial may be under
-    /// way for longer.
+    /// Marks a member as down after its suspicion has timed out. If this node has not probed the member
+    /// itself, it does so first, because a refutation may still be in transit.
     fn declare_down(&mut self, id: &NodeId) {
         let Some(record) = self.membership.list().member(id).cloned() else { return };
         if record.status != Status::Suspect {
@@ -173,7 +177,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A member is said to be down: it is asked whether that is true.
+    /// Probes a member to verify a report that it is down.
     pub(super) fn check_death(&mut self, told: Member) {
         self.outbox(&told.id).ask(PendingSummary { store: false, cause: Cause::Silence });
         self.membership.check_death(told, self.now);
@@ -185,7 +189,7 @@ impl<S: State> Engine<S> {
         self.close_silent_links(&id);
     }
 
-    /// Asks random others with a link to try a member, and whoever reached it last.
+    /// Requests indirect probes from random connected peers, and from the relay that last reached the target.
     fn ask_for_help(&mut self, target: &NodeId) {
         let detector = &self.membership.detector;
         let mut linked = self.linked_partners();

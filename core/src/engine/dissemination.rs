@@ -1,6 +1,7 @@
-//! Sends news to those whom the strategy names: writes at once to some and by
-//! name to others, member records the same way, and links opened to the
-//! neighbours. Who they are, and when something is due, is decided in
+//! Broadcasts new writes and member records according to the configured strategy.
+//!
+//! Some peers receive a write itself, and others only an announcement of its ID. This module also keeps links
+//! to the strategy's neighbours open. The topologies and timers are defined in
 //! [`broadcast`](crate::broadcast).
 
 use super::{Engine, Life};
@@ -21,26 +22,30 @@ use crate::transport::links::Target;
 use crate::wire::{self, Cause, Message};
 use alloc::vec::Vec;
 
-/// Most member records of one message that are passed on as they are, or so large a
-/// share of the list, if that is more. Guesses: more than usually change at one time.
+/// Changed member records from one message are forwarded individually up to this number, or up to one
+/// `FORWARDED_SHARE`th of the list if that is more. Larger changes are left to list comparison.
 const FORWARDED_RECORDS_MAX: usize = 32;
 const FORWARDED_SHARE: usize = 8;
 
-/// How many members a node tells what others are telling as well. A guess: one may be gone.
+/// Number of direct recipients of an update that other nodes also broadcast. There are two in case one has
+/// failed.
 const FEW: u32 = 2;
 
-/// To how many members a node announces each write while rumors get lost. Where a tenth of all messages is lost, one in
-/// four announcements brings nothing, and four of them fail once in 200 times.
+/// Number of peers to which each write is announced while rumors are being lost.
+///
+/// At 10% message loss, one announcement in four fails to deliver the write, and all four fail about once in
+/// 200 times.
 const ANNOUNCED_TO: u32 = 4;
 
-/// How many links a node makes while a cluster forms. A guess.
+/// Number of finger links that a node opens while the cluster is forming.
 const FORMING: u32 = 4;
 
-/// How many members are told something although there is no link yet. A guess: one may be gone as well.
+/// Number of members that are sent an important update even if they have to be dialled first. There are two
+/// in case one has failed.
 const NEAREST: usize = 2;
 
 impl<S: State> Engine<S> {
-    /// Members with whom this node keeps a link open, because it sends along it.
+    /// Returns the members to which this node keeps a link open because it broadcasts to them.
     pub(super) fn neighbours(&self) -> Vec<NodeId> {
         match self.config.tuning.strategy {
             Strategy::Random => Vec::new(),
@@ -56,12 +61,13 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Do members tell each other up to whom? Else along the tree.
+    /// Returns `true` if range-based broadcast is in use instead of the tree.
     pub(super) fn tells_ranges(&self) -> bool {
         self.config.tuning.strategy == Strategy::Hybrid && self.broadcast.tree_s(self.now) == 0
     }
 
-    /// As long as there is a link with a node that knows only the tree, all follow that.
+    /// Keeps the cluster on tree broadcast while this node is connected to a peer that does not support
+    /// ranges.
     pub(super) fn look_for_old_peers(&mut self, now: Instant) {
         let members = self.membership.list();
         let is_old = |id: &NodeId| {
@@ -72,25 +78,29 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Those among whom this node tells others: all, or those in its zone.
+    /// Returns the ring on which this node broadcasts: all members, or those in its zone.
     fn ring(&self) -> &dyn Ring {
         self.broadcast.zones.ring(&self.config.id, self.membership.list())
     }
 
-    /// Whom this node tells what is new for another zone, one for each.
+    /// Returns this node's gateway in each other zone.
     fn abroad(&self) -> Vec<NodeId> {
         let is_linked = |id: &NodeId| self.links.preferred(id).is_some();
         self.broadcast.zones.abroad(&self.config.id, self.membership.list(), is_linked)
     }
 
-    /// How far behind this node those are to whom it keeps links. Half of them are for those who keep one to it.
+    /// Returns this node's finger offsets. They use at most half of `links_max`, which leaves room for the
+    /// fingers of other nodes.
     fn distances(&self) -> Vec<u32> {
         let most = if self.broadcast.throttle.is_forming(self.pace()) { FORMING } else { u32::MAX };
         ranges::distances(self.ring().count(), most.min(self.config.tuning.links_max / 2))
     }
 
-    /// Who is told of something that concerns all others, or those up to a member, but not whoever brought it; and up
-    /// to which member each of them tells others. Those whom it is `about` tell nobody: they know better.
+    /// Returns the recipients of a broadcast, each with the end of the range that it must forward to.
+    ///
+    /// The broadcast covers the ring up to `until`, or the whole cluster if that is `None`, and skips the
+    /// sender `from`. The members that the update is `about` do not forward it, because they have newer
+    /// information about themselves.
     pub(super) fn audience(
         &self,
         until: Option<&NodeId>,
@@ -114,7 +124,8 @@ impl<S: State> Engine<S> {
         attached.chain(told.into_iter().map(|(id, until)| (id, Some(until)))).collect()
     }
 
-    /// Who tells all others what this node has to say, as long as it has no links with those next to it.
+    /// Returns a peer that broadcasts on this node's behalf while this node has no link to its nearest
+    /// successors.
     fn speaker(&self) -> Option<NodeId> {
         let ring = self.ring();
         let at = ring.position(&self.config.id)?;
@@ -124,7 +135,8 @@ impl<S: State> Engine<S> {
         self.linked_partners().into_iter().filter(|_| is_new).find(can_speak)
     }
 
-    /// Who of those behind a member and up to another is told, and up to which member each of them tells others.
+    /// Splits the ring range between `after` and `until` into subranges. Returns the recipient and the end of
+    /// each.
     fn divide(
         &self,
         (after, until): (&NodeId, &NodeId),
@@ -140,7 +152,7 @@ impl<S: State> Engine<S> {
             _ => Role::Forwards,
         };
         let ring = self.broadcast.zones.ring(after, members);
-        // Most who are told have nobody to tell.
+        // Most recipients have an empty range.
         if ring.distance(after, until) == Some(1) {
             return Vec::new();
         }
@@ -153,16 +165,17 @@ impl<S: State> Engine<S> {
         ranges::divide(after, until, ring, &linked, role, most)
     }
 
-    /// Does news wait for tokens? Then a repair overtakes rumors that are only late, and to tell others of it would take the
-    /// tokens for which those wait.
+    /// Returns `true` if broadcasts are waiting for rate limiter tokens. Anti-entropy then overtakes rumors
+    /// that are merely delayed, and announcing those writes would use the tokens that the rumors need.
     pub(super) fn is_congested(&self) -> bool {
         self.tells_ranges() && self.pending.deadline().is_some()
     }
 
-    /// Is there a link of the strategy's between this node and that one,
-    /// whichever of the two sends along it, or does one of them take part
-    /// through the other? Whoever asks for many links has worked out this
-    /// node's [`neighbours`](Self::neighbours) once.
+    /// Returns `true` if the strategy needs a link between this node and `id` in either direction, or if one
+    /// of them is a client node.
+    ///
+    /// `neighbours` is the result of [`neighbours`](Self::neighbours), which the caller computes once for all
+    /// links.
     pub(super) fn is_neighbour(&self, id: &NodeId, neighbours: &[NodeId]) -> bool {
         let members = self.membership.list();
         if self.is_client() || members.member(id).is_some_and(Member::is_client) {
@@ -183,7 +196,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Whom this node tells what has to get there, whether or not there is a link yet.
+    /// Returns the members that must receive an important update, whether or not they are connected.
     pub(super) fn nearest(&self) -> Vec<NodeId> {
         if !self.tells_ranges() {
             return self.children(None);
@@ -193,8 +206,7 @@ impl<S: State> Engine<S> {
         nearest
     }
 
-    /// This node's children in the tree and those attached to it, but not
-    /// whoever brought the news.
+    /// Returns this node's children in the tree and its attached peers, except `from`.
     pub(super) fn children(&self, from: Option<&NodeId>) -> Vec<NodeId> {
         let mut targets = self.attached(from);
         let tree = Tree::from(self.config.tuning);
@@ -203,13 +215,12 @@ impl<S: State> Engine<S> {
         targets
     }
 
-    /// Those with whom news is shared whatever the strategy's links are, but
-    /// not whoever brought it: the members that take part through this node,
-    /// or its relay.
+    /// Returns the peers that receive broadcasts regardless of the topology, except `from`: this node's
+    /// client nodes, or its relay if it is a client node itself.
     pub(super) fn attached(&self, from: Option<&NodeId>) -> Vec<NodeId> {
         let members = self.membership.list();
         let is_in_tree = members.tree_position(&self.config.id).is_some();
-        // Asked for each record that is passed on.
+        // This is a fast path, because the function runs for every forwarded record.
         if is_in_tree && !members.has_clients() {
             return Vec::new();
         }
@@ -219,7 +230,7 @@ impl<S: State> Engine<S> {
         ids
     }
 
-    /// Spreads what is new here: up to a member, or to all.
+    /// Broadcasts new writes up to the member `until`, or to all members if that is `None`.
     pub(super) fn on_news(
         &mut self,
         news: Option<Part<S::Delta>>,
@@ -231,7 +242,8 @@ impl<S: State> Engine<S> {
         self.broadcast.zones.follow(self.membership.list());
         self.broadcast.recent.on_rumor(&news.writes);
         if self.tells_ranges() && self.broadcast.recent.is_lossy(now) {
-            // Too many to name are left to the rounds: a node so busy differs from every peer that it would ask.
+            // If there are too many writes to announce, anti-entropy covers them: such a busy node differs
+            // from every peer anyway.
             self.broadcast.recent.announce(&news.writes, now);
         }
         let targets = match self.config.tuning.strategy {
@@ -256,7 +268,7 @@ impl<S: State> Engine<S> {
         self.broadcast.hand_on(news, handed_on, now);
     }
 
-    /// A member cannot be reached: whoever comes after it tells those whom it was to tell.
+    /// Reassigns the forwarding ranges of an unreachable member to its successors.
     pub(super) fn take_over(&mut self, from: &NodeId, now: Instant) {
         for (news, until) in self.broadcast.take_back(from, now) {
             let told = self.divide((from, &until), None, &[], u32::MAX);
@@ -264,7 +276,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A rumor came that was news, or that was not.
+    /// Updates the Plumtree state after receiving a new or duplicate rumor.
     pub(super) fn on_rumored(&mut self, from: &NodeId, is_new: bool, now: Instant) {
         let broadcast = &mut self.broadcast;
         if broadcast.plumtree.is_on() {
@@ -275,7 +287,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A repair has brought writes.
+    /// Announces writes that arrived through anti-entropy, and checks whether their rumors were lost.
     pub(super) fn on_repaired(&mut self, writes: &[WriteId], from: &NodeId, now: Instant) {
         if writes.is_empty() || self.config.tuning.strategy == Strategy::Random {
             return;
@@ -283,13 +295,13 @@ impl<S: State> Engine<S> {
         if !self.broadcast.recent.on_repaired(writes, now) && !self.is_congested() {
             self.offer(Some(from));
         }
-        // Who has just started was sent no rumors.
+        // A node that has just started was never sent these rumors, so they do not count as lost.
         if self.tells_ranges() && self.is_up_to_date() {
             self.broadcast.recent.expect_rumor(writes[0], now);
         }
     }
 
-    /// Tells the peers if a rumor was lost.
+    /// Notifies the connected peers if a rumor was lost.
     pub(super) fn report_loss(&mut self, now: Instant) {
         if self.broadcast.recent.take_loss(self.config.tuning.interval_us, now) && !self.is_congested() {
             for peer in self.linked_partners() {
@@ -298,7 +310,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A member has writes, in case they do not come from elsewhere.
+    /// Handles an announcement, and requests the writes if they are missing.
     pub(super) fn on_announce(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let Self { broadcast, config, .. } = self;
         if writes.is_empty() {
@@ -313,7 +325,8 @@ impl<S: State> Engine<S> {
             Some(from.clone())
         };
         match differs_from {
-            // Few writes are named at a time, so to get them twice costs less than to wait for an answer that may be lost.
+            // Announcements name few writes, so receiving them twice is cheaper than waiting for a response
+            // that may be lost.
             Some(peer) if self.tells_ranges() && self.is_up_to_date() => {
                 self.outbox(&peer).digest.get_or_insert(Mode::Push);
             }
@@ -322,7 +335,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A member asks for writes that it was told of.
+    /// Sends the announced writes that a peer has requested.
     pub(super) fn on_graft(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let (asked, is_all) = self.broadcast.plumtree.on_graft(from, writes, now);
         let outbox = self.outbox(from);
@@ -334,7 +347,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Announces what is to be announced by now, and asks for what did not come.
+    /// Sends the announcements that are due, and requests announced writes that have not arrived.
     pub(super) fn spread_due(&mut self, now: Instant) {
         let writes = self.broadcast.recent.due(now);
         if !writes.is_empty() && !self.is_congested() {
@@ -345,7 +358,7 @@ impl<S: State> Engine<S> {
                 let few = ranges::used(&self.config.id, self.ring(), &self.linked_partners(), &distances);
                 [few, self.attached(None)].concat()
             } else {
-                // A range that was left out may lie on either side of this node.
+                // The range that missed the rumor may be on either side of this node.
                 self.linked_partners()
             };
             for target in targets.into_iter().collect::<Set<NodeId>>() {
@@ -361,14 +374,14 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Another strategy is in force. What the one before had not spread yet
-    /// would be lost on a tree without repair.
+    /// Switches to a new strategy, and starts anti-entropy with the new neighbours. Otherwise the `tree`
+    /// strategy, which has no periodic anti-entropy, would lose writes that were still being broadcast.
     pub(super) fn on_strategy(&mut self) {
         self.start_spreading();
         self.offer(None);
     }
 
-    /// Makes what the strategy needs, and drops what others needed.
+    /// Resets the Plumtree state for the current strategy.
     pub(super) fn start_spreading(&mut self) {
         self.broadcast.plumtree = match self.config.tuning.strategy {
             Strategy::Plumtree if !self.is_client() => Plumtree::new(&self.config.id, self.membership.list()),
@@ -376,7 +389,7 @@ impl<S: State> Engine<S> {
         };
     }
 
-    /// Asks those whom the strategy names to compare states.
+    /// Starts an anti-entropy exchange with each neighbour except `from`.
     pub(super) fn offer(&mut self, from: Option<&NodeId>) {
         for target in self.neighbours() {
             if Some(&target) != from {
@@ -385,9 +398,10 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Spreads changed member records: as news where each member is told once, else
-    /// down the tree. Many at once are a list that this node was behind with, which the
-    /// others usually have: those with a link are asked to compare.
+    /// Broadcasts changed member records, by ranges or along the tree.
+    ///
+    /// Many changes at once mean that this node was behind, so its peers probably have the records already.
+    /// The connected recipients are then asked to compare member lists instead.
     pub(super) fn spread_members(&mut self, ids: &[NodeId], until: Option<&NodeId>, from: Option<&NodeId>) {
         if ids.is_empty() || !self.config.tuning.strategy.is_eager() {
             return;
@@ -395,8 +409,9 @@ impl<S: State> Engine<S> {
         self.broadcast.zones.follow(self.membership.list());
         let many = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
         let targets = if until.is_some() || self.tells_ranges() {
-            // What this node has seen of another one is seen by others as well, and who greets it greets them.
-            // But while a cluster forms, those who join have no links yet along which they could pass it on.
+            // Other nodes make the same observations and receive the same handshakes, so few recipients
+            // suffice. The exception is a forming cluster, in which joining nodes have no links to forward on
+            // yet.
             let is_greeting = until.is_none()
                 && matches!(ids, [id] if Some(id) == from)
                 && !self.broadcast.throttle.is_forming(self.pace());
@@ -405,7 +420,7 @@ impl<S: State> Engine<S> {
         } else {
             let mut targets = self.attached(from);
             targets.extend(self.neighbours().into_iter().filter(|id| Some(id) != from));
-            // Those who were children before the tree changed have a link, where those who are now may have none yet.
+            // Include the previous children: they are connected, while the new children may not be yet.
             let before = self.broadcast.throttle.children().iter();
             targets
                 .extend(before.filter(|id| Some(*id) != from && self.links.preferred(id).is_some()).cloned());
@@ -422,13 +437,13 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// What the topology throttle goes by.
+    /// Returns the inputs of the topology throttle.
     pub(super) fn pace(&self) -> Pace {
         Pace { interval: self.config.tuning.interval_us, members: self.membership.list().len() }
     }
 
-    /// Sees to it that there is a link to each neighbour. While members come and go, those who want one as well make it if it is
-    /// their turn.
+    /// Dials the neighbours that are not connected. While the membership is changing, only one end of a
+    /// mutual link dials.
     pub(super) fn dial_neighbours(&mut self, now: Instant) {
         if self.life != Life::Running {
             return;
@@ -445,15 +460,14 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Dials the neighbours as they are now, and remembers who they are.
+    /// Dials the current neighbours and records the current children.
     pub(super) fn meet_neighbours(&mut self, now: Instant) {
         let children = self.children(None);
         self.broadcast.throttle.on_dial(children, now);
         self.dial_neighbours(now);
     }
 
-    /// The link to a neighbour broke, or could not be made: whoever takes its
-    /// place is asked what was missed meanwhile.
+    /// Replaces a Plumtree neighbour whose link has failed, and starts anti-entropy with the replacement.
     pub(super) fn pass_over(&mut self, id: &NodeId, now: Instant) {
         if self.links.preferred(id).is_some() {
             return;

@@ -1,6 +1,7 @@
-//! What an engine reports of its life, and the trace that is made of such
-//! reports: one schema for the simulator, live nodes, dashboards and files.
-//! Events tell; nothing ever acts on the engine through them.
+//! Engine events and traces.
+//!
+//! The simulator, live nodes, the dashboard and trace files share this schema. Events are purely
+//! informational and never affect the engine.
 
 use crate::id::{Address, Generation, Incarnation, NodeId};
 use crate::membership::member::Status;
@@ -15,242 +16,243 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Something that an engine did or noticed. More may come, and whoever shows events
-/// needs words for each: so this can be matched whole.
+/// Something that the engine did or observed.
+///
+/// The enum is exhaustive, so that code which displays events can handle every variant. Newer events are
+/// variants of [`Notice`](crate::engine::Notice).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Event {
-    /// A round began.
+    /// A gossip round started.
     Round {
-        /// Counts this node's rounds.
+        /// The round's sequence number on this node.
         number: u64,
     },
-    /// A message went out. Only while tracing.
+    /// A message was sent. Emitted only while tracing is enabled.
     Sent {
-        /// To whom; none in a greeting to a peer that has yet to say who it is:
-        /// where it dialled, or only its address was known.
+        /// The recipient. `None` for a handshake with a peer whose name is not yet known, that is, on an
+        /// incoming link or a link to a seed.
         to: Option<NodeId>,
-        /// The sender's message number; 0 for greetings.
+        /// The sender's message number, or 0 for a handshake.
         number: u64,
-        /// Its kind.
+        /// The kind of message.
         kind: MessageKind,
-        /// Its size.
+        /// The size of the frame, in bytes.
         bytes: u32,
-        /// How many writes it carries.
+        /// The number of writes in the message.
         writes: u32,
-        /// Why it was sent.
+        /// The reason for sending it.
         cause: Cause,
     },
-    /// A message came in. Only while tracing.
+    /// A message was received. Emitted only while tracing is enabled.
     Received {
-        /// From whom.
+        /// The sender.
         from: NodeId,
-        /// The sender's message number; 0 for greetings.
+        /// The sender's message number, or 0 for a handshake.
         number: u64,
-        /// Its kind.
+        /// The kind of message.
         kind: MessageKind,
-        /// Its size.
+        /// The size of the frame, in bytes.
         bytes: u32,
-        /// Did it bring anything new?
+        /// Whether the message contained anything new.
         news: bool,
     },
-    /// The limiter put off a send; it will go out when it may.
+    /// The rate limiter deferred a message. It is sent when a token becomes available.
     Throttled {
-        /// To whom.
+        /// The recipient.
         to: NodeId,
-        /// What for.
+        /// The purpose of the message.
         purpose: Purpose,
     },
     /// A link was established.
     LinkUp {
-        /// With whom.
+        /// The peer.
         peer: NodeId,
-        /// Did this node dial it?
+        /// Whether this node dialled the link.
         dialed: bool,
     },
-    /// A link ended, or could not be made.
+    /// A link was closed or broke, or a dial failed.
     LinkDown {
-        /// With whom, if that was known.
+        /// The peer, if known.
         peer: Option<NodeId>,
-        /// Why, if one end closed it.
+        /// The close code, if either end closed the link deliberately.
         code: Option<CloseCode>,
-        /// Why, in words.
+        /// A human-readable reason.
         reason: Cow<'static, str>,
     },
-    /// The record of a member changed.
+    /// A member's status or incarnation changed.
     Member {
-        /// Which.
+        /// The member.
         id: NodeId,
-        /// Its life.
+        /// Its current incarnation.
         incarnation: Incarnation,
-        /// What it is now.
+        /// Its current status.
         status: Status,
-        /// What it was; none if it was not known.
+        /// Its previous status, or `None` if it was unknown.
         was: Option<Status>,
     },
-    /// A key reads differently now.
+    /// The value of a key changed.
     Changed {
-        /// Which.
+        /// The key.
         key: Key,
-        /// Its kind.
+        /// The kind of value.
         kind: Kind,
-        /// From whom it came; none for a write of this node.
+        /// The peer that sent the change, or `None` for a local write.
         from: Option<NodeId>,
     },
     /// Another node uses this node's name.
     NameTaken {
-        /// Its incarnation.
+        /// The other node's incarnation.
         incarnation: Incarnation,
-        /// Where that node is.
+        /// The other node's address.
         address: Option<Address>,
-        /// Does this node keep the name? If not, it has stopped: the other one
-        /// was there first.
+        /// Whether this node keeps the name. If not, it has stopped.
         kept: bool,
     },
-    /// This node has left; the engine does nothing any more.
+    /// This node has stopped. The engine ignores all further input.
     Stopped,
-    /// A service does differently now, or its node does.
+    /// A service changed, or its health changed because its node's status did.
     Service {
-        /// Whose.
+        /// The node that offers the service.
         node: NodeId,
-        /// Which.
+        /// The service's name.
         name: Box<str>,
-        /// How it does now; none if it was withdrawn.
+        /// Its current health, or `None` if it was withdrawn.
         health: Option<Health>,
-        /// Why, in words; empty if nothing was said.
+        /// A human-readable reason. May be empty.
         reason: Cow<'static, str>,
     },
-    /// Writes came whose stamps are further in the future than any good clock
-    /// is: they count, but this node's clock does not follow them. Someone's
-    /// clock is wrong, perhaps this node's.
+    /// Writes arrived with timestamps implausibly far in the future.
+    ///
+    /// The writes are applied, but this node's hybrid logical clock does not advance to them. Either the
+    /// writer's clock or this node's clock is wrong.
     ClockAhead {
-        /// Who brought them; not always who wrote them.
+        /// The peer that sent the writes, which may not be their writer.
         from: NodeId,
-        /// How many they were.
+        /// The number of such writes.
         writes: u32,
     },
 }
 
-/// One thing that happened in a cluster.
+/// An event in a cluster's trace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TraceEvent {
-    /// Reported by a node's engine.
+    /// An event from a node's engine.
     Node(Event),
-    /// A node started, or started again.
+    /// A node started or restarted.
     Started {
-        /// Which run of it.
+        /// The node's new generation.
         generation: Generation,
     },
-    /// A node stopped without a word.
+    /// A node stopped without leaving.
     Crashed,
-    /// The network lost a frame that the node had sent.
+    /// The network dropped a frame that the node had sent.
     Lost {
-        /// To whom.
+        /// The intended recipient.
         to: NodeId,
-        /// The sender's message number; 0 for greetings.
+        /// The sender's message number, or 0 for a handshake.
         number: u64,
-        /// Its kind.
+        /// The kind of message.
         kind: MessageKind,
-        /// How.
+        /// Why the frame was dropped.
         fate: Fate,
     },
-    /// The links between the node and these others were cut; for a record of
-    /// the network itself, those between these nodes and everyone else.
+    /// The node was partitioned from these nodes. In a record without a node, these nodes were partitioned
+    /// from all others.
     Cut(Box<[NodeId]>),
-    /// All cuts were healed.
+    /// All partitions were healed.
     Healed,
-    /// Someone asked the node for a write.
+    /// A client submitted a write to the node.
     Wrote {
-        /// Which key.
+        /// The key.
         key: Key,
-        /// What was asked, in words.
+        /// A human-readable description of the write.
         what: String,
     },
-    /// So many early events were not kept. A node forgets messages and rounds first, so some of those came after this.
+    /// This many early events were discarded. A node discards message and round events first, so some of the
+    /// discarded events are later than this record.
     Skipped(u64),
-    /// A node started again, with the data that it had when it stopped.
+    /// A node restarted with the data that it had when it stopped.
     Recovered {
-        /// Which run of it.
+        /// The node's new generation.
         generation: Generation,
     },
-    /// The node's process was stopped; what reaches it waits.
+    /// The node's process was suspended. Incoming frames are queued.
     Paused,
-    /// The node's process goes on.
+    /// The node's process was resumed.
     Resumed,
-    /// The node handles all that reaches it that much later.
+    /// The node handles all input with a delay.
     Slowed {
-        /// How much, in microseconds; 0: not any more.
+        /// The delay in microseconds. 0 ends the slowdown.
         delay_us: Duration,
     },
-    /// Someone set the node's clock, or changed its pace.
+    /// The offset or the rate of the node's clock was changed.
     ClockSet {
-        /// How far it is ahead of the true time, in microseconds.
+        /// How far the clock is ahead of true time, in microseconds.
         ahead_us: i64,
-        /// How much too fast it goes, in parts per million.
+        /// How much too fast the clock runs, in parts per million.
         drift_ppm: i32,
     },
-    /// A frame that the node had sent arrived a second time.
+    /// A frame that the node had sent was delivered twice.
     Duplicated {
-        /// At whom.
+        /// The recipient.
         to: NodeId,
         /// The sender's message number.
         number: u64,
-        /// Its kind.
+        /// The kind of message.
         kind: MessageKind,
     },
-    /// Whatever the node sends to this other one is lost.
+    /// All frames from the node to this other node are dropped.
     CutOneWay(NodeId),
-    /// The link between the node and this other one is not cut any more.
+    /// The partition between the node and this other node was healed.
     Mended(NodeId),
 }
 
-/// How a frame was lost.
+/// The reason why a frame was dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
-    /// By chance.
+    /// Random packet loss.
     Loss,
-    /// At a cut.
+    /// A network partition.
     Cut,
     /// The receiver had crashed, or the link had closed.
     Gone,
-    /// Someone took it out by hand.
+    /// A user dropped the frame manually.
     Dropped,
 }
 
-/// A line of a trace.
+/// One line of a trace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceRecord {
-    /// When, on the clock of whoever records, in microseconds.
+    /// The time on the recorder's clock, in microseconds.
     pub at: Instant,
-    /// At which node; none for the network itself.
+    /// The node, or `None` for an event of the network itself.
     pub node: Option<NodeId>,
-    /// What.
+    /// The event.
     pub event: TraceEvent,
 }
 
-/// The version of trace files.
+/// The version of the trace file format.
 pub const TRACE_VERSION: u32 = 1;
 
-/// The first line of a trace file: what the lines after it, one record each,
-/// are a trace of.
+/// The first line of a trace file. Each following line is one [`TraceRecord`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceHeader {
-    /// [`TRACE_VERSION`]. It stands first, so that a file tells at once what
-    /// it is.
+    /// [`TRACE_VERSION`]. It comes first so that the file type can be recognised from the first bytes.
     pub rumormill_trace: u32,
-    /// Who recorded what, in words.
+    /// A human-readable description of the recording.
     pub of: String,
-    /// Do all nodes know each other from the start? Nothing in the trace says
-    /// so then.
+    /// Whether all nodes know each other from the start, in which case the trace has no events for their
+    /// joining.
     #[serde(default)]
     pub known: bool,
-    /// Was it recorded by the nodes themselves? Then nobody tells of a
-    /// node's end, and the first start of a node is in no first life.
+    /// Whether live nodes recorded the trace. Such a trace has no events for crashes, and a node's first
+    /// start in it may not be its first generation.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub live: bool,
 }
 
-/// A whole trace, as a file holds it after a header line.
+/// A complete trace: the records that follow the header in a trace file.
 pub type Trace = Vec<TraceRecord>;

@@ -1,7 +1,8 @@
-//! A newcomer whose name a member elsewhere has. The member is asked: if it answers
-//! now, it keeps the name, whatever the clocks of the two say; if not, the newcomer
-//! is let in, for a record alone keeps no name. (Two that are both members, as after
-//! a cut, are told apart in `membership::refutation`.)
+//! Handles a joining node whose name belongs to a member at another address.
+//!
+//! The handshake is suspended while the member is probed. If the member responds, it keeps the name,
+//! regardless of which node started first. Otherwise the joining node is admitted. `membership::refutation`
+//! handles conflicts between two existing members, for example after a partition.
 
 use super::Engine;
 use super::send::Outgoing;
@@ -15,23 +16,23 @@ use crate::wire::{self, Cause, CloseCode, Hello, Message, Refusal};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// How much a newcomer may say before it is let in. A guess: more than it has to say while it hears nothing.
+/// Maximum number of frames buffered for a waiting node. A node that has received no response sends fewer.
 const FRAMES_MAX: usize = 16;
 
-/// A newcomer that waits for its name.
+/// A joining node whose handshake is suspended.
 #[derive(Debug, Clone)]
 pub(super) struct Newcomer {
     link: LinkId,
     hello: Hello,
     bytes: usize,
-    /// What it has said since.
+    /// The frames received since its `Hello`.
     frames: Vec<Bytes>,
-    /// When it is let in, if the member has not answered.
+    /// When the node is admitted if the member has not responded.
     until: Instant,
 }
 
 impl<S: State> Engine<S> {
-    /// Does the newcomer have to wait for its name? Then the member that has it is asked.
+    /// Returns `true` if the handshake must wait because a member has the same name, and probes that member.
     pub(super) fn must_wait(&mut self, link: LinkId, hello: &Hello, bytes: usize) -> bool {
         let member = self.membership.list().member(&hello.node);
         let has_name = member.is_some_and(|member| {
@@ -56,14 +57,14 @@ impl<S: State> Engine<S> {
         true
     }
 
-    /// Keeps what a newcomer says while it waits. False if it does not.
+    /// Buffers a frame from a waiting node. Returns `false` if the link is not waiting or the buffer is full.
     pub(super) fn keep_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
         let newcomer = self.newcomers.values_mut().find(|newcomer| newcomer.link == link);
         let newcomer = newcomer.filter(|newcomer| newcomer.frames.len() < FRAMES_MAX);
         newcomer.map(|newcomer| newcomer.frames.push(frame.clone())).is_some()
     }
 
-    /// The member itself has answered: it keeps its name.
+    /// Rejects any node that is waiting for this name, because the member has responded.
     pub(super) fn keep_name(&mut self, name: &NodeId) {
         if let Some(newcomer) = self.newcomers.remove(name) {
             let records = self.membership.list().member(name).map(|member| Record(self.told(member)));
@@ -74,7 +75,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// The member does not answer: the name is free.
+    /// Admits any node that is waiting for this name, because the member is unreachable.
     pub(super) fn free_name(&mut self, name: &NodeId) {
         if let Some(Newcomer { link, mut hello, bytes, frames, .. }) = self.newcomers.remove(name)
             && self.links.get(link).is_some()
@@ -87,12 +88,12 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// When the next newcomer has waited for long enough.
+    /// Returns when the next waiting node is admitted.
     pub(super) fn newcomers_deadline(&self) -> Option<Instant> {
         self.newcomers.values().map(|newcomer| newcomer.until).min()
     }
 
-    /// Lets in those who have.
+    /// Admits the nodes whose wait has expired.
     pub(super) fn free_names(&mut self, now: Instant) {
         let due = self.newcomers.iter().filter(|(_, newcomer)| now >= newcomer.until);
         for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {

@@ -1,6 +1,7 @@
-//! What a disk keeps of a node: what its store has to save, and through whom it
-//! finds its cluster again. The member list itself is not kept: it would tell
-//! others of members that they have forgotten.
+//! The state that a node persists: its store, and the addresses through which it rejoins its cluster.
+//!
+//! The member list is not saved, because a restored list would reintroduce members that other nodes have
+//! purged.
 
 use super::Engine;
 use crate::id::Address;
@@ -10,13 +11,15 @@ use crate::store::{Saved, Store};
 use crate::time::Instant;
 use alloc::vec::Vec;
 
-/// Up to so many contacts are all other members. A guess: enough to find someone
-/// although most of them are gone, and dialled at once without harm.
+/// Up to this many other members, all of them are contacts. That is enough to find a live node even if most
+/// are gone, and few enough to dial concurrently.
 const CONTACTS_ALL: usize = 32;
 
 impl<S: State> Engine<S> {
-    /// Joins through the [contacts](Engine::contacts) that the last run saved. They stay the contacts until this node has met
-    /// another one, so that it finds its cluster also after a second restart.
+    /// Joins through the [contacts](Engine::contacts) that the previous generation saved.
+    ///
+    /// They remain the contacts until this node meets another one, so that a second restart does not lose
+    /// them.
     pub fn rejoin(&mut self, mut contacts: Vec<Address>, now: Instant) {
         contacts.retain(|address| Some(address) != self.config.address.as_ref());
         for address in &contacts {
@@ -25,11 +28,12 @@ impl<S: State> Engine<S> {
         self.saved_contacts = contacts;
     }
 
-    /// The addresses to [rejoin](Engine::rejoin) after a restart: those of all others
-    /// in a small cluster. In a large one they lie 1, 2, 4, 8 … places away
-    /// in the order of names, both ways, so that nodes which have all lost their
-    /// member lists at once are one cluster again. Who left counts only where
-    /// nobody else is: all may have been told to stop, to be started again.
+    /// Returns the addresses to pass to [`rejoin`](Engine::rejoin) after a restart.
+    ///
+    /// In a small cluster these are all other members. In a large one they are the members at offsets 1, 2,
+    /// 4, 8, … in both directions in name order, which reconnects the cluster even if all nodes restart
+    /// together. Members that have left are included only if there are no others, since the whole cluster may
+    /// have been stopped for a restart.
     pub fn contacts(&self) -> Vec<Address> {
         let own = self.id();
         let is_gone = |member: &Member| matches!(member.status, Status::Leaving | Status::Left);
@@ -54,12 +58,12 @@ impl<S: State> Engine<S> {
 }
 
 impl Engine<Store> {
-    /// What has changed in the store since this was called last; see [`Store::save`].
+    /// Returns the store's changes since the last call. See [`Store::save`].
     pub fn save(&mut self) -> Vec<Saved> {
         self.state.save()
     }
 
-    /// What was saved is lost; see [`Store::forget_saved`].
+    /// Reports that the saved data was lost. See [`Store::forget_saved`].
     pub fn forget_saved(&mut self) {
         self.state.forget_saved();
     }

@@ -1,5 +1,5 @@
-//! Tags and services: what this node tells the cluster of itself, and what all
-//! others do, as far as their nodes live. (Riak Core's node watcher.)
+//! Publishes this node's tags and services, and reports the services of all members. A service is down if its
+//! node is. This follows Riak Core's node watcher.
 
 use super::Engine;
 use crate::engine::event::Event;
@@ -11,8 +11,9 @@ use crate::time::Instant;
 use alloc::borrow::ToOwned;
 
 impl<S: State> Engine<S> {
-    /// Tells the cluster of a service of this node, or how it does now. One with
-    /// a time to live is down after it, unless it is published again.
+    /// Publishes a service of this node, or updates it.
+    ///
+    /// A service with a TTL is marked as down unless it is published again before the TTL expires.
     pub fn publish(&mut self, service: Service, now: Instant) -> Result<(), InvalidMetadata> {
         self.tick(now);
         if self.membership.metadata.publish(service, now)? {
@@ -21,7 +22,7 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// Takes a service of this node back. False if there is none of that name.
+    /// Withdraws a service of this node. Returns `false` if there is none with that name.
     pub fn withdraw(&mut self, name: &str, now: Instant) -> bool {
         self.tick(now);
         let was_there = self.membership.metadata.withdraw(name);
@@ -31,7 +32,7 @@ impl<S: State> Engine<S> {
         was_there
     }
 
-    /// Gives this node other tags.
+    /// Replaces this node's tags.
     pub fn set_tags(&mut self, tags: Tags, now: Instant) -> Result<(), InvalidMetadata> {
         self.tick(now);
         if self.membership.metadata.set_tags(tags)? {
@@ -40,29 +41,29 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// All services of all members that are remembered, by node and name, each as
-    /// its node says, and down if the node is.
+    /// Returns the services of all listed members, sorted by node and name. The services of an inactive
+    /// member are reported as down.
     pub fn services(&self) -> impl Iterator<Item = (&NodeId, Service)> {
         self.membership.list().iter().flat_map(|member| {
             member.services().iter().map(move |service| (&member.id, as_seen(member, service)))
         })
     }
 
-    /// Services that were not published again in time are down.
+    /// Marks the services whose TTL has expired as down.
     pub(super) fn expire_services(&mut self, now: Instant) {
         if self.membership.metadata.expire(now) {
             self.tell_metadata();
         }
     }
 
-    /// Puts what this node says of itself into its record, as a new version.
+    /// Stores a new version of this node's metadata in its record and broadcasts it.
     pub(super) fn tell_metadata(&mut self) {
         let own = self.membership.own().clone();
         let metadata = self.membership.metadata.next(own.generation);
         self.on_member(Member { metadata, ..own }, None);
     }
 
-    /// Tells which services changed with a member's record.
+    /// Emits an event for each service that changed with a member's record.
     pub(super) fn tell_services(&mut self, before: Option<&Member>, after: &Member) {
         let old = before.map_or(&[][..], Member::services);
         let new = after.services();
@@ -85,7 +86,7 @@ impl<S: State> Engine<S> {
     }
 }
 
-/// A service of a member that may be gone.
+/// Returns the service with its effective health, which is down if its member is not active.
 fn as_seen(member: &Member, service: &Service) -> Service {
     let gone = match member.status {
         Status::Joining | Status::Alive | Status::Suspect => return service.clone(),

@@ -1,15 +1,15 @@
-//! Counts of what an engine did since its start: for metrics, dashboards and
-//! the simulator's figures. Only counts; nothing is decided by them.
+//! Counters of an engine's activity, for metrics, the dashboard and simulation results. They do not influence
+//! the protocol.
 
 use crate::ordered::Map;
 use crate::wire::{CloseCode, MessageKind};
 
-/// Messages and their bytes.
+/// Traffic counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// How many.
+    /// The number of messages.
     pub messages: u64,
-    /// How large together, frames without the transport's own bytes.
+    /// Their total size in bytes, excluding transport overhead.
     pub bytes: u64,
 }
 
@@ -20,53 +20,54 @@ impl Tally {
     }
 }
 
-/// An engine's counts since its start.
+/// An engine's counters since it started.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default)]
 pub struct Stats {
     sent: [Tally; MessageKind::ALL.len()],
     received: [Tally; MessageKind::ALL.len()],
     closed: Map<CloseCode, u64>,
-    /// Rounds begun.
+    /// Gossip rounds started.
     pub rounds: u64,
-    /// Sends that the limiter put off.
+    /// Messages that the rate limiter deferred.
     pub throttled: u64,
     /// Links dialled.
     pub dials: u64,
-    /// Links that could not be made, or broke.
+    /// Links that broke or could not be established.
     pub broken_links: u64,
-    /// Probes that nobody answered in time, helpers included.
+    /// Probes that timed out, including their indirect probes.
     pub probes_failed: u64,
-    /// Suspicions and deaths of its own that this node denied.
+    /// Refutations of reports that this node is suspect or down.
     pub refutations: u64,
-    /// Members that were gone for so long that their records went.
+    /// Members purged from the member list.
     pub forgotten: u64,
-    /// News that outgrew its outbox and was left to repair.
+    /// Times that a peer's send queue overflowed and its updates were left to anti-entropy.
     pub overflows: u64,
 }
 
 impl Stats {
-    /// Messages sent of a kind.
+    /// Returns the counters for sent messages of one kind.
     pub fn sent(&self, kind: MessageKind) -> Tally {
         self.sent[kind as usize]
     }
 
-    /// Messages received of a kind.
+    /// Returns the counters for received messages of one kind.
     pub fn received(&self, kind: MessageKind) -> Tally {
         self.received[kind as usize]
     }
 
-    /// Gossip sent: all kinds but [those for observers](MessageKind::is_for_observers).
+    /// Returns the counters for all sent messages except [those for
+    /// observers](MessageKind::is_for_observers).
     pub fn sent_total(&self) -> Tally {
         total(&self.sent)
     }
 
-    /// Gossip received. See [`Stats::sent_total`].
+    /// Returns the counters for all received messages, with the same exception as [`Stats::sent_total`].
     pub fn received_total(&self) -> Tally {
         total(&self.received)
     }
 
-    /// Links that this node closed, by why.
+    /// Returns the number of links that this node closed with the given code.
     pub fn closed(&self, code: CloseCode) -> u64 {
         self.closed.get(&code).copied().unwrap_or(0)
     }

@@ -1,5 +1,5 @@
-//! What one node says of another one's death, who may have been cut off itself: nobody
-//! who answers is held to be down for that, and nobody who is dead lives on.
+//! Reports that a member is down, which may come from a partitioned node. A responsive member must stay up,
+//! and a dead member must be marked as down.
 
 use crate::mad::{Mad, claim};
 use crate::net::{Net, address, config, id};
@@ -8,7 +8,7 @@ use rumormill_core::wire::MessageKind;
 use rumormill_core::{Duration, Event, Status, Tuning, Value};
 use serde_json::json;
 
-/// Did anybody hold the member to be down?
+/// Returns `true` if any node has marked the member as down.
 fn was_down(net: &Net, of: &str) -> bool {
     let of = id(of);
     net.events
@@ -16,7 +16,7 @@ fn was_down(net: &Net, of: &str) -> bool {
         .any(|(_, event)| matches!(event, Event::Member { id, status: Status::Down, .. } if *id == of))
 }
 
-/// "b is down", in its first life.
+/// Returns a message that reports the first incarnation of "b" as down.
 fn b_is_down() -> serde_json::Value {
     claim("b", &json!({"incarnation": 1, "generation": 1, "address": address("b")}))
 }
@@ -34,8 +34,8 @@ fn whoever_answers_is_not_down_because_somebody_says_so() {
     assert_eq!(net.engine("b").stats().refutations, 0, "nobody has suspected it");
 }
 
-/// Two halves of a cluster that meet tell each other of deaths in every answer: so a question for each would be answered by the
-/// next death, and that one by the next question.
+/// When a partition heals, every response can report members as down. Probing on each report would cause an
+/// endless exchange.
 #[test]
 fn nobody_is_asked_each_time_that_somebody_says_it_is_down() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
@@ -65,7 +65,8 @@ fn whoever_does_not_answer_either_is_down_at_another_ones_word() {
     );
 }
 
-/// The machine of a process that died refuses links: that shows sooner than silence, but a restart is no death.
+/// The host of a dead process refuses connections, which is detected faster than a timeout. A quick restart
+/// must not count as a failure.
 #[test]
 fn a_member_whose_address_refuses_links_is_down_within_a_second_and_one_that_restarts_is_not() {
     let mut net = Net::joined(&["a", "b", "c", "d", "e"], Tuning::default());
@@ -88,7 +89,7 @@ fn a_member_whose_address_refuses_links_is_down_within_a_second_and_one_that_res
     assert!(!was_down(&net, "c"));
 }
 
-/// Also where the one that died was the only way from one of the others to the next.
+/// This includes the case in which the dead node was on the only broadcast path between two others.
 #[test]
 fn whoever_is_killed_in_a_small_cluster_is_soon_down_and_writes_go_around_it() {
     for names in [&["a", "b", "c"][..], &["a", "b", "c", "d"], &["a", "b", "c", "d", "e"]] {
@@ -116,7 +117,7 @@ fn whoever_is_killed_in_a_small_cluster_is_soon_down_and_writes_go_around_it() {
     }
 }
 
-/// Whoever gives members longer than usual sits out their restarts.
+/// An operator who configures a longer suspicion timeout wants to tolerate restarts.
 #[test]
 fn a_longer_time_for_suspicions_counts_also_where_links_are_refused() {
     let patient = Tuning { suspicion_mult: 8, ..Tuning::default() };
@@ -126,7 +127,7 @@ fn a_longer_time_for_suspicions_counts_also_where_links_are_refused() {
     assert!(!was_down(&net, "c"));
 }
 
-/// A proxy refuses what goes to a living node, which can dial others itself.
+/// A proxy refuses all connections to a live node, which can still dial its peers.
 #[test]
 fn a_member_whose_address_refuses_all_and_who_lives_is_not_down() {
     let mut net = Net::joined(&["a", "b", "c", "d", "e"], Tuning::default());
@@ -138,7 +139,7 @@ fn a_member_whose_address_refuses_all_and_who_lives_is_not_down() {
     assert!(!was_down(&net, "c"));
 }
 
-/// One node is cut off until all hold all to be down whom they cannot reach.
+/// One node is partitioned until each side has marked the other as down.
 #[test]
 fn one_that_was_cut_off_tells_nobody_that_the_others_are_dead() {
     let mut net = Net::joined(&["a", "b", "c", "d"], Tuning::default());
@@ -159,7 +160,7 @@ fn one_that_was_cut_off_tells_nobody_that_the_others_are_dead() {
     }
 }
 
-/// Whoever was gone a moment ago may be wrong about others, and never about itself.
+/// The reports of a member that has just returned are distrusted, except those about itself.
 #[test]
 fn who_comes_back_and_leaves_again_at_once_has_left() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
@@ -169,7 +170,7 @@ fn who_comes_back_and_leaves_again_at_once_has_left() {
     net.cut(&["a"], &["b"]);
     net.start(config("b", &["a"], Tuning::default()), 2);
     net.command("b", |engine, now| engine.leave(now)).expect("it runs");
-    // By the time that they meet it says goodbye already.
+    // The node is already leaving when the two connect.
     net.cuts.clear();
     net.run_until("it has stopped", |net| net.engine("b").is_stopped());
     net.kill("b");

@@ -1,6 +1,5 @@
-//! Who is a member, rule by rule, on a few engines: suspicion and its denial,
-//! leaving, one name twice, being forgotten, services, client nodes. What holds of
-//! whole clusters under faults is the simulator's.
+//! Membership rules, tested on a few engines: suspicion and refutation, leaving, name conflicts, purging,
+//! services and client nodes. The simulator tests whole clusters under faults.
 
 use crate::net::{Net, address, config, id};
 use rumormill_core::config::LimiterConfig;
@@ -22,7 +21,7 @@ fn record(net: &Net, at: &str, of: &str) -> Member {
     net.engine(at).members().member(&id(of)).expect("a member").clone()
 }
 
-/// Did anyone ever believe this of that member?
+/// Returns `true` if any node has ever given the member this status.
 fn was_ever(net: &Net, of: &str, what: Status) -> bool {
     let it = id(of);
     net.events
@@ -88,7 +87,7 @@ fn confirmations_shorten_a_suspicion() {
         net.now.since(began)
     };
     let confirmed = time_to_down(Tuning::default());
-    // As long as with no confirmation at all: the longest time, whoever agrees.
+    // The maximum timeout always applies here, as it does without confirmations.
     let unconfirmed = time_to_down(Tuning {
         suspicion_mult: Tuning::default().suspicion_mult * Tuning::default().suspicion_max_mult,
         suspicion_max_mult: 1,
@@ -156,7 +155,7 @@ fn one_who_left_is_back_at_once() {
     assert!(net.agree());
 }
 
-/// The net's name for the second node that calls itself so.
+/// Starts a second node called `name`. The network refers to it as "twin".
 fn second(net: &mut Net, name: &str, join: &str, generation: u64) {
     let twin = EngineConfig {
         id: id(name),
@@ -208,7 +207,7 @@ fn whoever_is_here_keeps_its_name_against_a_newcomer_whatever_their_clocks_say()
     }
 }
 
-/// Also where it was alone before, and a person told it to join.
+/// This also applies to a node that ran alone until an operator made it join.
 #[test]
 fn whoever_was_alone_and_joins_is_a_newcomer() {
     for generation in [5, 15] {
@@ -289,7 +288,7 @@ fn a_node_that_slept_while_an_answer_was_due_accuses_nobody() {
     assert_eq!(status(&net, "a", "b"), Some(Status::Alive));
 }
 
-/// While it sleeps an answer waits for it, which says nothing of how long the other one takes.
+/// A response that was queued during the suspension must not count as a slow response.
 #[test]
 fn a_node_that_slept_while_an_answer_was_due_soon_sees_who_dies() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
@@ -305,7 +304,7 @@ fn a_node_that_slept_while_an_answer_was_due_soon_sees_who_dies() {
     assert!(took < Duration::from_secs(20), "{took:?}");
 }
 
-/// Values end a slice at a time, and each slice is due since the same moment: the node was late only once.
+/// Values expire in batches that all have the same deadline. The delay must be counted only once.
 #[test]
 fn a_node_on_which_many_values_ended_while_it_slept_soon_sees_who_dies() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
@@ -323,7 +322,8 @@ fn a_node_on_which_many_values_ended_while_it_slept_soon_sees_who_dies() {
     assert!(net.engine("a").state().is_empty() && took < Duration::from_secs(20), "{took:?}");
 }
 
-/// What waited for it is of no use, and so is every answer while more may wait.
+/// Data that was queued during the suspension is discarded, and so is any response that arrives while the
+/// queue drains.
 #[test]
 fn a_node_that_wakes_asks_once_for_what_it_missed() {
     let tuning = Tuning { limiter: LimiterConfig::Unlimited, ..Tuning::default() };
@@ -336,7 +336,7 @@ fn a_node_that_wakes_asks_once_for_what_it_missed() {
     net.run_until("both are equal", Net::agree);
 }
 
-/// Two clusters without a key whose nodes have the same names: one takes over an address of the other.
+/// Two clusters without a key use the same node names, and a node of one takes over an address of the other.
 #[test]
 fn two_clusters_that_become_one_keep_one_node_of_each_name() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
@@ -362,7 +362,7 @@ fn the_dead_are_forgotten_and_one_who_was_away_does_not_bring_them_back() {
     let tuning = Tuning { forget_us: Duration::from_secs(60), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE, tuning);
     net.kill("c");
-    // A process that is stopped, and believes all the while what it believed.
+    // A suspended process keeps its outdated member list.
     let asleep = net.engines.remove(&id("e")).expect("it runs");
     assert!(asleep.members().is_active(&id("c")));
     net.run_until("c is down", |net| status(net, "a", "c") == Some(Status::Down));
@@ -441,7 +441,7 @@ fn a_stale_record_of_a_forgotten_life_is_refused_and_a_new_life_is_not() {
     net.run_until("c is down", |net| status(net, "a", "c") == Some(Status::Down));
     net.run(Duration::from_secs(70));
     assert_eq!(status(&net, "a", "c"), None);
-    // A node restored from a snapshot, with a clock that ran backwards.
+    // The node was restored from a snapshot, so its clock went backwards.
     net.start(config("c", &["b"], tuning), 1);
     net.run_until("c is alive to all", |net| {
         ABCDE.iter().all(|at| status(net, at, "c") == Some(Status::Alive))
@@ -582,7 +582,7 @@ fn a_leaf_whose_host_dies_while_it_leaves_finds_another_and_is_left_not_alive() 
     assert_eq!(record(&net, "a", "tab").incarnation, life, "nobody was told of another life");
 }
 
-/// A node of the same name that starts while the first one leaves is not sent away.
+/// A node that starts while its predecessor of the same name is leaving must not be stopped.
 #[test]
 fn a_name_is_free_for_whoever_dials_the_one_that_leaves() {
     let mut net = Net::joined(&ABCDE, Tuning::default());

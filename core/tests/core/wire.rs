@@ -1,5 +1,5 @@
-//! Bad input on a link: every kind of it closes the link with a code and a
-//! reason, is counted, and leaves the engine as it was.
+//! Invalid input closes the link with a code and a reason, is counted, and leaves the engine's state
+//! unchanged.
 
 use crate::net::{address, id};
 use proptest::prelude::*;
@@ -43,7 +43,7 @@ fn hand(engine: &mut Engine<Store>, frame: impl Into<bytes::Bytes>) {
     engine.handle(Input::Received { link: LINK, frame: frame.into() }, NOW);
 }
 
-/// The code and reason with which the link was closed, if it was.
+/// Returns the code and the reason with which the engine closed the link, if it did.
 fn closed(engine: &mut Engine<Store>) -> Option<(CloseCode, String)> {
     std::iter::from_fn(|| engine.poll()).find_map(|output| match output {
         Output::Close { refusal, .. } => Some((refusal.code, refusal.reason.into_owned())),
@@ -51,7 +51,7 @@ fn closed(engine: &mut Engine<Store>) -> Option<(CloseCode, String)> {
     })
 }
 
-/// Feeds frames to a fresh engine on a fresh link and expects it to refuse.
+/// Sends `frames` to a new engine on a new link, and checks that the engine closes the link.
 fn refuses(codec: Codec, frames: &[Vec<u8>], code: CloseCode, words: &str) {
     let mut engine = engine();
     link_up(&mut engine, codec);
@@ -92,7 +92,8 @@ fn bad_greetings_are_refused() {
     }
 }
 
-/// It greets whoever dials it, but one that leaves lets the other speak first.
+/// A running node sends its `Hello` immediately, but a leaving node waits for the peer's. The transition must
+/// not send it twice.
 #[test]
 fn a_node_that_begins_to_leave_while_somebody_greets_it_says_who_it_is_once() {
     let mut engine = engine();
@@ -108,7 +109,7 @@ fn a_node_that_begins_to_leave_while_somebody_greets_it_says_who_it_is_once() {
     assert_eq!(engine.stats().sent(MessageKind::Hello).messages, 2, "one on each link");
 }
 
-/// What version 1 said first, before greetings told of a range.
+/// The `Hello` of protocol version 1 had no range of versions.
 #[test]
 fn greetings_of_version_1_are_refused_with_a_clear_word() {
     let postcard = b"\x01\x04test\x01b\x01\x01\x01\x0dws://b/gossip".to_vec();
@@ -125,7 +126,7 @@ fn a_later_version_is_recognised_whatever_follows_it() {
     refuses(Codec::Json, &[future], CloseCode::Version, "version 8");
 }
 
-/// A node that speaks a later version too, and says more than is known here.
+/// The peer also supports a later version and sends unknown fields and messages.
 #[test]
 fn what_is_new_in_a_later_version_is_skipped() {
     let mut engine = engine();
@@ -134,7 +135,8 @@ fn what_is_new_in_a_later_version_is_skipped() {
     let greeting = [wire::encode_hello(&newer, Codec::Postcard).to_vec(), b"more".to_vec()].concat();
     hand(&mut engine, greeting);
     assert_eq!(engine.linked_peers().len(), 1);
-    // Number 1, type 99, four bytes; then a question for a report with a field more.
+    // Frame 1 has the unknown type 99 and four bytes. It is followed by a status request with an additional
+    // field.
     hand(&mut engine, b"\x01\x63\x04what".to_vec());
     let survey =
         wire::encode(&Frame::<Question, Delta> { number: 2, message: Message::Survey }, Codec::Postcard);
@@ -173,7 +175,7 @@ fn bad_frames_are_refused() {
 
 #[test]
 fn a_frame_that_claims_to_be_huge_costs_no_memory() {
-    // A list of 2^40 entries in nine bytes: refused when the bytes run out.
+    // Nine bytes declare a list of 2^40 entries. Decoding fails when the input ends.
     let mut bytes = vec![1, 4];
     bytes.extend([0x80, 0x80, 0x80, 0x80, 0x80, 0x20]);
     let error = wire::decode_frame::<Question, Delta>(&bytes, Codec::Postcard).expect_err("garbage");
@@ -206,8 +208,8 @@ proptest! {
     }
 }
 
-/// Names that people type and scripts read: fields in snake case with their
-/// unit last, words in kebab case.
+/// Users and scripts depend on these names: fields are in snake case with the unit last, and values are in
+/// kebab case.
 #[test]
 fn a_tuning_reads_as_its_documentation_says() {
     let written = serde_json::to_value(Tuning::default()).expect("encodes");
