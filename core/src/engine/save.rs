@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_keeps_the_contacts_of_its_last_run_until_it_meets_another() {
+    fn saved_contacts_are_kept_until_a_member_is_known() {
         let mut engine = engine(0, core::iter::empty());
         engine.rejoin(Vec::from([address(0), address(1)]), Instant::ZERO);
         assert_eq!(engine.contacts(), [address(1)]);
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_leaves_last_keeps_those_who_left_before() {
+    fn last_node_to_leave_keeps_departed_members_as_contacts() {
         let members = [Status::Left, Status::Leaving, Status::Alive].into_iter().enumerate();
         assert_eq!(
             contacts(2, members.map(|(number, status)| member(number, status))),
@@ -117,14 +117,14 @@ mod tests {
     }
 
     #[test]
-    fn contacts_are_all_who_may_come_back_and_none_who_left() {
+    fn contacts_include_down_members_but_not_departed_ones() {
         let statuses = [Status::Alive, Status::Down, Status::Left, Status::Suspect, Status::Alive];
         let members = statuses.into_iter().enumerate().map(|(number, status)| member(number, status));
         assert_eq!(contacts(4, members), [address(0), address(1), address(3)]);
     }
 
     #[test]
-    fn few_contacts_each_lead_from_every_node_to_every_other() {
+    fn contacts_connect_a_large_cluster() {
         let all = 300;
         let of = |own| contacts(own, (0..all).map(|number| member(number, Status::Alive)));
         let (mut reached, mut next) = (BTreeSet::from([address(0)]), Vec::from([0]));

@@ -22,7 +22,7 @@ fn b_is_down() -> serde_json::Value {
 }
 
 #[test]
-fn whoever_answers_is_not_down_because_somebody_says_so() {
+fn responsive_member_is_not_marked_down_on_a_report() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let end = net.socket("a");
     let mut other = Mad::greet(&mut net, end, "other", None);
@@ -37,7 +37,7 @@ fn whoever_answers_is_not_down_because_somebody_says_so() {
 /// When a partition heals, every response can report members as down. Probing on each report would cause an
 /// endless exchange.
 #[test]
-fn nobody_is_asked_each_time_that_somebody_says_it_is_down() {
+fn repeated_down_reports_do_not_each_cause_a_probe() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let end = net.socket("a");
     let mut other = Mad::greet(&mut net, end, "other", None);
@@ -51,7 +51,7 @@ fn nobody_is_asked_each_time_that_somebody_says_it_is_down() {
 }
 
 #[test]
-fn whoever_does_not_answer_either_is_down_at_another_ones_word() {
+fn down_report_is_accepted_after_a_failed_probe() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let end = net.socket("a");
     let mut other = Mad::greet(&mut net, end, "other", None);
@@ -68,7 +68,7 @@ fn whoever_does_not_answer_either_is_down_at_another_ones_word() {
 /// The host of a dead process refuses connections, which is detected faster than a timeout. A quick restart
 /// must not count as a failure.
 #[test]
-fn a_member_whose_address_refuses_links_is_down_within_a_second_and_one_that_restarts_is_not() {
+fn refused_connections_mark_a_member_down_unless_it_restarts_quickly() {
     let mut net = Net::joined(&["a", "b", "c", "d", "e"], Tuning::default());
     let is_down = |net: &Net| {
         ["a", "b", "d", "e"].map(|at| net.engine(at).members().status(&id("c")) == Some(Status::Down))
@@ -91,7 +91,7 @@ fn a_member_whose_address_refuses_links_is_down_within_a_second_and_one_that_res
 
 /// This includes the case in which the dead node was on the only broadcast path between two others.
 #[test]
-fn whoever_is_killed_in_a_small_cluster_is_soon_down_and_writes_go_around_it() {
+fn killed_member_is_marked_down_and_broadcasts_bypass_it() {
     for names in [&["a", "b", "c"][..], &["a", "b", "c", "d"], &["a", "b", "c", "d", "e"]] {
         for victim in names {
             let mut net = Net::joined(names, Tuning::default());
@@ -119,7 +119,7 @@ fn whoever_is_killed_in_a_small_cluster_is_soon_down_and_writes_go_around_it() {
 
 /// An operator who configures a longer suspicion timeout wants to tolerate restarts.
 #[test]
-fn a_longer_time_for_suspicions_counts_also_where_links_are_refused() {
+fn longer_suspicion_timeout_also_applies_to_refused_connections() {
     let patient = Tuning { suspicion_mult: 8, ..Tuning::default() };
     let mut net = Net::joined(&["a", "b", "c", "d", "e"], patient);
     net.kill("c");
@@ -129,7 +129,7 @@ fn a_longer_time_for_suspicions_counts_also_where_links_are_refused() {
 
 /// A proxy refuses all connections to a live node, which can still dial its peers.
 #[test]
-fn a_member_whose_address_refuses_all_and_who_lives_is_not_down() {
+fn live_member_that_refuses_connections_stays_up() {
     let mut net = Net::joined(&["a", "b", "c", "d", "e"], Tuning::default());
     net.refused.insert(id("c"));
     for _ in 0..30 {
@@ -141,7 +141,7 @@ fn a_member_whose_address_refuses_all_and_who_lives_is_not_down() {
 
 /// One node is partitioned until each side has marked the other as down.
 #[test]
-fn one_that_was_cut_off_tells_nobody_that_the_others_are_dead() {
+fn partitioned_node_does_not_spread_its_down_records() {
     let mut net = Net::joined(&["a", "b", "c", "d"], Tuning::default());
     net.cut(&["d"], &["a", "b", "c"]);
     net.run_until("each side holds the other to be down", |net| {
@@ -162,7 +162,7 @@ fn one_that_was_cut_off_tells_nobody_that_the_others_are_dead() {
 
 /// The reports of a member that has just returned are distrusted, except those about itself.
 #[test]
-fn who_comes_back_and_leaves_again_at_once_has_left() {
+fn member_that_returns_and_leaves_immediately_is_marked_left() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     net.command("b", |engine, now| engine.leave(now)).expect("it runs");
     net.run_until("it has stopped", |net| net.engine("b").is_stopped());

@@ -39,7 +39,7 @@ fn services(net: &Net, at: &str) -> Vec<(String, String, Health, String)> {
 }
 
 #[test]
-fn two_members_that_cannot_reach_each_other_are_vouched_for_by_the_others() {
+fn indirect_probes_bridge_a_broken_path() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.cut(&["a"], &["b"]);
     net.run(Duration::from_secs(120));
@@ -52,7 +52,7 @@ fn two_members_that_cannot_reach_each_other_are_vouched_for_by_the_others() {
 }
 
 #[test]
-fn without_helpers_a_broken_path_between_two_is_a_suspicion_that_the_accused_denies() {
+fn broken_path_without_indirect_probes_causes_a_refuted_suspicion() {
     let mut net = Net::joined(&ABCDE, Tuning { indirect_probes: 0, ..Tuning::default() });
     net.cut(&["a"], &["b"]);
     net.run(Duration::from_secs(120));
@@ -62,7 +62,7 @@ fn without_helpers_a_broken_path_between_two_is_a_suspicion_that_the_accused_den
 }
 
 #[test]
-fn a_suspect_takes_part_until_it_is_down_and_a_denial_outdoes_the_suspicion() {
+fn suspect_stays_active_and_refutation_clears_the_suspicion() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     let before = record(&net, "a", "c").incarnation;
     net.cut(&["c"], &["a", "b", "d", "e"]);
@@ -98,7 +98,7 @@ fn confirmations_shorten_a_suspicion() {
 }
 
 #[test]
-fn a_whole_cluster_that_slept_suspects_nobody() {
+fn suspending_the_whole_cluster_marks_no_member_down() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.now = net.now + Duration::from_secs(600);
     net.run(Duration::from_secs(60));
@@ -109,7 +109,7 @@ fn a_whole_cluster_that_slept_suspects_nobody() {
 }
 
 #[test]
-fn whoever_leaves_hands_over_what_only_it_had() {
+fn leaving_node_hands_off_unreplicated_writes() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid] {
         let mut net = Net::joined(&ABCDE, Tuning { strategy, ..Tuning::default() });
         let key = Key::new("last").expect("valid");
@@ -127,7 +127,7 @@ fn whoever_leaves_hands_over_what_only_it_had() {
 }
 
 #[test]
-fn what_is_written_while_leaving_is_handed_over_and_ends_in_time() {
+fn write_during_leave_is_handed_off_and_expires_on_time() {
     for strategy in [Strategy::Random, Strategy::Hybrid] {
         let mut net = Net::joined(&ABCDE, Tuning { strategy, ..Tuning::default() });
         net.command("c", |engine, now| engine.leave(now)).expect("it runs");
@@ -144,7 +144,7 @@ fn what_is_written_while_leaving_is_handed_over_and_ends_in_time() {
 }
 
 #[test]
-fn one_who_left_is_back_at_once() {
+fn member_that_left_rejoins_immediately() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.command("c", |engine, now| engine.leave(now)).expect("it runs");
     net.run(Duration::from_secs(3));
@@ -166,7 +166,7 @@ fn second(net: &mut Net, name: &str, join: &str, generation: u64) {
 }
 
 #[test]
-fn of_two_with_one_name_the_earlier_born_keeps_it_and_the_other_stops_and_says_why() {
+fn name_conflict_stops_the_later_node_with_a_reason() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     second(&mut net, "b", "d", 5);
     net.run_until("the newcomer has stopped", |net| net.engine("twin").is_stopped());
@@ -186,7 +186,7 @@ fn of_two_with_one_name_the_earlier_born_keeps_it_and_the_other_stops_and_says_w
 }
 
 #[test]
-fn whoever_is_here_keeps_its_name_against_a_newcomer_whatever_their_clocks_say() {
+fn member_keeps_its_name_against_a_joining_node_regardless_of_clocks() {
     for (count, join, generation) in [2, 3, 5]
         .into_iter()
         .flat_map(|count| [("a", 5), ("a", 15), ("b", 5), ("b", 15)].map(|(a, g)| (count, a, g)))
@@ -209,7 +209,7 @@ fn whoever_is_here_keeps_its_name_against_a_newcomer_whatever_their_clocks_say()
 
 /// This also applies to a node that ran alone until an operator made it join.
 #[test]
-fn whoever_was_alone_and_joins_is_a_newcomer() {
+fn lone_node_that_joins_loses_a_name_conflict() {
     for generation in [5, 15] {
         let mut net = Net::joined(&["a", "b"], Tuning::default());
         net.add_as(
@@ -230,7 +230,7 @@ fn whoever_was_alone_and_joins_is_a_newcomer() {
 }
 
 #[test]
-fn a_node_that_starts_again_elsewhere_is_not_stopped_by_its_past() {
+fn restart_at_a_new_address_is_not_a_name_conflict() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.kill("b");
     second(&mut net, "b", "d", 2);
@@ -245,7 +245,7 @@ fn a_node_that_starts_again_elsewhere_is_not_stopped_by_its_past() {
 
 /// hashicorp/consul #4879.
 #[test]
-fn a_replacement_keeps_the_name_when_the_old_self_wakes_up() {
+fn replacement_keeps_the_name_when_the_old_node_resumes() {
     for count in [2, 5] {
         let mut net = Net::joined(&ABCDE[..count], Tuning::default());
         let asleep = net.engines.remove(&id("b")).expect("it runs");
@@ -263,7 +263,7 @@ fn a_replacement_keeps_the_name_when_the_old_self_wakes_up() {
 
 /// prometheus/alertmanager #2250, grafana/mimir #6187.
 #[test]
-fn a_dead_members_address_that_went_to_another_cluster_merges_nothing() {
+fn address_reused_by_another_cluster_does_not_merge_them() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     net.start(config("other", &[], Tuning::default()), 1);
     net.kill("b");
@@ -280,7 +280,7 @@ fn a_dead_members_address_that_went_to_another_cluster_merges_nothing() {
 }
 
 #[test]
-fn a_node_that_slept_while_an_answer_was_due_accuses_nobody() {
+fn suspension_during_a_probe_causes_no_suspicion() {
     let mut net = Net::joined(&["a", "b"], Tuning { probe_us: Duration::from_secs(3), ..Tuning::default() });
     net.cut(&["a"], &["b"]);
     net.run(Duration::from_millis(1_100));
@@ -290,7 +290,7 @@ fn a_node_that_slept_while_an_answer_was_due_accuses_nobody() {
 
 /// A response that was queued during the suspension must not count as a slow response.
 #[test]
-fn a_node_that_slept_while_an_answer_was_due_soon_sees_who_dies() {
+fn suspension_during_a_probe_does_not_slow_failure_detection() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     net.cut(&["a"], &["b"]);
     net.run(Duration::from_millis(1_100));
@@ -306,7 +306,7 @@ fn a_node_that_slept_while_an_answer_was_due_soon_sees_who_dies() {
 
 /// Values expire in batches that all have the same deadline. The delay must be counted only once.
 #[test]
-fn a_node_on_which_many_values_ended_while_it_slept_soon_sees_who_dies() {
+fn mass_expiry_after_suspension_does_not_slow_failure_detection() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     for n in 0..5_000 {
         let (key, ttl) = (Key::new(&format!("k{n}")).expect("valid"), Some(Duration::from_secs(30)));
@@ -325,7 +325,7 @@ fn a_node_on_which_many_values_ended_while_it_slept_soon_sees_who_dies() {
 /// Data that was queued during the suspension is discarded, and so is any response that arrives while the
 /// queue drains.
 #[test]
-fn a_node_that_wakes_asks_once_for_what_it_missed() {
+fn resumed_node_requests_missed_writes_once() {
     let tuning = Tuning { limiter: LimiterConfig::Unlimited, ..Tuning::default() };
     let mut net = Net::joined(&["a", "b"], tuning);
     net.cut(&["a"], &["b"]);
@@ -338,7 +338,7 @@ fn a_node_that_wakes_asks_once_for_what_it_missed() {
 
 /// Two clusters without a key use the same node names, and a node of one takes over an address of the other.
 #[test]
-fn two_clusters_that_become_one_keep_one_node_of_each_name() {
+fn merged_clusters_keep_one_node_per_name() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let later = EngineConfig {
         address: Some(address("later")),
@@ -358,7 +358,7 @@ fn two_clusters_that_become_one_keep_one_node_of_each_name() {
 }
 
 #[test]
-fn the_dead_are_forgotten_and_one_who_was_away_does_not_bring_them_back() {
+fn stale_peer_does_not_resurrect_a_purged_member() {
     let tuning = Tuning { forget_us: Duration::from_secs(60), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE, tuning);
     net.kill("c");
@@ -386,7 +386,7 @@ fn the_dead_are_forgotten_and_one_who_was_away_does_not_bring_them_back() {
 }
 
 #[test]
-fn one_that_will_not_come_back_is_forgotten_by_all_at_a_word() {
+fn forget_purges_a_down_member_on_all_nodes() {
     let tuning = Tuning { forget_us: Duration::from_secs(300), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE, tuning);
     net.run(Duration::from_secs(300));
@@ -407,7 +407,7 @@ fn one_that_will_not_come_back_is_forgotten_by_all_at_a_word() {
 }
 
 #[test]
-fn one_that_has_left_is_forgotten_at_a_word_too() {
+fn forget_purges_a_member_that_left() {
     let tuning = Tuning { forget_us: Duration::from_secs(300), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE, tuning);
     net.run(Duration::from_secs(300));
@@ -420,7 +420,7 @@ fn one_that_has_left_is_forgotten_at_a_word_too() {
 }
 
 #[test]
-fn one_that_was_forgotten_and_lives_says_so() {
+fn forgotten_member_rejoins_if_it_is_alive() {
     let tuning = Tuning { forget_us: Duration::from_secs(300), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE[..3], tuning);
     net.run(Duration::from_secs(300));
@@ -434,7 +434,7 @@ fn one_that_was_forgotten_and_lives_says_so() {
 }
 
 #[test]
-fn a_stale_record_of_a_forgotten_life_is_refused_and_a_new_life_is_not() {
+fn purged_member_rejoins_with_a_greater_incarnation() {
     let tuning = Tuning { forget_us: Duration::from_secs(60), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE, tuning);
     net.kill("c");
@@ -450,7 +450,7 @@ fn a_stale_record_of_a_forgotten_life_is_refused_and_a_new_life_is_not() {
 }
 
 #[test]
-fn services_are_seen_by_all_go_down_with_their_node_and_come_back_with_it() {
+fn services_replicate_and_follow_their_node_status() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.command("c", |engine, now| engine.publish(service("web", Health::Up, ""), now)).expect("valid");
     net.command("c", |engine, now| {
@@ -484,7 +484,7 @@ fn services_are_seen_by_all_go_down_with_their_node_and_come_back_with_it() {
 }
 
 #[test]
-fn a_service_that_nobody_speaks_for_any_more_is_down_at_all_after_its_time() {
+fn service_is_down_everywhere_after_its_ttl() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     let web = Service { port: Some(8080), ttl_ms: Some(3_000), ..Service::new("web") };
     net.command("c", |engine, now| engine.publish(web.clone(), now)).expect("valid");
@@ -506,7 +506,7 @@ fn a_service_that_nobody_speaks_for_any_more_is_down_at_all_after_its_time() {
 }
 
 #[test]
-fn all_know_the_tags_of_a_member_and_those_of_an_earlier_run_mean_nothing() {
+fn tags_replicate_and_do_not_survive_a_restart() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     let tags = |zone: &str| Tags::from([("zone".to_string(), zone.to_string())]);
     let seen = |net: &Net| -> Vec<Option<Tags>> {
@@ -524,7 +524,7 @@ fn all_know_the_tags_of_a_member_and_those_of_an_earlier_run_mean_nothing() {
 }
 
 #[test]
-fn the_services_of_a_node_that_leaves_are_down_before_it_is_gone() {
+fn services_go_down_as_soon_as_their_node_is_leaving() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.command("c", |engine, now| engine.publish(service("web", Health::Up, ""), now)).expect("valid");
     net.command("c", |engine, now| engine.leave(now)).expect("it runs");
@@ -538,7 +538,7 @@ fn client(name: &str, join: &[&str]) -> EngineConfig {
 }
 
 #[test]
-fn a_member_that_cannot_be_dialled_takes_part_behind_its_host_and_never_in_the_tree() {
+fn client_node_gossips_through_its_relay_and_is_not_on_the_ring() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b"]), 1);
     net.run(Duration::from_secs(3));
@@ -566,7 +566,7 @@ fn a_member_that_cannot_be_dialled_takes_part_behind_its_host_and_never_in_the_t
 }
 
 #[test]
-fn a_leaf_whose_host_dies_while_it_leaves_finds_another_and_is_left_not_alive() {
+fn leaving_client_node_is_marked_left_although_its_relay_died() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b"]), 1);
     net.run_until("all know it", |net| ABCDE.iter().all(|at| status(net, at, "tab") == Some(Status::Alive)));
@@ -584,7 +584,7 @@ fn a_leaf_whose_host_dies_while_it_leaves_finds_another_and_is_left_not_alive() 
 
 /// A node that starts while its predecessor of the same name is leaving must not be stopped.
 #[test]
-fn a_name_is_free_for_whoever_dials_the_one_that_leaves() {
+fn leaving_node_does_not_defend_its_name() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.run(Duration::from_secs(1));
     net.command("c", |engine, now| engine.leave(now)).expect("it runs");
@@ -598,7 +598,7 @@ fn a_name_is_free_for_whoever_dials_the_one_that_leaves() {
 }
 
 #[test]
-fn of_two_leaves_with_one_name_the_earlier_born_keeps_it() {
+fn earlier_client_node_wins_a_name_conflict() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b"]), 2);
     let twin = EngineConfig { generation: Generation(5), ..client("tab", &["d"]) };
@@ -615,7 +615,7 @@ fn of_two_leaves_with_one_name_the_earlier_born_keeps_it() {
 }
 
 #[test]
-fn a_leaf_that_starts_again_under_its_name_is_not_stopped_by_its_past() {
+fn restarted_client_node_is_not_a_name_conflict() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b"]), 2);
     net.run(Duration::from_secs(1));
@@ -631,7 +631,7 @@ fn a_leaf_that_starts_again_under_its_name_is_not_stopped_by_its_past() {
 }
 
 #[test]
-fn a_leaf_whose_host_dies_goes_on_behind_another() {
+fn client_node_switches_relay_when_its_relay_dies() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b", "d"]), 1);
     net.run(Duration::from_secs(3));

@@ -71,7 +71,7 @@ fn refuses(codec: Codec, frames: &[Vec<u8>], code: CloseCode, words: &str) {
 }
 
 #[test]
-fn bad_greetings_are_refused() {
+fn invalid_hello_is_rejected() {
     for codec in Codec::ALL {
         let encode = |hello: &Hello| wire::encode_hello(hello, codec).to_vec();
         refuses(codec, &[b"\xff\xff\xff\xff garbage".to_vec()], CloseCode::Malformed, "not a greeting");
@@ -95,7 +95,7 @@ fn bad_greetings_are_refused() {
 /// A running node sends its `Hello` immediately, but a leaving node waits for the peer's. The transition must
 /// not send it twice.
 #[test]
-fn a_node_that_begins_to_leave_while_somebody_greets_it_says_who_it_is_once() {
+fn leaving_during_a_handshake_sends_one_hello() {
     let mut engine = engine();
     link_up(&mut engine, Codec::Postcard);
     hand(&mut engine, wire::encode_hello(&hello(), Codec::Postcard));
@@ -111,7 +111,7 @@ fn a_node_that_begins_to_leave_while_somebody_greets_it_says_who_it_is_once() {
 
 /// The `Hello` of protocol version 1 had no range of versions.
 #[test]
-fn greetings_of_version_1_are_refused_with_a_clear_word() {
+fn version_1_hello_is_rejected_as_too_old() {
     let postcard = b"\x01\x04test\x01b\x01\x01\x01\x0dws://b/gossip".to_vec();
     refuses(Codec::Postcard, &[postcard], CloseCode::Version, "version 1 is too old here: update that node");
     let json =
@@ -120,7 +120,7 @@ fn greetings_of_version_1_are_refused_with_a_clear_word() {
 }
 
 #[test]
-fn a_later_version_is_recognised_whatever_follows_it() {
+fn later_version_is_recognised_regardless_of_other_fields() {
     refuses(Codec::Postcard, &[vec![9, 0, 8, 1, 2, 3]], CloseCode::Version, "version 8");
     let future = br#"{"version":9,"oldest":8,"anything":[1,2,3]}"#.to_vec();
     refuses(Codec::Json, &[future], CloseCode::Version, "version 8");
@@ -128,7 +128,7 @@ fn a_later_version_is_recognised_whatever_follows_it() {
 
 /// The peer also supports a later version and sends unknown fields and messages.
 #[test]
-fn what_is_new_in_a_later_version_is_skipped() {
+fn unknown_fields_and_messages_are_skipped() {
     let mut engine = engine();
     link_up(&mut engine, Codec::Postcard);
     let newer = Hello { version: 9, features: 5, to: Some(id("a")), ..hello() };
@@ -147,7 +147,7 @@ fn what_is_new_in_a_later_version_is_skipped() {
 }
 
 #[test]
-fn bad_frames_are_refused() {
+fn invalid_frame_is_rejected() {
     type StoreFrame = Frame<Question, Delta>;
     for codec in Codec::ALL {
         let greeting = wire::encode_hello(&hello(), codec).to_vec();
@@ -174,7 +174,7 @@ fn bad_frames_are_refused() {
 }
 
 #[test]
-fn a_frame_that_claims_to_be_huge_costs_no_memory() {
+fn huge_declared_length_is_rejected_without_allocation() {
     // Nine bytes declare a list of 2^40 entries. Decoding fails when the input ends.
     let mut bytes = vec![1, 4];
     bytes.extend([0x80, 0x80, 0x80, 0x80, 0x80, 0x20]);
@@ -184,7 +184,7 @@ fn a_frame_that_claims_to_be_huge_costs_no_memory() {
 
 proptest! {
     #[test]
-    fn any_bytes_give_a_value_or_a_refusal(bytes: Vec<u8>, greeted: bool, json: bool) {
+    fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>, greeted: bool, json: bool) {
         let codec = if json { Codec::Json } else { Codec::Postcard };
         let mut engine = engine();
         link_up(&mut engine, codec);
@@ -196,7 +196,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_greeting_never_joins_as_someone_else(at in 0usize..40, bit in 0u8..8) {
+    fn corrupted_hello_does_not_affect_the_local_member(at in 0usize..40, bit in 0u8..8) {
         let mut bytes = wire::encode_hello(&hello(), Codec::Postcard).to_vec();
         let at = at % bytes.len();
         bytes[at] ^= 1 << bit;
@@ -211,7 +211,7 @@ proptest! {
 /// Users and scripts depend on these names: fields are in snake case with the unit last, and values are in
 /// kebab case.
 #[test]
-fn a_tuning_reads_as_its_documentation_says() {
+fn tuning_serializes_with_the_documented_names() {
     let written = serde_json::to_value(Tuning::default()).expect("encodes");
     let expected = serde_json::json!({
         "strategy": "hybrid", "mode": "push-pull", "fanout": 1, "interval_us": 1_000_000, "jitter_percent": 10,
