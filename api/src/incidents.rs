@@ -1,39 +1,44 @@
-//! What went wrong with members and services, as a node remembers it.
+//! A node's history of incidents.
 
 use rumormill_core::{Generation, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// `GET incidents`: the latest ones since the node started, oldest first.
+/// The response of `GET incidents`: the latest incidents since the node started.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct IncidentList {
-    /// The incidents.
+    /// The incidents, oldest first.
     pub incidents: Vec<IncidentView>,
 }
 
-/// A time in which a member was not alive, or a service was not up, as the asked node saw it.
+/// A period in which a member was not alive or a service was not up, or a merge of two clusters, as observed
+/// by the responding node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct IncidentView {
-    /// The member.
+    /// The affected member. For a merge, the node that detected it.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
-    /// The run of the member in which it began.
+    /// The member's generation when the incident began.
     #[cfg_attr(feature = "openapi", schema(value_type = u64))]
     pub generation: Generation,
-    /// Its service; none where the member itself is meant.
+    /// The affected service, or null if the incident concerns the member itself. For a merge it is `cluster
+    /// data`, which is not a valid service name.
     pub service: Option<String>,
-    /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service.
+    /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service, and `merged` for a
+    /// merge.
     pub state: String,
-    /// Why a link to the member failed last, or what the service said last; empty if nothing is known.
+    /// The latest connection error for a member, the latest reason that a service reported, or a description
+    /// of the merge. Empty if unknown.
     pub reason: String,
-    /// When the asked node noticed it, in microseconds since 1970.
+    /// When the responding node noticed the incident, in microseconds since the Unix epoch.
     pub since_us: u64,
-    /// May it have begun earlier? The asked node had not known the member or the service until then, or had lost touch.
+    /// Whether the incident may have begun earlier, because the responding node did not know the member or
+    /// service before, or could not reach it.
     pub began_earlier: bool,
-    /// When it ended; none while it lasts.
+    /// When the incident ended, in microseconds since the Unix epoch, or null while it is open.
     pub until_us: Option<u64>,
-    /// What followed: a member's status, a service's health, `restarted`, `withdrawn` or `gone with its node`;
-    /// none while it lasts.
+    /// The state that followed: a member's status, a service's health, `restarted`, `withdrawn`, `gone with
+    /// its node`, or `expired` for a merge. Null while the incident is open.
     pub then: Option<String>,
 }

@@ -1,8 +1,8 @@
-//! What happens in a node, for those who follow it: watchers of keys, observers
-//! of everything, and the recent trace. Each of them is bounded: a slow
-//! follower misses steps in between, never the newest state, and trace records
-//! that were dropped are counted. It never acts on the engine, but for asking
-//! the other members how they are while somebody observes.
+//! Distributes a node's events to key watchers, dashboard observers and the recent trace.
+//!
+//! All buffers are bounded. A slow subscriber skips intermediate states but always receives the latest one,
+//! and dropped trace records are counted. This module affects the engine only by enabling tracing and sending
+//! status requests while the node is observed.
 
 use crate::convert;
 use crate::disk::DiskWatch;
@@ -23,56 +23,53 @@ use tokio::sync::{Notify, broadcast, watch};
 
 pub use crate::trace::RECENT_MAX;
 
-/// Trace records that wait for one observer; the oldest are dropped beyond
-/// that. A guess.
+/// Maximum number of trace records queued for one observer. Beyond that, the oldest are dropped.
 pub const OBSERVED_MAX: usize = 4_096;
 
-/// Changes of keys that are remembered for watchers that come back; whoever
-/// was away for longer is told everything. A guess: some seconds of a busy
-/// node, a quarter of a megabyte.
+/// Number of key changes that are kept so that watchers can resume. A watcher that has missed more receives
+/// the full state. On a busy node this covers a few seconds, and it takes about 250 KB.
 pub const CHANGES_MAX: usize = 4_096;
 
-/// How often the other members are asked how they are while somebody observes.
+/// Interval between status requests to other members while the node is observed.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// For so long after someone has asked for the recent trace, messages are
-/// part of it: whoever follows what happens here by asking again and again
-/// sees them too. A guess: some such questions.
+/// How long messages are traced after a request for the recent trace, so that a client that polls it sees
+/// them too. Several polling intervals.
 const ASKED_SPAN: Duration = Duration::from_secs(10);
 
-/// How many of them are asked each time.
+/// Number of members that receive a status request in each interval.
 const SURVEYED: u32 = 16;
 
-/// A key reads differently.
+/// A change of a key's value.
 #[derive(Debug, Clone)]
 pub(crate) struct Change {
-    /// Counts the changes of this node's life.
+    /// The change's sequence number since this node started.
     number: u64,
     pub(crate) key: Key,
     pub(crate) kind: Kind,
     pub(crate) at: Instant,
-    /// From whom it came; none for a write of this node.
+    /// The peer that sent the change, or `None` for a local write.
     pub(crate) from: Option<NodeId>,
 }
 
-/// What a follower wants to hear of.
+/// The subject of a subscription.
 #[derive(Debug)]
 enum Interest {
     Keys(String),
     Members,
 }
 
-/// What has changed since a follower last looked.
+/// The changes since a subscriber last took them.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     pub(crate) keys: BTreeMap<(Key, Kind), Change>,
     pub(crate) members: BTreeMap<NodeId, MemberEvent>,
-    /// Did anything else happen?
+    /// Whether any event occurred.
     pub(crate) is_any: bool,
 }
 
 impl Changes {
-    /// The changes of keys, oldest first.
+    /// Returns the key changes, oldest first.
     pub(crate) fn in_order(self) -> Vec<Change> {
         let mut changes: Vec<Change> = self.keys.into_values().collect();
         changes.sort_by_key(|change| change.number);
@@ -80,8 +77,8 @@ impl Changes {
     }
 }
 
-/// One follower's note of what has changed. Grows with the keys or members
-/// that there are, not with how often they change.
+/// One subscriber's pending changes. They are coalesced, so their size depends on the number of keys or
+/// members and not on how often those change.
 #[derive(Debug)]
 pub(crate) struct Subscription {
     interest: Interest,
@@ -90,12 +87,12 @@ pub(crate) struct Subscription {
 }
 
 impl Subscription {
-    /// What has changed since the last call.
+    /// Returns the changes since the last call.
     pub(crate) fn take(&self) -> Changes {
         mem::take(&mut *self.changes())
     }
 
-    /// Comes back when something that it is about has changed since the last time.
+    /// Resolves when a matching change has occurred since the last call.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }
@@ -125,63 +122,65 @@ impl Subscription {
     }
 }
 
-/// Where a watcher of keys begins.
+/// The point at which a key watch starts.
 #[derive(Debug, Clone)]
 pub(crate) enum Start {
-    /// With the next change.
+    /// At the next change.
     Now,
-    /// With all that is there.
+    /// With the current state.
     Current,
-    /// After the event with this id, if that can be told; else with all that is there.
+    /// After the event with this ID, or with the current state if that event is no longer available.
     After(String),
 }
 
-/// A watcher's beginning.
+/// The start of a key watch.
 #[derive(Debug)]
 pub(crate) struct Begun {
     pub(crate) subscription: Arc<Subscription>,
-    /// What it has missed.
+    /// The changes that a resuming watcher has missed.
     pub(crate) missed: Vec<Change>,
     pub(crate) told: Preamble,
 }
 
-/// What a watcher is told before the first event.
+/// The message that a watcher receives before the first event.
 #[derive(Debug, Clone)]
 pub(crate) enum Preamble {
-    /// Nothing: it goes on where it was.
+    /// No message, because the watcher resumes where it stopped.
     Nothing,
-    /// Where it stands: from here on it can go on later.
+    /// The watcher's position, from which it can resume later.
     Place(String),
-    /// All that is there follows, and whatever else it knew is gone. Only whoever has read the last of that stands here;
-    /// nobody has to if there is nothing.
+    /// The full state follows and replaces the watcher's previous state. `place` is valid only once the
+    /// watcher has read all of it, or immediately if the state is empty.
     Everything { place: String, is_empty: bool },
 }
 
-/// The followers of one node.
+/// The subscribers and the event history of one node.
 #[derive(Debug)]
 pub(crate) struct Events {
     node: NodeId,
     recent: Trace,
-    /// Is the engine to trace even when nobody observes?
+    /// Whether tracing stays enabled without observers.
     traces_always: bool,
     observed: Option<broadcast::Sender<TraceRecord>>,
     survey_at: Option<Instant>,
-    /// Until when the engine traces because someone asked for the trace.
+    /// Until when tracing stays enabled because a client requested the trace.
     asked_until: Option<Instant>,
     subscriptions: Vec<Weak<Subscription>>,
-    /// Hash and length of the member list. Its receivers wake at every change of a member or a service.
+    /// The hash and the length of the member list. Receivers are woken on every change of a member or a
+    /// service.
     cluster: watch::Sender<(u64, usize)>,
-    /// Tells this node's numbers from those of others and of its other lives.
+    /// A random ID that distinguishes this process's change numbers from those of other nodes and
+    /// generations.
     life: u64,
-    /// The last changes of keys, oldest first, numbered without a gap.
+    /// The latest key changes, oldest first and consecutively numbered.
     changes: VecDeque<Change>,
-    /// The number of the last change.
+    /// The number of the latest change.
     changed: u64,
     pub(crate) timings: Timings,
     pub(crate) minutes: Minutes,
     pub(crate) incidents: Incidents,
     pub(crate) gate: Gate,
-    /// How the node's disk does, if it has one.
+    /// The state of the node's disk, if it has a data directory.
     pub(crate) disk: Option<DiskWatch>,
 }
 
@@ -207,25 +206,25 @@ impl Events {
         }
     }
 
-    /// Notes something that the engine does not know of.
+    /// Appends an event to the trace and sends it to the observers.
     pub(crate) fn note(&mut self, event: TraceEvent, now: Instant) {
         let record = TraceRecord { at: now, node: Some(self.node.clone()), event };
         if let Some(observed) = &self.observed {
-            // Nobody may be listening any more; the next tick finds that out.
+            // The send fails if the last observer has gone, which the next tick detects.
             let _ = observed.send(record.clone());
         }
         self.recent.push(record);
     }
 
-    /// The recent trace, oldest first; it says how much is forgotten. From
-    /// now on, for a while, messages are part of it.
+    /// Returns the recent trace, oldest first, including the number of discarded records. Also enables
+    /// message tracing for a while.
     pub(crate) fn recent(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<TraceRecord> {
         self.asked_until = Some(now + ASKED_SPAN);
         engine.set_tracing(true);
         self.recent.records()
     }
 
-    /// Follows the keys with a prefix.
+    /// Subscribes to the keys that start with `prefix`.
     pub(crate) fn watch(&mut self, prefix: &str, start: &Start, engine: &Engine<Store>) -> Begun {
         let subscription = self.subscribe(Interest::Keys(prefix.to_owned()));
         let place = self.id(self.changed);
@@ -245,7 +244,7 @@ impl Events {
         Begun { subscription, missed, told: Preamble::Nothing }
     }
 
-    /// What a watcher is told of these changes.
+    /// Converts changes to watch events with resumable IDs.
     pub(crate) fn events(&self, changes: &[Change], engine: &Engine<Store>) -> Vec<exact::WatchEvent> {
         let mut events = watch_events(engine, changes);
         for (event, change) in events.iter_mut().zip(changes) {
@@ -254,8 +253,8 @@ impl Events {
         events
     }
 
-    /// The changes after the one with this id, each key's last one only. None
-    /// if some of them are forgotten, or the id is from another life.
+    /// Returns each key's latest change after the event `id`. Returns `None` if some changes have been
+    /// discarded or the ID is from another process.
     fn since(&self, id: &str, prefix: &str) -> Option<Vec<Change>> {
         let (life, number) = id.split_once('-')?;
         let number: u64 = number.parse().ok()?;
@@ -273,12 +272,12 @@ impl Events {
         format!("{:016x}-{number}", self.life)
     }
 
-    /// Follows the members' statuses.
+    /// Subscribes to the members' statuses.
     pub(crate) fn watch_members(&mut self) -> Arc<Subscription> {
         self.subscribe(Interest::Members)
     }
 
-    /// Follows members, their tags and their services.
+    /// Subscribes to members, their tags and their services.
     pub(crate) fn watch_cluster(&self) -> watch::Receiver<(u64, usize)> {
         self.cluster.subscribe()
     }
@@ -291,7 +290,7 @@ impl Events {
         subscription
     }
 
-    /// Numbers a change of a key and remembers it for those who come back.
+    /// Numbers a key change and keeps it for watchers that resume.
     fn remember(&mut self, event: &Event, now: Instant) -> Option<Change> {
         let Event::Changed { key, kind, from } = event else { return None };
         self.changed += 1;
@@ -304,8 +303,8 @@ impl Events {
         Some(change)
     }
 
-    /// Follows everything. The engine traces and surveys until the last one
-    /// who observes has dropped the receiver.
+    /// Subscribes to all events. Tracing and status requests stay enabled until the last observer drops its
+    /// receiver.
     pub(crate) fn observe(
         &mut self,
         engine: &mut Engine<Store>,
@@ -319,7 +318,7 @@ impl Events {
     }
 }
 
-/// What reads differently now, in the order of the changes.
+/// Returns a watch event with the current value for each change, in order.
 fn watch_events(engine: &Engine<Store>, changed: &[Change]) -> Vec<exact::WatchEvent> {
     let event = |change: &Change| exact::WatchEvent {
         id: None,
@@ -333,18 +332,18 @@ fn watch_events(engine: &Engine<Store>, changed: &[Change]) -> Vec<exact::WatchE
 }
 
 impl Events {
-    /// Those who follow keys, members or everything.
+    /// Returns the number of subscribers of all kinds.
     pub(crate) fn followers(&self) -> u64 {
         self.subscriptions.iter().filter(|subscription| subscription.strong_count() > 0).count() as u64
     }
 
-    /// Most changes that wait for one of them.
+    /// Returns the largest number of key changes pending for any subscriber.
     pub(crate) fn most_behind(&self) -> u64 {
         let waiting = self.subscriptions.iter().filter_map(Weak::upgrade);
         waiting.map(|subscription| subscription.changes().keys.len() as u64).max().unwrap_or_default()
     }
 
-    /// Is the engine to trace even when nobody observes?
+    /// Sets whether tracing stays enabled without observers.
     pub(crate) fn trace_always(&mut self, always: bool, engine: &mut Engine<Store>) {
         self.traces_always = always;
         self.set_tracing(engine);
@@ -364,7 +363,7 @@ impl Listener<Store> for Events {
                 disk.note_waiting(engine.state().unsaved());
             }
         }
-        // The hash leaves out members that are gone.
+        // Notify unconditionally, because the hash ignores members that are gone.
         if matches!(event, Event::Member { .. } | Event::Service { .. }) {
             self.cluster.send_modify(|_| {});
         }

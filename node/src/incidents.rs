@@ -1,36 +1,40 @@
-//! What went wrong with members and services, one entry from its begin to its end. Writes and messages push the trace out
-//! within seconds; this is still there when somebody is called at night.
+//! The incident history: one entry for each period in which a member or a service was unhealthy, and for each
+//! merge of two clusters.
+//!
+//! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
+//! investigates hours later.
 
 use rumormill_api::{IncidentList, IncidentView};
 use rumormill_core::{Duration, Event, Generation, Health, Instant, Members, NodeId, Status};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// How many are kept. Those that are over go first. A guess: more than anybody reads.
+/// Maximum number of incidents kept. Closed incidents are evicted first.
 const KEPT_MAX: usize = 256;
 
-/// A link that failed so long before a member is suspected says why. A guess: longer than a probe takes.
+/// A link failure within this time before a suspicion is recorded as its reason. Longer than a probe takes.
 const CAUSE_WITHIN: Duration = Duration::from_secs(10);
 
-/// How a service stands that its node names no longer.
+/// The state of a service that its node no longer publishes.
 const WITHDRAWN: &str = "withdrawn";
 
-/// The incidents that one node has seen, oldest first.
+/// The incidents that this node has observed, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
     kept: Vec<IncidentView>,
-    /// The runs of the members that are in no trouble.
+    /// The generation of each healthy member.
     runs: BTreeMap<NodeId, Generation>,
-    /// The services whose health is known. Of any other, trouble may have begun before this node heard of it.
+    /// The services whose health is known. An incident of any other service may have begun before this node
+    /// learned of it.
     services: BTreeSet<(NodeId, String)>,
-    /// The member of the last event about one, if that said it is gone. The events about its services follow at once, while
-    /// the member list may have it back already.
+    /// The subject of the latest member event, if it became inactive. The events for its services follow
+    /// immediately, although the member list may already show it as active again.
     just_gone: Option<NodeId>,
-    /// The links that failed last, oldest first.
+    /// The latest link failures, oldest first.
     failed: VecDeque<(NodeId, Instant, String)>,
 }
 
 impl Incidents {
-    /// Takes in an event, after which the member list is this.
+    /// Handles an engine event. `members` is the member list after the event.
     pub(crate) fn on_event(&mut self, event: &Event, members: &Members, now: Instant) {
         match event {
             Event::Member { id, status, was, .. } => {
@@ -40,14 +44,15 @@ impl Incidents {
                 let run = members.member(id).map(|member| member.generation).unwrap_or_default();
                 let before =
                     if is_trouble { self.runs.remove(id) } else { self.runs.insert(id.clone(), run) };
-                // A restart can be over before anybody misses the member.
+                // A node can restart before any peer suspects it.
                 if let Some(before) = before.filter(|before| *before != run && !is_trouble) {
                     self.begin((id, None), Status::Down.as_str(), before, now);
                 }
-                // Whoever was down and counts as having left was forgotten: that ends an incident and begins none.
+                // A change from down to left is an operator's `forget`, which closes the incident without
+                // opening another.
                 let is_forgotten = status == Status::Left && matches!(was, Some(Status::Down | Status::Left));
                 self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
-                // Whoever had lost touch with a member may hear of its goodbye late.
+                // If this node could not reach the member, it may have received the leave message late.
                 if was.is_none() || (status == Status::Left && *was == Some(Status::Suspect)) {
                     self.note_began_earlier((id, None));
                 }
@@ -57,7 +62,7 @@ impl Incidents {
                     self.explain((id, None), &reason);
                 }
             }
-            // The services of a member that is gone are part of its own incident.
+            // The services of an inactive member are covered by the member's own incident.
             Event::Service { node, name, health, reason } => {
                 let state = health.map_or(WITHDRAWN, Health::as_str);
                 let is_trouble = health.is_some_and(|health| health != Health::Up);
@@ -75,19 +80,19 @@ impl Incidents {
                 }
             }
             Event::LinkDown { peer: Some(peer), code: None, reason } => {
-                // The advice after it is for whoever has typed an address.
+                // Drop the advice after the semicolon, which applies only to join addresses.
                 let reason = reason.split(';').next().unwrap_or_default();
                 self.explain((peer, None), reason);
                 self.failed.drain(..self.failed.len().saturating_sub(KEPT_MAX));
                 self.failed.push_back((peer.clone(), now, reason.to_string()));
             }
-            // What failed before that explains nothing after it.
+            // A failure before a successful connection does not explain later incidents.
             Event::LinkUp { peer, .. } => self.failed.retain(|(failed, ..)| failed != peer),
             _ => {}
         }
     }
 
-    /// All that are kept.
+    /// Returns all incidents that are kept.
     pub(crate) fn list(&self) -> IncidentList {
         IncidentList { incidents: self.kept.clone() }
     }
@@ -111,7 +116,7 @@ impl Incidents {
         }
     }
 
-    /// A member or a service is in this state from now on.
+    /// Records the new state of a member or a service, closing and opening incidents as needed.
     fn note(
         &mut self,
         subject: (&NodeId, Option<&str>),
@@ -123,13 +128,13 @@ impl Incidents {
         let (node, service) = subject;
         let generation = members.member(node).map(|member| member.generation).unwrap_or_default();
         if let Some(open) = self.open(subject) {
-            // A suspicion that comes true is one incident.
+            // A suspicion that ends with the member being down is a single incident.
             if open.state == state
                 || (state == Status::Down.as_str() && open.state == Status::Suspect.as_str())
             {
                 return state.clone_into(&mut open.state);
             }
-            // A node that starts again has no services until it has published them.
+            // A restarted node has no services until it publishes them again.
             let is_restart = open.generation != generation && (service.is_none() || state == WITHDRAWN);
             let then = if is_restart { "restarted" } else { state };
             (open.until_us, open.then) = (Some(now.as_micros()), Some(then.to_owned()));
@@ -168,7 +173,7 @@ mod tests {
     use super::*;
     use rumormill_core::Member;
 
-    /// A member's runs and states, one a microsecond; before each a link to it fails.
+    /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
     fn play(incidents: &mut Incidents, name: &str, course: &[(u64, Status)]) {
         let (id, mut was) = (NodeId::new(name).expect("valid"), None);
         for (at, (run, status)) in (0..).zip(course) {

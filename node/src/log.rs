@@ -1,6 +1,7 @@
-//! What a node logs: at `info` what an operator wants to know (who came, who
-//! went, who was refused and why), at `debug` every exchange. What goes on and on
-//! is a warning once, and `debug` after that. It only words things.
+//! Formats the node's log messages.
+//!
+//! `info` covers what operators need, such as members joining and leaving, and `debug` covers every message
+//! exchange. A recurring problem is logged once as a warning and then at `debug`.
 
 use rumormill_core::engine::{Due, Notice, SyncState};
 use rumormill_core::wire::Refusal;
@@ -11,33 +12,35 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tracing::{debug, error, info, warn};
 
-/// Whoever decides what the process logs, if that may change while it runs:
-/// through [`NodeHandle::set_log_filter`](crate::NodeHandle::set_log_filter) and `PATCH /api/v1/config`.
+/// Controls the process's log filter at runtime, for
+/// [`NodeHandle::set_log_filter`](crate::NodeHandle::set_log_filter) and `PATCH /api/v1/config`.
 pub trait LogControl: fmt::Debug + Send + Sync {
-    /// What is logged now.
+    /// Returns the current filter.
     fn filter(&self) -> String;
 
-    /// How many lines were dropped because nobody read them, or because they could not be written.
+    /// Returns the number of lines that were dropped because the log's reader was too slow or the write
+    /// failed.
     fn dropped(&self) -> u64;
 
-    /// Changes it.
+    /// Replaces the filter.
     ///
     /// # Errors
-    /// When the text is no filter: what would be one. Nothing changed then.
+    /// Returns a description of the valid syntax if `filter` is invalid. The current filter is then kept.
     fn set_filter(&self, filter: &str) -> Result<(), String>;
 }
 
-/// How long a warning is not repeated. A guess: who reads a log by the hour sees that it goes on.
+/// Minimum interval between repetitions of a warning. An hourly reminder shows that the problem persists.
 const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
 
-/// Most warnings that are remembered. A guess; beyond it all begin anew.
+/// Maximum number of remembered warnings. When it is reached, all are forgotten.
 const TROUBLES_MAX: usize = 1_024;
 
-/// How long nobody may answer at an address before it is worth a warning. A guess: nodes that are started together, or again
-/// after a power cut, meet within seconds.
+/// How long a join address may be unreachable before a warning is logged. Nodes that start together, for
+/// example after a power failure, normally connect within seconds.
 const LASTS: Duration = Duration::from_secs(10);
 
-/// What goes on since when, and when it was said last. A process has one log.
+/// When each recurring problem began and when it was last logged. This is global because a process has one
+/// log.
 static TROUBLES: LazyLock<Mutex<HashMap<String, Trouble>>> = LazyLock::new(Mutex::default);
 
 #[derive(Debug, Clone, Copy)]
@@ -59,7 +62,7 @@ pub(crate) fn notice(node: &NodeId, notice: &Notice) {
     }
 }
 
-/// Has this gone on for so long, and is there something new in saying it?
+/// Returns `true` if the problem has persisted for `lasts` and has not been logged recently.
 pub(crate) fn is_new(what: &str, of: impl fmt::Display, lasts: Duration) -> bool {
     let mut troubles = TROUBLES.lock().unwrap_or_else(PoisonError::into_inner);
     if troubles.len() >= TROUBLES_MAX {
@@ -75,7 +78,7 @@ pub(crate) fn is_new(what: &str, of: impl fmt::Display, lasts: Duration) -> bool
     is_new
 }
 
-/// A warning, if there is something new in it.
+/// Logs a warning, or a debug message if the same warning was logged recently.
 macro_rules! warn_once {
     ($what:literal, $of:expr, $($said:tt)*) => {
         $crate::log::warn_once!(after std::time::Duration::ZERO, $what, $of, $($said)*)
@@ -91,10 +94,10 @@ macro_rules! warn_once {
 
 pub(crate) use warn_once;
 
-/// Where the log's lines come from, for whoever asks what is wanted.
+/// The `tracing` target of this module, for checking which levels are enabled.
 pub(crate) const TARGET: &str = module_path!();
 
-/// The machine's clock was set.
+/// Logs a step of the system clock.
 pub(crate) fn clock_set(node: &NodeId, by_us: i64) {
     let by_s = by_us / 1_000_000;
     if by_s == 0 {
@@ -104,12 +107,12 @@ pub(crate) fn clock_set(node: &NodeId, by_us: i64) {
     }
 }
 
-/// The same thing is due again and again, and nothing ends it.
+/// Logs that the same engine timer keeps firing without progress.
 pub(crate) fn stuck(node: &NodeId, due: Due) {
     error!(%node, ?due, "the node does the same thing again and again, which is a defect: restart it, and report this line");
 }
 
-/// A link that this node closed.
+/// Logs a link that this node closed.
 pub(crate) fn closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, reason }: &Refusal) {
     match code {
         code if is_routine(*code) => debug!(%node, remote, %code, %reason, "closed a link"),
@@ -125,7 +128,7 @@ pub(crate) fn closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, 
     }
 }
 
-/// A link that the peer closed.
+/// Logs a link that the peer closed.
 pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason }: &Refusal) {
     if is_routine(*code) || *code == CloseCode::Myself {
         debug!(%node, remote, %code, %reason, "the peer closed a link");
@@ -138,7 +141,7 @@ pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason
     }
 }
 
-/// A link that nobody closed: worth a warning only where a person asked for it.
+/// Logs a link that broke or could not be established. Only a join address causes a warning.
 pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_refused: bool) {
     let is_member = |remote: &str| {
         let mut addresses = engine.members().iter().filter_map(|member| member.address.as_ref());
@@ -157,7 +160,7 @@ pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_
     }
 }
 
-/// Something that an engine did or noticed.
+/// Logs an engine event.
 pub(crate) fn event(node: &NodeId, event: &Event) {
     match event {
         Event::Member { id, status, was, incarnation } if id == node => {
@@ -204,12 +207,12 @@ pub(crate) fn event(node: &NodeId, event: &Event) {
             debug!(%node, %key, %kind, from = from.as_ref().map(NodeId::as_str), "changed");
         }
         Event::Stopped => info!(%node, "left the cluster"),
-        // Links that end are logged with what the transport knows of them.
+        // Closed links are logged separately, with details from the transport.
         Event::Round { .. } | Event::LinkDown { .. } => {}
     }
 }
 
-/// Is it in the nature of things that links are closed for this?
+/// Returns `true` if links are closed with this code in normal operation.
 fn is_routine(code: CloseCode) -> bool {
     matches!(
         code,

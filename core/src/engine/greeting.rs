@@ -1,6 +1,6 @@
-//! The first words on a link: who each end is, which run of it, and whom it
-//! meant. What follows from it for members and links stands here; what is said
-//! where two nodes have one name is decided in `newcomers` and `membership::refutation`.
+//! The handshake, in which each end of a link sends its name and generation, and the name that it dialled.
+//!
+//! Name conflicts are resolved in `newcomers` and `membership::refutation`.
 
 use super::{Engine, Life};
 use crate::base::record::Record;
@@ -12,12 +12,12 @@ use crate::sync::PendingSummary;
 use crate::transport::links::{Stage, Target};
 use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal, SyncFlag};
 
-/// Of how many members a newcomer is told for whom there is no room. A guess:
-/// enough to go on with, and a few kilobytes.
+/// Number of members introduced to a joining node that is rejected at the link limit. Their records take a
+/// few kilobytes.
 const INTRODUCED: u32 = 32;
 
 impl<S: State> Engine<S> {
-    /// Says who this node is, unless it has.
+    /// Sends this node's `Hello` on a link, unless it has been sent already.
     pub(super) fn greet(&mut self, id: LinkId) {
         if !self.links.may_greet(id) {
             return;
@@ -83,7 +83,7 @@ impl<S: State> Engine<S> {
         if is_replaced {
             return Err(Refusal::new(CloseCode::NameTaken, "a node that started later has this name"));
         }
-        // A node that leaves has let the other end speak first.
+        // A leaving node has waited for the peer's `Hello` before sending its own.
         self.greet(id);
         self.stats.count_received(MessageKind::Hello, bytes);
         if self.config.tracing {
@@ -123,7 +123,7 @@ impl<S: State> Engine<S> {
         if let Some(Target::Seed(address)) = target {
             self.seeds.on_found(&address, &peer);
         }
-        // Whoever dialled asks; the other end asks too if it had given up the peer.
+        // The dialler starts anti-entropy. The other end does so too if it had marked the peer as gone.
         let is_new = !was.is_some_and(Status::is_active);
         if dialed || (is_new && was.is_some()) {
             self.outbox(&peer).ask(PendingSummary { store: true, cause: Cause::Join });
@@ -141,7 +141,7 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// Tells a newcomer of some others, with whom it can go on.
+    /// Sends a random sample of members to a joining node, so that it can connect to them instead.
     fn introduce(&mut self, peer: &NodeId) {
         let drawn = self.rng.sample(self.membership.list().tree_count(), INTRODUCED).into_iter();
         let others = drawn.filter_map(|at| Some(Record(self.told(self.membership.list().tree_at(at)?))));
@@ -149,8 +149,8 @@ impl<S: State> Engine<S> {
         self.send_control(peer, Message::Members { records, compare: None }, Cause::Greeting);
     }
 
-    /// Is each end whom the other one means? Where a member was, a node of
-    /// another cluster may be by now, and neither is to learn of the other.
+    /// Checks that the link connects the intended nodes. A node of another cluster may have taken over a
+    /// member's address, and the two clusters must not learn of each other.
     fn check_direction(&mut self, target: Option<&Target>, hello: &Hello) -> Result<(), Refusal> {
         let (answers, wanted) = match (target, &hello.to) {
             (Some(Target::Peer(peer)), _) if *peer != hello.node => (&hello.node, peer),
@@ -166,8 +166,7 @@ impl<S: State> Engine<S> {
         Err(Refusal::new(CloseCode::Misdirected, reason))
     }
 
-    /// A node that cannot be dialled takes part through the first peer that it
-    /// has a link with.
+    /// Makes the peer this node's relay, if this node is a client node and has no connected relay.
     pub(super) fn take_relay(&mut self, peer: &NodeId) {
         let own = self.membership.own().clone();
         let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());

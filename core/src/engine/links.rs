@@ -1,7 +1,7 @@
-//! What an engine does with its links: dials them, closes them, and hands frames
-//! to them and takes frames from them. Which link is to be used or closed says
-//! the [table](crate::transport::links); what ends say to each other first is the
-//! business of `greeting`, what they say then of `exchange`.
+//! Dials and closes links, and passes frames to and from them.
+//!
+//! The [link table](crate::transport::links) decides which link to use or close. The handshake is in
+//! `greeting`, and all later messages are handled in `exchange`.
 
 use super::{Engine, Life, Output};
 use crate::engine::event::Event;
@@ -17,19 +17,21 @@ use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// How many times as many links as may stay there may be for a moment, in which
-/// newcomers are told of others. A guess: a thousand, with the usual limits.
+/// Factor by which the number of links may briefly exceed its limit. The additional links only introduce
+/// joining nodes to other members. With the default limits this allows about a thousand links.
 pub const PASSING_LINKS: u32 = 8;
 
-/// How many are asked whether this node was set back, when a link broke. A guess: not all of them are gone as well.
+/// Number of peers probed after a link breaks, to detect whether this node was restored from a snapshot.
+/// There are several in case some have failed too.
 const ASKED_IF_BROKEN: usize = 3;
 
-/// For how many rounds a peer is left alone that refused a link for a reason which stays.
-/// A guess: it takes a person to mend most of them.
+/// Backoff, in rounds, after a peer rejects a link for a persistent reason. Most such reasons need an
+/// operator to fix them.
 const REFUSED_ROUNDS: u64 = 8;
 
 impl<S: State> Engine<S> {
-    /// Opens a link, if there is somewhere to dial. False if there is no room.
+    /// Dials the target unless it has no address, is being dialled already or is in backoff. Returns `false`
+    /// if the link limit prevents the dial.
     pub(super) fn dial(&mut self, target: Target, now: Instant) -> bool {
         let address = match &target {
             Target::Seed(address) => Some(address.clone()),
@@ -48,9 +50,8 @@ impl<S: State> Engine<S> {
         true
     }
 
-    /// Came the last dial to this peer to nothing, and only just? Every write
-    /// that is owed to it would have it dialled again, and where it is dead
-    /// that fails at once.
+    /// Returns `true` if dialling this peer is in backoff, or if another node has taken over its address.
+    /// Without the backoff, every write queued for a dead peer would cause another dial.
     fn is_put_off(&self, target: &Target, now: Instant) -> bool {
         let Target::Peer(id) = target else { return false };
         self.links.is_put_off(id, now)
@@ -61,9 +62,10 @@ impl<S: State> Engine<S> {
                 .is_some_and(|member| self.links.is_taken(id, &member.address))
     }
 
-    /// Dials the seeds: all while this node is alone, later those where nobody
-    /// was found who is in the cluster now. Two sides of a partition whose nodes
-    /// were all started anew know nothing of each other but their seeds.
+    /// Dials the seeds that are not in backoff: all of them while this node is alone, and otherwise those
+    /// that do not lead to an active member.
+    ///
+    /// If all nodes restart during a partition, the seeds are the only way for the two sides to reconnect.
     pub(super) fn dial_seeds(&mut self, now: Instant) {
         let alone = if self.is_client() {
             self.links.peers().is_empty()
@@ -87,21 +89,23 @@ impl<S: State> Engine<S> {
 
     pub(super) fn on_link_up(&mut self, id: LinkId, codec: Codec, now: Instant) {
         if let LinkId::Accepted(_) = id {
-            // Where there is no room for it to stay, it can still be told of others.
+            // Beyond the limit, a link is still accepted for long enough to introduce the peer to other
+            // members.
             let most = self.links_welcome();
             if !self.make_room(most, now) && self.links.to_nodes() >= most.saturating_mul(PASSING_LINKS) {
                 return self.turn_away(id, "no room for another link; try again later");
             }
             self.links.accept(id, now);
         }
-        // Whoever dials a node that leaves may be about to take its name: it speaks first.
+        // A leaving node waits for the dialler's `Hello`, because the dialler may be its successor with the
+        // same name.
         if self.links.on_up(id, codec, now) && (matches!(id, LinkId::Dialed(_)) || self.life == Life::Running)
         {
             self.greet(id);
         }
     }
 
-    /// A page has dialled this node, and may speak for itself only.
+    /// Accepts a link from a browser client.
     pub(super) fn on_guest_up(&mut self, id: LinkId, codec: Codec, name: NodeId, now: Instant) {
         if self.links.to_guests() >= self.links_welcome() {
             return self.turn_away(id, "no room for another page; take part through another node");
@@ -110,21 +114,20 @@ impl<S: State> Engine<S> {
         self.links.on_guest(id, name);
     }
 
-    /// Closes a link that was never let in.
+    /// Closes an incoming link without adding it to the table.
     fn turn_away(&mut self, link: LinkId, reason: &'static str) {
         let refusal = Refusal::new(CloseCode::Busy, reason);
         self.stats.count_closed(refusal.code);
         self.outputs.push_back(Output::Close { link, refusal });
     }
 
-    /// How many links there may be, those that others dialled included: twice
-    /// those that this node dials. All its tree parents and those who chose it
-    /// at random are welcome beside them.
+    /// Returns the limit on all links, including incoming ones. It is twice the limit for dialling, which
+    /// leaves room for this node's broadcast parents and for peers that chose it at random.
     pub(super) fn links_welcome(&self) -> u32 {
         self.config.tuning.links_max.saturating_mul(2)
     }
 
-    /// A link is gone: broken, or closed by the peer with a code.
+    /// Handles a link that broke, could not be established, or was closed by the peer with `code`.
     pub(super) fn on_link_down(
         &mut self,
         id: LinkId,
@@ -144,7 +147,7 @@ impl<S: State> Engine<S> {
         let is_lasting = code.is_some_and(CloseCode::is_lasting);
         self.put_off_seed(link.target.as_ref(), now);
         let peer = link.whom().cloned();
-        // Nobody was there before, and it is tried again and again.
+        // Dials to absent and purged members are expected to fail, so they are not counted or reported.
         let is_absent = link.stage == Stage::Dialing
             && peer.as_ref().is_some_and(|peer| {
                 self.membership.is_absent(peer) || self.membership.redials.get(peer).is_some()
@@ -160,7 +163,8 @@ impl<S: State> Engine<S> {
                         self.on_broken();
                     }
                     self.broadcast.plumtree.on_link_down(peer);
-                    // What it had seen may have been lost with it: a delta against that would claim too much.
+                    // The peer may have lost data since it sent its digest. A delta against that digest would
+                    // mark writes as seen that the peer no longer has.
                     if let Some(outbox) = self.pending.get_mut(peer) {
                         outbox.delta = None;
                     }
@@ -199,8 +203,10 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// An established link broke, perhaps because this node was set back to an old copy of itself. Then all its links do. So
-    /// a few others are asked at once: whoever answers on an old link shows that it was not.
+    /// Probes a few peers after an established link broke.
+    ///
+    /// If this node was restored from a snapshot, all of its links break. A response on an old link rules
+    /// that out.
     fn on_broken(&mut self) {
         if self.links.on_broken() {
             let peers = self.links.peers();
@@ -211,17 +217,17 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A link to a peer was refused, by either end: it takes over nothing from a node that leaves.
+    /// Stops using a peer as a handoff target after either end has rejected its only link.
     fn on_refused(&mut self, peer: &NodeId, now: Instant) {
         if self.links.preferred(peer).is_none() {
             self.on_taker_lost(peer, now);
         }
     }
 
-    /// A link to a peer is gone. What was under way may be lost, and the peer may
-    /// be dead: it is asked at once, and if it cannot be, it is suspected.
+    /// Handles the loss of an established link. Messages may have been lost and the peer may be dead, so it
+    /// is probed immediately, or suspected if it cannot be dialled.
     fn on_peer_lost(&mut self, peer: &NodeId, expected: bool) {
-        // Also where there is another link: what was asked on this one may be lost with it.
+        // This applies even if another link remains, because a request may have been lost with this one.
         self.repairs.on_peer_lost(peer);
         if !self.membership.list().is_active(peer) || self.life != Life::Running {
             return;
@@ -237,11 +243,12 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A dial came to nothing after this long. A member that is held to be
-    /// down anyway is owed nothing more, or a long partition would end in
-    /// everyone dialling everyone; but the one that is being tried is tried
-    /// again at once if the answer took long to fail to come: the network may
-    /// have healed meanwhile.
+    /// Handles a dial that failed after the time `took`.
+    ///
+    /// The outbox of an inactive member is cleared, because otherwise every node would end up dialling every
+    /// unreachable member during a long partition. The exception is the lost member that this round is
+    /// trying. If that dial was slow to fail, it is retried immediately, since the network may have recovered
+    /// in the meantime.
     fn on_undialled(&mut self, peer: &NodeId, took: Duration) {
         if self.membership.list().is_active(peer) || self.links.preferred(peer).is_some() {
             return;
@@ -286,7 +293,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// If the link was for a seed, that was of no use.
+    /// Starts the backoff of a seed whose link failed.
     fn put_off_seed(&mut self, target: Option<&Target>, now: Instant) {
         if let Some(Target::Seed(address)) = target {
             self.seeds.on_failed(address, &self.config.tuning, &mut self.rng, now);
@@ -302,8 +309,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Hands out a frame, and counts and reports it. A peer that does not read
-    /// loses its link.
+    /// Passes a frame to the driver, and counts and traces it. Closes the link instead if the peer is not
+    /// reading.
     pub(super) fn send_frame(
         &mut self,
         id: LinkId,
@@ -325,7 +332,7 @@ impl<S: State> Engine<S> {
         self.outputs.push_back(Output::Send { link: id, frame });
     }
 
-    /// Closes a link and says why, to the peer and in an event.
+    /// Closes a link, and reports the reason to the peer and in an event.
     pub(super) fn close(&mut self, id: LinkId, refusal: Refusal) {
         let Some(link) = self.links.remove(id) else { return };
         let peer = link.whom().cloned();
@@ -341,7 +348,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Closes the links to a member that is held to be down.
+    /// Closes the links to a member that is down.
     pub(super) fn close_silent_links(&mut self, peer: &NodeId) {
         for link in self.links.with(peer).to_vec() {
             self.on_broken();
@@ -349,7 +356,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Closes links that nobody needs, and those that never greeted.
+    /// Closes idle links that are not needed, and links whose handshake has timed out.
     pub(super) fn close_unused_links(&mut self, now: Instant) {
         self.links.end_put_offs(now);
         let link_idle = self.config.tuning.link_idle_us;
@@ -360,7 +367,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Sees to it that there are fewer than `links_max` links.
+    /// Evicts a link if there are `links_max` or more. Returns `false` if none can be evicted.
     fn make_room(&mut self, links_max: u32, now: Instant) -> bool {
         if self.links.to_nodes() < links_max {
             return true;

@@ -1,6 +1,5 @@
-//! What follows from a member's record, whoever brings it: for links, for what is
-//! owed, for the tree, and for this node where the record is its own. What a
-//! record says of a member is decided in [`membership`](crate::membership).
+//! Applies member records and their consequences for links, outboxes and the broadcast topology, including
+//! records about this node. The merge rules are in [`membership`](crate::membership).
 
 use super::{Engine, Life};
 use crate::engine::event::Event;
@@ -12,17 +11,17 @@ use crate::time::{Duration, Instant};
 use crate::transport::links::Target;
 use crate::wire::{Cause, CloseCode, JOINS, MemberUpdate, Refusal};
 
-/// How long a record stays that an operator wants gone, so that all others hear of it.
-/// A guess: gossip takes seconds.
+/// How long a removed member stays in the list as `Left`, so that the removal reaches all nodes. Gossip
+/// normally takes seconds.
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 
-/// Why a member was not forgotten. Nothing changed.
+/// The reason why [`Engine::forget`] failed. Nothing was changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ForgetError {
-    /// The list has no such member.
+    /// The member is neither in the member list nor among the [purged members](Engine::purged_members).
     #[error("there is no such member")]
     Unknown,
-    /// Only the dead are forgotten.
+    /// The member has this status, and is neither down nor has it left.
     #[error(
         "it is {0}, and only a member that is down can be forgotten; tell it to leave, or wait until the others have noticed"
     )]
@@ -30,13 +29,17 @@ pub enum ForgetError {
 }
 
 impl<S: State> Engine<S> {
-    /// Lets all nodes forget a member that is gone and will not come back. It counts as one that has left from now on,
-    /// and half a minute later its record is gone. If it is alive after all, it says so and is a member again.
+    /// Removes a member that is down or has left from all nodes.
+    ///
+    /// The member is marked as left and is purged 30 seconds later, after which no node redials it. This also
+    /// works for one of the [purged members](Self::purged_members). If the member is in fact alive, it
+    /// rejoins when it next connects.
     pub fn forget(&mut self, id: &NodeId, now: Instant) -> Result<(), ForgetError> {
         self.tick(now);
         let listed = self.membership.list().member(id);
         let member = listed.or_else(|| self.membership.redials.get(id)).ok_or(ForgetError::Unknown)?;
-        // One that has left is said to have left anew, or nobody would hear for how long it has been gone.
+        // A record that is already `Left` or purged needs a greater incarnation. Otherwise other nodes would
+        // ignore it and its new age.
         let incarnation = match member.status {
             Status::Down if listed.is_some() => member.incarnation,
             Status::Down | Status::Left => Incarnation(member.incarnation.0 + 1),
@@ -50,7 +53,7 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// Takes in a member record and spreads it if it is news.
+    /// Merges a member record and broadcasts it if it is new. Returns `true` if it was.
     pub(super) fn on_member(&mut self, record: Member, from: Option<&NodeId>) -> bool {
         let id = record.id.clone();
         if !self.merge_member(record) {
@@ -60,7 +63,7 @@ impl<S: State> Engine<S> {
         true
     }
 
-    /// Takes in a member record without spreading it.
+    /// Merges a member record without broadcasting it. Returns `true` if it should be forwarded.
     pub(super) fn merge_member(&mut self, record: Member) -> bool {
         if let Some(gone) = self.membership.in_the_way_of(&record) {
             self.purge(&gone);
@@ -85,7 +88,8 @@ impl<S: State> Engine<S> {
             }
         }
         self.tell_services(before, &after);
-        // Who else accuses a member matters to its accusers only, who hear of it directly.
+        // A change of the accusers alone is not forwarded. Only the accusers need it, and they are notified
+        // directly.
         before.is_none_or(|before| before.standing() != after.standing() || before.metadata != after.metadata)
     }
 
@@ -100,7 +104,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A member's record, as others are told of it.
+    /// Returns a member's record in the form in which it is sent.
     pub(super) fn told(&self, member: &Member) -> MemberUpdate {
         let gone_for = self.membership.gone_for(&member.id, self.now);
         MemberUpdate {
@@ -109,10 +113,11 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Takes in what another node tells of a third one. Whoever holds a member
-    /// to be gone in another way than this node does would never hear of it by
-    /// comparing lists, and is told at once; whoever holds the same is not, or
-    /// the two would tell each other for ever. The name, if it is news.
+    /// Handles a record about a third member. Returns the member's name if the record should be forwarded.
+    ///
+    /// List comparison ignores members that are gone. If this node has a newer `Left` record than the
+    /// sender's `Down` or `Left` record, it therefore replies with a correction. It does not reply to an
+    /// equal record, which would cause an endless exchange.
     pub(super) fn on_told(&mut self, told: &MemberUpdate, from: &NodeId) -> Option<NodeId> {
         if self.on_purged_record(told, from) {
             return None;
@@ -131,7 +136,7 @@ impl<S: State> Engine<S> {
         let ours = self.membership.list().member(&id);
         let corrects = ours.is_some_and(knows_better);
         let gone_for = Duration::from_secs(u64::from(told.gone_s));
-        // Most of what is told of the living is known.
+        // Most records of active members are already known.
         if (!is_gone && ours == Some(member))
             || self.membership.is_past(member, gone_for, &self.config.tuning, self.now)
         {
@@ -147,8 +152,10 @@ impl<S: State> Engine<S> {
         is_news.then_some(id)
     }
 
-    /// Another node holds a member to be alive that this one holds to be down. Only the member can settle that, by denying
-    /// it, so it is told: by its greeting, if there is no link. While the list changes, that news is likely on its way.
+    /// Handles a report that a member is alive although this node has marked it as down.
+    ///
+    /// Only the member can resolve this, by refuting the record, so this node sends it the record or dials
+    /// it. Nothing is done while the list is changing, because the refutation is then probably in transit.
     fn on_disputed_death(&mut self, id: &NodeId) {
         if self.life != Life::Running || !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
             return;
@@ -160,10 +167,10 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Another node holds a member to be down that this one has not suspected: it is asked. Nobody can ask a page that is
-    /// linked with others, so it is suspected, which it can deny.
+    /// Verifies a report that a member is down by probing it. A browser client that is connected elsewhere
+    /// cannot be probed, so it is suspected instead, which it can refute.
     fn doubt(&mut self, told: &Member, from: &NodeId) -> bool {
-        // Whatever became of it since, it was there.
+        // The report at least proves that the member was alive in this incarnation.
         let known = Member { status: Status::Alive, ..told.clone() };
         if told.is_client() && self.links.preferred(&told.id).is_none() {
             let accusers = alloc::vec![from.clone()];
@@ -174,13 +181,13 @@ impl<S: State> Engine<S> {
         is_news
     }
 
-    /// Ends leaves that took too long, and purges who was gone for too long.
+    /// Completes overdue departures, and purges members that have been gone for `forget_us`.
     pub(super) fn purge_the_dead(&mut self, now: Instant) {
         for due in self.membership.due_dead(&self.config.tuning, now) {
             match due {
                 Due::Left(record) => drop(self.on_member(record, None)),
                 Due::Purge(id) => {
-                    // If it lives after all, it greets anew and is a member again.
+                    // If the member is alive, it rejoins with a new handshake.
                     self.close_silent_links(&id);
                     self.purge(&id);
                 }
@@ -196,7 +203,7 @@ impl<S: State> Engine<S> {
         self.stats.forgotten += 1;
     }
 
-    /// Takes in what others hold of this node.
+    /// Handles a received record about this node. Returns `true` if it was refuted.
     pub(super) fn on_own_record(&mut self, record: Member) -> bool {
         let own = self.membership.own();
         if !self.is_let_in && record.address != own.address {
@@ -225,8 +232,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Where records do not spread at once, a denial may reach a peer only after its time for the suspicion is over. So
-    /// whoever tells this node of a suspicion gets the denial as an answer.
+    /// Replies to a suspicion of this node with its refutation. Strategies without eager broadcast need this,
+    /// because the refutation could otherwise reach the peer after its timer has expired.
     pub(super) fn answer_accusation(&mut self, record: &Member, from: &NodeId) {
         let is_denied =
             record.status == Status::Suspect && self.membership.own().incarnation > record.incarnation;
@@ -235,8 +242,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// The node at the other end of a link has this node's name: this very
-    /// node, or another one, which is alive.
+    /// Handles a handshake with this node's own name, from this node itself or from another live node.
+    /// Returns the reason for closing the link.
     pub(super) fn on_own_name_met(&mut self, greeting: Member, features: u64) -> Refusal {
         let own = self.membership.own().clone();
         if greeting.generation == own.generation && greeting.address == own.address {
@@ -249,7 +256,8 @@ impl<S: State> Engine<S> {
             return Refusal::new(CloseCode::GoingAway, "this node leaves, and its name is free soon");
         }
         let Member { incarnation, generation, address, .. } = greeting;
-        // Against a newcomer whoever is here keeps the name. A node of version 0.1.0 does not say which it is.
+        // An admitted member keeps its name against a joining node. Version 0.1.0 does not report whether it
+        // is joining, so the earlier generation wins.
         let gives_up = match (self.is_let_in, features & JOINS != 0) {
             (true, true) => false,
             (false, false) if features != 0 => true,

@@ -1,11 +1,9 @@
-//! Dead nodes: since when each member has been down or away, and which ones were
-//! purged from the list.
+//! Tracks how long members have been inactive, and which ones have been purged.
 //!
-//! A member that is down or has left is remembered for `forget_us` since anyone
-//! noticed (the time is told along with the record), and tried meanwhile if it is
-//! down. Then its record goes. Of the last few thousand purged ones the
-//! incarnation is kept, and a record no later than that is refused, so that one
-//! who was away cannot bring the dead back.
+//! A member that is down or has left stays in the list for `forget_us` after any node first noticed. (The
+//! elapsed time is sent with the record.) It is then purged. The incarnations of the last few thousand purged
+//! members are kept, and records up to that incarnation are rejected, so a node with an outdated list cannot
+//! reintroduce them.
 
 use super::list::Members;
 use super::member::{Member, Status};
@@ -15,24 +13,24 @@ use crate::time::{Duration, Instant};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// How long a leaving member has before it is held to have left, and one that is
-/// down and has no address. A guess: far above what it takes to hand over.
+/// Time after which a leaving member, or a down member without an address, is marked as left. Much longer
+/// than a handoff normally takes.
 const LEAVING_MAX: Duration = Duration::from_secs(10);
 
-/// Most purged members whose incarnation is kept. A guess.
+/// Maximum number of purged members whose incarnation is kept.
 const PURGED_MAX: usize = 4_096;
 
-/// Members that are gone or on their way.
+/// Members that are leaving, have left, are down or have been purged.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DeadNodes {
     since: Map<NodeId, Instant>,
     purged: Map<NodeId, (Incarnation, Status)>,
-    /// The purged ones, oldest first.
+    /// The purged members, oldest first.
     order: VecDeque<NodeId>,
 }
 
 impl DeadNodes {
-    /// The member's status is this from now on.
+    /// Records the member's current status.
     pub(super) fn note(&mut self, id: &NodeId, status: Status, now: Instant) {
         if status.is_active() {
             self.since.remove(id);
@@ -41,13 +39,15 @@ impl DeadNodes {
         }
     }
 
-    /// For how long the member has been gone; no time if it is not.
+    /// Returns how long the member has been inactive, or zero if it is active.
     pub(crate) fn gone_for(&self, id: &NodeId, now: Instant) -> Duration {
         self.since.get(id).map_or(Duration::ZERO, |since| now.since(*since))
     }
 
-    /// Is it of no use to take in what another node tells, of a member that it
-    /// knows to be gone for so long? If not, since when it has been is noted.
+    /// Returns `true` if a received record must be ignored, because the member has been purged or is unknown
+    /// and has been gone for at least `forget`.
+    ///
+    /// Otherwise adopts the sender's `gone_for`, if that is longer than the local value.
     pub(super) fn is_past(
         &mut self,
         told: &Member,
@@ -67,7 +67,8 @@ impl DeadNodes {
         if known.is_none() && gone_for >= forget {
             return true;
         }
-        // An old record may still know newer services: that says nothing of this life.
+        // An outdated record can still carry newer metadata, but its age does not apply to the current
+        // incarnation.
         if known.is_none_or(|ours| told.standing() > ours.standing()) {
             let since = now - gone_for;
             let at = self.since.or_insert_with(told.id.clone(), || since);
@@ -76,7 +77,7 @@ impl DeadNodes {
         false
     }
 
-    /// Those who left too slowly, or have been gone for too long, by name.
+    /// Returns the actions that are due, sorted by member name.
     pub(super) fn due(&self, members: &Members, forget: Duration, now: Instant) -> Vec<Due> {
         let due = self.since.iter().map(|(id, since)| (id, now.since(*since)));
         let due = due.filter(|(_, gone_for)| *gone_for >= LEAVING_MAX.min(forget));
@@ -85,7 +86,7 @@ impl DeadNodes {
             match record.status {
                 Status::Down | Status::Left if gone_for >= forget => Some(Due::Purge(id.clone())),
                 Status::Leaving => Some(Due::Left(left(record))),
-                // Nobody can dial a closed page: it comes back by itself or not at all.
+                // A browser client cannot be dialled, so there is no reason to keep it as down.
                 Status::Down if record.address.is_none() => Some(Due::Left(left(record))),
                 _ => None,
             }
@@ -93,13 +94,13 @@ impl DeadNodes {
         steps.collect()
     }
 
-    /// The one that has been gone longest.
+    /// Returns the member that has been inactive longest.
     pub(super) fn oldest(&self) -> Option<&NodeId> {
         let oldest = self.since.iter().min_by_key(|(id, since)| (**since, (*id).clone()));
         oldest.map(|(id, _)| id)
     }
 
-    /// The member's record is dropped.
+    /// Records that the member was purged with this incarnation and status.
     pub(super) fn purge(&mut self, id: &NodeId, incarnation: Incarnation, status: Status) {
         self.since.remove(id);
         if self.purged.insert(id.clone(), (incarnation, status)).is_none() {
@@ -112,7 +113,7 @@ impl DeadNodes {
         }
     }
 
-    /// The member speaks for itself: what was purged of it counts again.
+    /// Forgets that a member was purged, because it has connected again. Returns its purged incarnation.
     pub(super) fn revive(&mut self, id: &NodeId) -> Option<Incarnation> {
         self.order.retain(|purged| purged != id);
         self.purged.remove(id).map(|(incarnation, _)| incarnation)
@@ -128,12 +129,12 @@ fn left(record: &Member) -> Member {
     Member { status: Status::Left, ..record.clone() }
 }
 
-/// What is to be done with a member that is gone.
+/// An action for an inactive member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Due {
-    /// Nobody waits any longer for it: this is its record now.
+    /// Merge this record, which marks the member as left.
     Left(Member),
-    /// Its record goes.
+    /// Purge the member.
     Purge(NodeId),
 }
 

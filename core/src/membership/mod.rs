@@ -1,5 +1,6 @@
-//! Who is in the cluster, what members say of themselves, and who does not answer.
-//! What stands here knows time as it is told; it sends nothing.
+//! Cluster membership: the member list, tags and services, and failure detection.
+//!
+//! This layer takes the time as an argument and sends no messages.
 
 mod absent;
 mod dead;
@@ -36,7 +37,7 @@ use metadata::OwnMetadata;
 use redial::Redials;
 use refused::Refused;
 
-/// What a node knows of all members, itself among them.
+/// A node's membership state. The list includes the node itself.
 #[derive(Debug, Clone)]
 pub(crate) struct Membership {
     id: NodeId,
@@ -48,17 +49,17 @@ pub(crate) struct Membership {
     absent: Absent,
     refused: Refused,
     pub(crate) metadata: OwnMetadata,
-    /// The incarnation in which this node denied another one's claim to its name.
+    /// The incarnation with which this node refuted another node's claim to its name.
     name_claimed: Option<Incarnation>,
     surveyed: Option<NodeId>,
 }
 
 impl Membership {
-    /// A node among those that it knows already.
+    /// Creates the state for the node `own`, which already knows the members in `list`.
     pub(crate) fn new(mut own: Member, mut list: Members, now: Instant) -> Self {
         let id = own.id.clone();
         if let Some(before) = list.member(&id).filter(|before| before.standing() > own.standing()) {
-            // Whatever was said of an earlier life, this one is here.
+            // Supersede the record of an earlier generation, which may say that this node is gone.
             own.incarnation = before.incarnation.next();
         }
         list.merge(own);
@@ -81,22 +82,22 @@ impl Membership {
         membership
     }
 
-    /// All records.
+    /// Returns the member list.
     pub(crate) fn list(&self) -> &Members {
         &self.list
     }
 
-    /// This node's record.
+    /// Returns this node's record.
     pub(crate) fn own(&self) -> &Member {
         self.list.member(&self.id).expect("a node is in its own list from the start")
     }
 
-    /// Lets engines of one process use one copy of a record.
+    /// Shares a record's memory with other engines in this process.
     pub(crate) fn share(&mut self, id: &NodeId, pool: &mut MemberMap) {
         self.list.share(id, pool);
     }
 
-    /// Takes in a record. If it was news, what is known now, and what was before.
+    /// Merges a record. Returns the previous and the resulting record, or `None` if nothing changed.
     pub(crate) fn merge(&mut self, mut record: Member, tuning: &Tuning, now: Instant) -> Option<News> {
         let wrong = self.take_back(&mut record);
         let is_back = wrong.is_none();
@@ -127,7 +128,7 @@ impl Membership {
         Some(news)
     }
 
-    /// Keeps the books on who is suspected and who is gone.
+    /// Updates the suspicion timers and the sets of absent and departed members from a record.
     fn note(&mut self, member: &Member, now: Instant) {
         if member.id == self.id {
             return;
@@ -146,13 +147,13 @@ impl Membership {
         }
     }
 
-    /// For how long the member has been gone; no time if it is not.
+    /// Returns how long the member has been inactive, or zero if it is active.
     pub(crate) fn gone_for(&self, id: &NodeId, now: Instant) -> Duration {
         self.dead.gone_for(id, now)
     }
 
-    /// Is it of no use to take in what another node tells, of a member that it
-    /// knows to be gone for so long?
+    /// Returns `true` if a received record must be ignored because the member has been purged or is due to
+    /// be. See `DeadNodes::is_past`.
     pub(crate) fn is_past(
         &mut self,
         told: &Member,
@@ -163,13 +164,14 @@ impl Membership {
         self.dead.is_past(told, gone_for, &self.list, tuning.forget_us, now)
     }
 
-    /// What is to be done with those who are gone.
+    /// Returns the actions that are due for inactive members.
     pub(crate) fn due_dead(&self, tuning: &Tuning, now: Instant) -> Vec<Due> {
         self.dead.due(&self.list, tuning.forget_us, now)
     }
 
-    /// Whom to purge so that a full list has room for a member that is not in it: one that
-    /// is gone, or a client that makes way for a node.
+    /// Returns the member to purge if the list is full and `record` is new.
+    ///
+    /// This is the member that has been gone longest or, if `record` has an address, a client node.
     pub(crate) fn in_the_way_of(&self, record: &Member) -> Option<NodeId> {
         if self.list.len() < MEMBERS_MAX || self.list.member(&record.id).is_some() {
             return None;
@@ -180,7 +182,7 @@ impl Membership {
         gone.or_else(|| self.list.iter().rfind(is_client)).map(|member| member.id.clone())
     }
 
-    /// Drops a member's record.
+    /// Removes a member's record. A member that was down is added to the redial list.
     pub(crate) fn purge(&mut self, id: &NodeId) {
         if let Some(member) = self.list.member(id) {
             self.dead.purge(id, member.incarnation, member.status);
@@ -211,8 +213,10 @@ impl Membership {
         self.list.member(id).or_else(|| self.redials.get(id))?.address.clone()
     }
 
-    /// A node that was purged greets with what it was purged with, or with less: it
-    /// is to hear of it like one that is held to be down. This is its record then.
+    /// Handles a handshake from a member that was purged.
+    ///
+    /// Unless the handshake has a later incarnation than the purged record, this returns a `Down` record. The
+    /// member then refutes it, which makes other nodes accept the member again too.
     pub(crate) fn revive(&mut self, greeting: &Member) -> Option<Member> {
         if self.list.member(&greeting.id).is_some() {
             return None;
@@ -230,7 +234,7 @@ mod tests {
     use crate::rng::Rng;
     use alloc::format;
 
-    /// Records that a program kept, or another node's: in them this one may be gone.
+    /// The initial list, saved or copied from another node, may say that this node has left.
     #[test]
     fn a_node_is_here_whatever_was_said_of_its_earlier_life() {
         let member = |status| Member::new(NodeId::new("a").expect("valid"), Generation(1), status, None);

@@ -1,4 +1,4 @@
-//! The core's tests that look at it from outside.
+//! Integration tests of the core crate, using only its public API.
 
 mod copies;
 mod deaths;
@@ -14,5 +14,5 @@ mod redial;
 mod vectors;
 mod wire;
 
-/// A small network for a handful of engines: no latency, no loss, one queue.
+/// An in-memory network for a few engines, with a single queue and no latency or random loss.
 mod net;

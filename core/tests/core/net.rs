@@ -26,7 +26,7 @@ pub(crate) fn config(name: &str, join: &[&str], tuning: Tuning) -> EngineConfig 
     }
 }
 
-/// One end of a link: which engine, and what it calls the link.
+/// One end of a link: the engine's name and its ID for the link.
 pub(crate) type End = (NodeId, LinkId);
 
 pub(crate) struct Net<S: State = Store> {
@@ -38,21 +38,21 @@ pub(crate) struct Net<S: State = Store> {
     pub(crate) closes: Vec<(NodeId, CloseCode)>,
     /// The address of every dial attempt, oldest first.
     pub(crate) dials: Vec<Address>,
-    /// Pairs that cannot reach each other; a frame or a dial is lost in silence.
+    /// Ordered pairs of partitioned nodes. Frames between them are dropped silently and dials time out.
     pub(crate) cuts: BTreeSet<(NodeId, NodeId)>,
-    /// Nodes whose address refuses all links, though they live.
+    /// Live nodes whose address refuses all connections.
     pub(crate) refused: BTreeSet<NodeId>,
-    /// Nodes that know no more of the wire than version 0.1.0 did.
+    /// Nodes that use only the wire features of version 0.1.0.
     pub(crate) released: BTreeSet<NodeId>,
     links: BTreeMap<End, End>,
-    /// What was sent on links whose other end a test speaks for, while they are open.
+    /// The frames sent on each open link whose other end is controlled by the test.
     pub(crate) heard: BTreeMap<End, Vec<Bytes>>,
     accepted: u64,
     queue: VecDeque<(NodeId, Input)>,
 }
 
 impl Net<Store> {
-    /// Nodes that all join through the first.
+    /// Starts nodes that all join through the first one.
     pub(crate) fn joined(names: &[&str], tuning: Tuning) -> Self {
         Self::joined_with(names, tuning, Limits::default())
     }
@@ -74,18 +74,18 @@ impl Net<Store> {
         self.add(config, store);
     }
 
-    /// What a snapshot of a node's machine holds: the engine, and its links.
+    /// Returns a snapshot of a node: its engine and its links.
     pub(crate) fn copy(&self, name: &str) -> (Engine<Store>, Vec<LinkId>) {
         (self.engines[&id(name)].clone(), self.links_of(name))
     }
 
-    /// Puts a copy in a node's place. The others see its links break; the copy does not yet.
+    /// Restores a node from a snapshot. Its peers see its links break, but the restored node does not yet.
     pub(crate) fn set_back(&mut self, name: &str, copy: Engine<Store>) {
         self.kill(name);
         self.engines.insert(id(name), copy);
     }
 
-    /// All links of a node break at both ends.
+    /// Breaks all links of a node at both ends.
     pub(crate) fn break_links(&mut self, name: &str) {
         for link in self.links_of(name) {
             self.break_link(&(id(name), link));
@@ -130,8 +130,8 @@ impl<S: State> Net<S> {
         self.add_as(config.id.clone(), config, state);
     }
 
-    /// Starts an engine that the net calls otherwise than the engine itself
-    /// does; its address is the net's name for it.
+    /// Starts an engine under a network name that may differ from its node name. The network name determines
+    /// its address.
     pub(crate) fn add_as(&mut self, id: NodeId, config: EngineConfig, state: S) {
         let seed = self.engines.len() as u64;
         let engine = Engine::new(config, state, seed, self.now).expect("a valid configuration");
@@ -140,7 +140,7 @@ impl<S: State> Net<S> {
         self.settle();
     }
 
-    /// Ends a node without a word.
+    /// Kills a node without a graceful leave.
     pub(crate) fn kill(&mut self, name: &str) {
         let dead = id(name);
         self.engines.remove(&dead);
@@ -160,19 +160,19 @@ impl<S: State> Net<S> {
         }
     }
 
-    /// Hands an input to an engine, as its driver would.
+    /// Passes an input to an engine, as its driver would.
     pub(crate) fn hand(&mut self, name: &str, input: Input) {
         self.queue.push_back((id(name), input));
         self.settle();
     }
 
-    /// Opens a link to an engine whose other end the test speaks for.
+    /// Opens a link to an engine. The test controls the other end.
     pub(crate) fn socket(&mut self, name: &str) -> End {
         let codec = self.codec;
         self.socket_by(name, |link| Input::LinkUp { link, codec })
     }
 
-    /// The same for a page, which may speak for itself only.
+    /// Opens such a link as a browser client.
     pub(crate) fn guest_socket(&mut self, name: &str, page: &str) -> End {
         let codec = self.codec;
         self.socket_by(name, |link| Input::GuestUp { link, codec, name: id(page) })
@@ -186,7 +186,7 @@ impl<S: State> Net<S> {
         end
     }
 
-    /// Runs a command on an engine and then everything that follows at once.
+    /// Runs a command on an engine, and then delivers all resulting messages.
     pub(crate) fn command<T>(&mut self, name: &str, command: impl FnOnce(&mut Engine<S>, Instant) -> T) -> T {
         let node = id(name);
         let now = self.now;
@@ -200,7 +200,7 @@ impl<S: State> Net<S> {
         &self.engines[&id(name)]
     }
 
-    /// Lets time pass, from deadline to deadline.
+    /// Advances the time by `span`, firing all timers on the way.
     pub(crate) fn run(&mut self, span: Duration) {
         let end = self.now + span;
         loop {
@@ -221,7 +221,7 @@ impl<S: State> Net<S> {
         self.now = end;
     }
 
-    /// Runs until a condition holds; fails after a minute of the net's time.
+    /// Runs until the condition is true. Panics after one minute of simulated time.
     pub(crate) fn run_until(&mut self, what: &str, mut holds: impl FnMut(&Self) -> bool) {
         for _ in 0..600 {
             if holds(self) {
@@ -277,7 +277,7 @@ impl<S: State> Net<S> {
         }
     }
 
-    /// A frame without what version 0.1.0 neither says nor reads.
+    /// Removes the parts of a frame that version 0.1.0 does not send or read.
     fn as_released(&self, frame: &Bytes) -> Bytes {
         match wire::decode_hello(frame, self.codec, "test") {
             Ok(hello) => wire::encode_hello(&Hello { features: 0, ..hello }, self.codec),
@@ -319,7 +319,7 @@ impl<S: State> Net<S> {
         }
     }
 
-    /// Forgets a link; returns its other end.
+    /// Removes a link and returns its other end.
     fn unlink(&mut self, end: &End) -> Option<End> {
         let other = self.links.remove(end)?;
         self.links.remove(&other);

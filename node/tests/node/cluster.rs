@@ -88,7 +88,7 @@ async fn a_node_that_stops_is_down_and_is_alive_as_soon_as_it_is_back() {
     nodes.push(back);
     nodes[2].increment("hits", 4).await.expect("increment");
     all_read(&nodes, "kept", &json!(true)).await;
-    // It came back without its data, and what it had counted before is still counted.
+    // The node restarted without its data, but its earlier increments still count.
     all_read(&nodes, "hits", &json!(7)).await;
 }
 
@@ -111,7 +111,7 @@ async fn a_node_that_leaves_has_left_and_writes_no_more() {
 
 #[tokio::test]
 async fn thirty_nodes_do_not_make_a_mesh() {
-    // Nobody dies here, and thirty nodes on a busy machine may well be silent for a while.
+    // No node fails in this test, but thirty nodes on a busy machine can be slow to respond.
     let tuning = Tuning {
         interval_us: Duration::from_millis(250),
         probe_us: Duration::from_secs(5),
@@ -121,7 +121,8 @@ async fn thirty_nodes_do_not_make_a_mesh() {
     let nodes = cluster(30, |builder| builder.tuning(tuning)).await;
     nodes[7].set("spread", true).await.expect("set");
     all_read(&nodes, "spread", &json!(true)).await;
-    // Those up to ten places away, both ways, and the partners of the last rounds; a mesh has 29.
+    // A node needs links to the members up to ten positions away in each direction and to its recent gossip
+    // partners. A full mesh has 29.
     for node in &nodes {
         until(&format!("{} to close what it does not need", node.id()), async || {
             (node.status().await.expect("the node runs").totals.links <= 25).then_some(())
@@ -140,7 +141,7 @@ async fn a_name_is_looked_up_and_all_that_it_stands_for_is_asked() {
         node("third").join("http://no-such-name.invalid:7700").start().await.expect("it starts alone");
     third.join(&name).await.expect("an address");
     holds(&first, third.id(), Status::Alive).await;
-    // A node that finds only itself under a name is alone, and alive.
+    // A node whose seed name resolves only to itself is alive as a cluster of one.
     let alone = node("alone").start().await.expect("start");
     let port = alone.local_addr().port();
     alone.shutdown().await;
@@ -152,7 +153,7 @@ async fn a_name_is_looked_up_and_all_that_it_stands_for_is_asked() {
 /// hashicorp/serf #62.
 #[tokio::test]
 async fn a_node_that_others_could_not_reach_says_so_and_does_not_join() {
-    // An address that is kept for examples (RFC 5737): no machine here has it.
+    // This address is reserved for documentation (RFC 5737), so it is not local.
     let elsewhere = "http://192.0.2.1:7700";
     let refused = node("local").join(elsewhere).start().await.expect_err("it listens on this machine only");
     assert!(refused.to_string().contains("cannot reach this one at ws://127.0.0.1"), "{refused}");
@@ -171,7 +172,7 @@ async fn a_request_that_is_meant_for_another_node_is_refused() {
 
 #[tokio::test]
 async fn a_join_works_before_there_is_anyone_and_on_a_node_that_has_company() {
-    // The address of a node that does not run yet.
+    // Reserve an address for a node that starts later.
     let placeholder = node("later").start().await.expect("start");
     let address = placeholder.local_addr();
     placeholder.shutdown().await;
