@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn each_trouble_is_one_entry() {
+    fn each_outage_is_one_incident() {
         use Status::{Alive, Down, Leaving, Left, Suspect};
         check(&[(1, Alive), (1, Suspect), (1, Down)], &["down (refused) 1.."]);
         check(&[(1, Alive), (1, Suspect), (1, Down), (2, Alive)], &["down (refused) 1..3 restarted"]);
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_belongs_to_the_run_that_it_ends() {
+    fn restart_is_attributed_to_the_generation_that_ended() {
         let mut incidents = Incidents::default();
         let course = [(1, Status::Alive), (2, Status::Alive), (2, Status::Suspect), (3, Status::Alive)];
         play(&mut incidents, "c", &course);
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn when_a_service_failed_is_known_only_to_who_knew_it_before() {
+    fn incident_of_an_unknown_service_may_have_begun_earlier() {
         use {Health::*, Status::Alive};
         let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
         for (status, health) in
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_that_failed_before_one_was_made_is_no_reason() {
+    fn failure_before_a_successful_link_is_not_the_reason() {
         let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
         let member = Member::new(id.clone(), Generation(1), Status::Suspect, None);
         let (incarnation, status) = (member.incarnation, member.status);
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_withdraws_no_service() {
+    fn restart_is_not_reported_as_a_withdrawal() {
         let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
         for (run, health) in [(1, Some(Health::Down)), (2, None), (2, Some(Health::Down)), (2, None)] {
             let members =
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn the_services_of_a_member_that_is_back_at_once_have_no_incident_of_their_own() {
+    fn brief_member_outage_opens_no_service_incident() {
         let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
         let back = Member::new(id.clone(), Generation(2), Status::Alive, None);
         let (incarnation, members) = (back.incarnation, [back].into_iter().collect());
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lasts_outlives_what_is_over() {
+    fn closed_incidents_are_evicted_first() {
         let mut incidents = Incidents::default();
         play(&mut incidents, "a", &[(1, Status::Down)]);
         play(&mut incidents, "b", &[(1, Status::Suspect), (1, Status::Alive)].repeat(KEPT_MAX));

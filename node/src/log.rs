@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_goes_on_is_said_once() {
+    fn recurring_warning_is_logged_once() {
         let is_new = |what, of| is_new(what, of, Duration::ZERO);
         assert!(is_new("test", "a"));
         assert!(!is_new("test", "a"));

@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn the_dead_are_purged_in_time_and_do_not_come_back() {
+    fn purged_member_is_not_reintroduced_by_a_stale_record() {
         let (mut dead, forget) = (DeadNodes::default(), Duration::from_secs(60));
         let at = |s| Instant::ZERO + Duration::from_secs(s);
         let (down, leaving) = (member("a", Status::Down), member("b", Status::Leaving));
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_is_gone_has_left_soon() {
+    fn down_browser_client_is_soon_marked_left() {
         let (mut dead, forget) = (DeadNodes::default(), Duration::from_secs(60));
         let page = Member { address: None, ..member("tab", Status::Down) };
         let members: Members = [page.clone()].into_iter().collect();

@@ -236,7 +236,7 @@ mod tests {
 
     /// The initial list, saved or copied from another node, may say that this node has left.
     #[test]
-    fn a_node_is_here_whatever_was_said_of_its_earlier_life() {
+    fn own_record_supersedes_an_earlier_generation() {
         let member = |status| Member::new(NodeId::new("a").expect("valid"), Generation(1), status, None);
         let before = Member { incarnation: Incarnation(9), ..member(Status::Left) };
         let known = [before].into_iter().collect();
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_full_list_pages_make_way_for_nodes_and_not_for_pages() {
+    fn full_list_evicts_a_client_only_for_a_node_with_an_address() {
         let member = |name: &str, address: Option<&str>| {
             let address = address.map(|address| Address::new(address).expect("valid"));
             Member::new(NodeId::new(name).expect("valid"), Generation(1), Status::Alive, address)

@@ -5,7 +5,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 #[tokio::test]
-async fn three_nodes_join_through_one_and_share_what_one_sets() {
+async fn write_replicates_to_nodes_that_joined_through_one_seed() {
     let nodes = cluster(3, |builder| builder).await;
     nodes[1].set("colour", "blue").await.expect("set");
     all_read(&nodes, "colour", &json!("blue")).await;
@@ -13,7 +13,7 @@ async fn three_nodes_join_through_one_and_share_what_one_sets() {
 }
 
 #[tokio::test]
-async fn five_nodes_count_together_without_losing_one() {
+async fn concurrent_increments_are_all_counted() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid] {
         let nodes = cluster(5, |builder| builder.tuning(Tuning { strategy, ..quick() })).await;
         for (at, node) in nodes.iter().enumerate() {
@@ -27,7 +27,7 @@ async fn five_nodes_count_together_without_losing_one() {
 }
 
 #[tokio::test]
-async fn writes_on_both_sides_of_a_cut_are_on_all_nodes_after_it() {
+async fn writes_on_both_sides_of_a_partition_converge() {
     let faults = Faults::new();
     let nodes = cluster(5, |builder| builder.faults(faults.clone())).await;
     let ids: Vec<NodeId> = nodes.iter().map(|node| node.id().clone()).collect();
@@ -67,7 +67,7 @@ async fn writes_on_both_sides_of_a_cut_are_on_all_nodes_after_it() {
 }
 
 #[tokio::test]
-async fn a_node_that_stops_is_down_and_is_alive_as_soon_as_it_is_back() {
+async fn stopped_node_is_down_and_alive_again_after_restart() {
     let mut nodes = cluster(3, |builder| builder).await;
     nodes[0].set("kept", true).await.expect("set");
     nodes[2].increment("hits", 3).await.expect("increment");
@@ -93,7 +93,7 @@ async fn a_node_that_stops_is_down_and_is_alive_as_soon_as_it_is_back() {
 }
 
 #[tokio::test]
-async fn a_node_that_leaves_has_left_and_writes_no_more() {
+async fn node_that_left_rejects_writes() {
     let nodes = cluster(3, |builder| builder).await;
     let leaver = &nodes[1];
     leaver.leave().await.expect("leave");
@@ -110,7 +110,7 @@ async fn a_node_that_leaves_has_left_and_writes_no_more() {
 }
 
 #[tokio::test]
-async fn thirty_nodes_do_not_make_a_mesh() {
+async fn thirty_nodes_do_not_form_a_full_mesh() {
     // No node fails in this test, but thirty nodes on a busy machine can be slow to respond.
     let tuning = Tuning {
         interval_us: Duration::from_millis(250),
@@ -132,7 +132,7 @@ async fn thirty_nodes_do_not_make_a_mesh() {
 }
 
 #[tokio::test]
-async fn a_name_is_looked_up_and_all_that_it_stands_for_is_asked() {
+async fn join_resolves_host_names() {
     let first = node("first").start().await.expect("start");
     let name = format!("http://localhost:{}", first.local_addr().port());
     let second = node("second").join(&name).start().await.expect("start");
@@ -152,7 +152,7 @@ async fn a_name_is_looked_up_and_all_that_it_stands_for_is_asked() {
 
 /// hashicorp/serf #62.
 #[tokio::test]
-async fn a_node_that_others_could_not_reach_says_so_and_does_not_join() {
+async fn loopback_node_refuses_to_join_a_remote_seed() {
     // This address is reserved for documentation (RFC 5737), so it is not local.
     let elsewhere = "http://192.0.2.1:7700";
     let refused = node("local").join(elsewhere).start().await.expect_err("it listens on this machine only");
@@ -162,7 +162,7 @@ async fn a_node_that_others_could_not_reach_says_so_and_does_not_join() {
 }
 
 #[tokio::test]
-async fn a_request_that_is_meant_for_another_node_is_refused() {
+async fn request_for_another_node_is_rejected() {
     let node = node("here").start().await.expect("start");
     for (meant, status) in [("here", 200), ("there", 421)] {
         let answer = ask(&node, "GET", "/api/v1/config", &[("rumormill-node", meant)], "").await;
@@ -171,7 +171,7 @@ async fn a_request_that_is_meant_for_another_node_is_refused() {
 }
 
 #[tokio::test]
-async fn a_join_works_before_there_is_anyone_and_on_a_node_that_has_company() {
+async fn join_waits_for_a_late_seed_and_connects_existing_clusters() {
     // Reserve an address for a node that starts later.
     let placeholder = node("later").start().await.expect("start");
     let address = placeholder.local_addr();
@@ -193,7 +193,7 @@ async fn a_join_works_before_there_is_anyone_and_on_a_node_that_has_company() {
 }
 
 #[tokio::test]
-async fn a_node_that_joins_itself_is_simply_alone() {
+async fn node_that_joins_itself_keeps_running() {
     let alone = node("alone").start().await.expect("start");
     assert_eq!(alone.join(&alone.url()).await, Err(JoinError::Myself));
     until("the node to have met itself", async || {
@@ -222,7 +222,7 @@ async fn nodes_of_another_cluster_stay_apart() {
 }
 
 #[tokio::test]
-async fn a_watcher_sees_every_key_and_a_slow_one_the_newest_state() {
+async fn slow_watcher_skips_to_the_latest_value() {
     let nodes = cluster(2, |builder| builder).await;
     let mut watch = nodes[1].watch("app/").await.expect("watch");
     nodes[0].set("other", 1).await.expect("set");
@@ -250,7 +250,7 @@ async fn a_watcher_sees_every_key_and_a_slow_one_the_newest_state() {
 }
 
 #[tokio::test]
-async fn tuning_changes_while_the_node_runs_or_not_at_all() {
+async fn runtime_tuning_is_applied_or_rejected_as_a_whole() {
     let node: NodeHandle = node("tuned").start().await.expect("start");
     let tuning = Tuning { strategy: Strategy::Tree, fanout: 3, ..quick() };
     node.tune(tuning).await.expect("tune");
@@ -260,7 +260,7 @@ async fn tuning_changes_while_the_node_runs_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn services_are_seen_by_all_and_go_down_with_their_node() {
+async fn services_replicate_and_go_down_with_their_node() {
     let nodes = cluster(3, |builder| builder).await;
     let body = r#"{"name": "http", "health": "degraded", "reason": "cold cache", "port": 8080, "tags": {"version": "2"}}"#;
     let answer =
