@@ -50,7 +50,9 @@ impl Incidents {
                 }
                 // A change from down to left is an operator's `forget`, which closes the incident without
                 // opening another.
-                let is_forgotten = status == Status::Left && matches!(was, Some(Status::Down | Status::Left));
+                let was_purged = was.is_none() && self.open((id, None)).is_some();
+                let is_forgotten = status == Status::Left
+                    && (was_purged || matches!(was, Some(Status::Down | Status::Left)));
                 self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
                 // If this node could not reach the member, it may have received the leave message late.
                 if was.is_none() || (status == Status::Left && *was == Some(Status::Suspect)) {
@@ -225,6 +227,15 @@ mod tests {
         check(&[(1, Alive), (1, Alive), (2, Alive)], &["down () 2..2 restarted"]);
         check(&[(1, Alive), (1, Suspect), (1, Left)], &["suspect (refused) 1..2 left", "left () <2.."]);
         check(&[(1, Down), (1, Left)], &["down (refused) <0..1 left"]);
+    }
+
+    #[test]
+    fn removing_a_purged_member_closes_its_incident() {
+        let mut incidents = Incidents::default();
+        play(&mut incidents, "c", &[(1, Status::Down)]);
+        play(&mut incidents, "c", &[(1, Status::Left)]);
+        let ends: Vec<_> = incidents.list().incidents.into_iter().map(|it| it.then).collect();
+        assert_eq!(ends, [Some("left".to_owned())]);
     }
 
     #[test]

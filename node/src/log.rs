@@ -144,7 +144,8 @@ pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason
 /// Logs a link that broke or could not be established. Only a join address causes a warning.
 pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_refused: bool) {
     let is_member = |remote: &str| {
-        let mut addresses = engine.members().iter().filter_map(|member| member.address.as_ref());
+        let members = engine.members().iter().chain(engine.purged_members());
+        let mut addresses = members.filter_map(|member| member.address.as_ref());
         addresses.any(|address| address.as_str() == remote)
     };
     let node = engine.id();

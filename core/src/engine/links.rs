@@ -285,7 +285,9 @@ impl<S: State> Engine<S> {
         if let Err(refusal) = outcome {
             let target = self.links.get(id).and_then(|link| link.target.clone());
             self.put_off_seed(target.as_ref(), now);
-            if let (Some(Target::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) = (&target, refusal.code) {
+            if let (Some(Target::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) =
+                (&target, refusal.code)
+            {
                 // Another node has taken over the address.
                 self.membership.redials.remove(peer);
             }
