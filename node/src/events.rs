@@ -13,6 +13,7 @@ use crate::minutes::Minutes;
 use crate::timings::Timings;
 use crate::trace::Trace;
 use rumormill_api::{MemberEvent, exact};
+use rumormill_core::engine::Notice;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, Kind, NodeId, Store, TraceEvent, TraceRecord};
 use std::collections::{BTreeMap, VecDeque};
@@ -373,6 +374,12 @@ impl Listener<Store> for Events {
             subscription.on_event(&event, change.as_ref(), now);
         }
         self.note(TraceEvent::Node(event), now);
+    }
+
+    fn on_notice(&mut self, notice: Notice, engine: &Engine<Store>, now: Instant) {
+        if let Notice::ClustersMerged { via, peer, .. } = notice {
+            self.incidents.on_merge(&via, &peer, engine.members(), engine.state().unix(now));
+        }
     }
 
     fn on_drained(&mut self, engine: &Engine<Store>) {

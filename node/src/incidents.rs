@@ -17,6 +17,13 @@ const CAUSE_WITHIN: Duration = Duration::from_secs(10);
 /// The state of a service that its node no longer publishes.
 const WITHDRAWN: &str = "withdrawn";
 
+/// The `service` of a merge incident. The dashboard shows an incident without a service as an outage of its
+/// node. The space prevents a collision with a real service.
+const MERGE_SUBJECT: &str = "cluster data";
+
+/// How long a merge incident stays open. A merge has no natural end, and must not need attention forever.
+const MERGE_OPEN_FOR: Duration = Duration::from_secs(3_600);
+
 /// The incidents that this node has observed, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
@@ -90,8 +97,26 @@ impl Incidents {
             }
             // A failure before a successful connection does not explain later incidents.
             Event::LinkUp { peer, .. } => self.failed.retain(|(failed, ..)| failed != peer),
+            Event::Round { .. } => {
+                let is_open_merge = |it: &&mut IncidentView| {
+                    it.until_us.is_none() && it.service.as_deref() == Some(MERGE_SUBJECT)
+                };
+                for merge in self.kept.iter_mut().filter(is_open_merge) {
+                    if now.since(Instant::from_micros(merge.since_us)) >= MERGE_OPEN_FOR {
+                        (merge.until_us, merge.then) = (Some(now.as_micros()), Some("expired".to_owned()));
+                    }
+                }
+            }
             _ => {}
         }
+    }
+
+    /// Opens an incident for a merge of two clusters that `via` detected when it connected to `peer`.
+    pub(crate) fn on_merge(&mut self, via: &NodeId, peer: &NodeId, members: &Members, now: Instant) {
+        let generation = members.member(via).map(|member| member.generation).unwrap_or_default();
+        self.begin((via, Some(MERGE_SUBJECT)), "merged", generation, now);
+        let reason = format!("{via} connected to {peer}, which joined two clusters that both had data");
+        self.explain((via, Some(MERGE_SUBJECT)), &reason);
     }
 
     /// Returns all incidents that are kept.
@@ -227,6 +252,20 @@ mod tests {
         check(&[(1, Alive), (1, Alive), (2, Alive)], &["down () 2..2 restarted"]);
         check(&[(1, Alive), (1, Suspect), (1, Left)], &["suspect (refused) 1..2 left", "left () <2.."]);
         check(&[(1, Down), (1, Left)], &["down (refused) <0..1 left"]);
+    }
+
+    #[test]
+    fn merge_incident_is_open_for_an_hour() {
+        let (mut incidents, members) = (Incidents::default(), Members::default());
+        let [via, peer] = ["c", "b"].map(|name| NodeId::new(name).expect("valid"));
+        incidents.on_merge(&via, &peer, &members, Instant::ZERO);
+        for (after_s, then) in [(3_599, None), (3_600, Some("expired"))] {
+            let now = Instant::ZERO + Duration::from_secs(after_s);
+            incidents.on_event(&Event::Round { number: 1 }, &members, now);
+            let merge = &incidents.list().incidents[0];
+            assert_eq!((merge.state.as_str(), merge.then.as_deref()), ("merged", then));
+            assert!(merge.reason.starts_with("c connected to b"), "{}", merge.reason);
+        }
     }
 
     #[test]

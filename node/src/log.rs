@@ -58,6 +58,11 @@ pub(crate) fn notice(node: &NodeId, notice: &Notice) {
              do not restart other nodes until it is synced"
         ),
         Notice::Sync(state) => info!(%node, %state, "sync state changed"),
+        Notice::ClustersMerged { via, peer, .. } => warn!(
+            %node, %via, %peer,
+            "two clusters that both had data are being merged, and keys that exist in both may be overwritten; \
+             if this is unintended, check the join addresses of `via` and `peer`, and restore from a backup"
+        ),
         _ => debug!(%node, ?notice, "engine notice"),
     }
 }

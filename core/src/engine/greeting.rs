@@ -34,6 +34,7 @@ impl<S: State> Engine<S> {
             oldest: wire::VERSION_OLDEST,
             features: wire::LEAVES_OUT
                 | wire::RANGES
+                | wire::ORIGINS
                 | self.sync_flag().to_features()
                 | if self.is_let_in { 0 } else { wire::JOINS },
             node: record.id,
@@ -95,6 +96,7 @@ impl<S: State> Engine<S> {
         let was = self.membership.list().status(&peer);
         self.links.establish(id, &own.id, &peer, incarnation);
         self.links.on_features(id, features);
+        self.send_origin(id, &greeting, features);
         if features & wire::RANGES == 0 && greeting.address.is_some() {
             self.broadcast.on_old_peer(self.now);
         }

@@ -277,7 +277,10 @@ impl<S: State> Engine<S> {
                 let peer = peer.clone();
                 self.on_spoken(id, &peer, now);
                 wire::decode_with(frame, codec).and_then(|decoded| match decoded {
-                    Some(decoded) => self.on_frame(&peer, decoded, frame.len(), now),
+                    Some(decoded) => {
+                        self.on_merge_extensions(id, &peer, &decoded.1);
+                        self.on_frame(&peer, decoded, frame.len(), now)
+                    }
                     None => Ok(()),
                 })
             }

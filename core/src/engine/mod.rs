@@ -22,6 +22,7 @@ mod greeting;
 mod introspection;
 mod links;
 mod members;
+mod merge;
 mod newcomers;
 mod notice;
 mod readiness;
@@ -61,6 +62,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use departure::Life;
+use merge::Merges;
 use newcomers::Newcomer;
 
 /// What the world did.
@@ -195,6 +197,7 @@ pub struct Engine<S: State> {
     first_sync: FirstSync,
     broadcast: Broadcast<S>,
     seeds: Seeds,
+    merges: Merges,
     /// The member held to be down that this round tries.
     lost_tried: Option<NodeId>,
     reports: BTreeMap<NodeId, (Instant, Report)>,
@@ -264,6 +267,7 @@ impl<S: State> Engine<S> {
             first_sync: FirstSync::new(now),
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
+            merges: Merges::default(),
             lost_tried: None,
             reports: BTreeMap::new(),
             now,
@@ -287,6 +291,7 @@ impl<S: State> Engine<S> {
             config,
         };
         engine.start_spreading();
+        engine.start_merge_detection();
         let pace = engine.pace();
         engine.broadcast.throttle.on_round(pace);
         for address in core::mem::take(&mut engine.config.join) {
@@ -350,6 +355,8 @@ impl<S: State> Engine<S> {
         self.tick(now);
         // Who is alone comes to the others as any newcomer does, whenever it was started.
         self.is_let_in &= self.membership.list().active_count() > 1;
+        // The new seed makes this node count as joining, so record its existing data first.
+        self.update_origin();
         self.seeds.add(address.clone());
         if self.life == Life::Running {
             self.dial(Target::Seed(address), now);

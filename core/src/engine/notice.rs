@@ -4,6 +4,7 @@
 //! events are variants of [`Notice`] and have their own queue. They are not part of traces.
 
 use super::Engine;
+use crate::id::NodeId;
 use crate::state::State;
 use crate::sync::first_sync::SyncState;
 
@@ -16,6 +17,15 @@ const NOTICES_MAX: usize = 64;
 pub enum Notice {
     /// The first sync has entered this state.
     Sync(SyncState),
+    /// Two clusters that both had data have been connected for the first time, and their data is being merged.
+    /// The usual cause is a wrong join address.
+    #[non_exhaustive]
+    ClustersMerged {
+        /// The node that detected the merge. It may be this node.
+        via: NodeId,
+        /// The peer of `via` whose data has a different origin.
+        peer: NodeId,
+    },
 }
 
 impl<S: State> Engine<S> {

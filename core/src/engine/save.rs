@@ -25,6 +25,7 @@ impl<S: State> Engine<S> {
         for address in &contacts {
             self.join(address.clone(), now);
         }
+        self.merges.contacts.clone_from(&contacts);
         self.saved_contacts = contacts;
     }
 

@@ -204,9 +204,13 @@ impl<S: State> Engine<S> {
     }
 
     pub(super) fn send_message(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>) {
+        self.send_extended(link, to, next, Extensions::default());
+    }
+
+    /// Sends a message with the fields in `extra`, in addition to the usual extensions.
+    pub(super) fn send_extended(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>, extra: Extensions) {
         let Outgoing { message, cause, writes, until } = next;
-        let mut extensions =
-            Extensions { until, tree_s: self.broadcast.tree_s(self.now), ..Extensions::default() };
+        let mut extensions = Extensions { until, tree_s: self.broadcast.tree_s(self.now), ..extra };
         if message.kind().has_sync_flag() {
             extensions.sync = self.sync_flag();
         }

@@ -208,6 +208,11 @@ impl Membership {
         (status == Status::Left).then_some(incarnation)
     }
 
+    /// Returns `true` if the node is a member or is remembered as a purged one.
+    pub(crate) fn has_known(&self, id: &NodeId) -> bool {
+        self.list.member(id).is_some() || self.dead.purged(id).is_some() || self.redials.get(id).is_some()
+    }
+
     /// Returns the address at which to dial a member, including a purged member on the redial list.
     pub(crate) fn address(&self, id: &NodeId) -> Option<Address> {
         self.list.member(id).or_else(|| self.redials.get(id))?.address.clone()

@@ -71,6 +71,8 @@ pub(crate) struct Link {
     has_greeted: bool,
     /// The feature bits from the peer's `Hello`.
     features: u64,
+    /// Whether the peer was unknown at the handshake and has not sent its origin yet.
+    is_first_contact: bool,
     /// The link's position in the order in which links were established.
     number: u64,
 }
@@ -198,6 +200,7 @@ impl Links {
                 guest: None,
                 has_greeted: false,
                 features: 0,
+                is_first_contact: false,
                 number: 0,
             },
         );
@@ -273,6 +276,11 @@ impl Links {
         if let Some(link) = self.table.get_mut(&id) {
             link.features = features;
         }
+    }
+
+    /// Sets whether the link is the first contact with its peer, and returns the previous value.
+    pub(crate) fn set_first_contact(&mut self, id: LinkId, value: bool) -> bool {
+        self.table.get_mut(&id).is_some_and(|link| core::mem::replace(&mut link.is_first_contact, value))
     }
 
     /// Returns `true` if the peer announced all of these features on the preferred link.

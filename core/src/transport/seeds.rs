@@ -72,6 +72,11 @@ impl Seeds {
         if seed.is_self { Some(own) } else { seed.found.as_ref() }
     }
 
+    /// Returns the addresses at which no node has responded yet.
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = &Address> {
+        self.0.iter().filter(|seed| !seed.is_self && seed.found.is_none()).map(|seed| &seed.address)
+    }
+
     /// Returns `true` if every seed leads to this node itself.
     pub(crate) fn are_all_self(&self) -> bool {
         self.0.iter().all(|seed| seed.is_self)

@@ -28,6 +28,13 @@ pub const JOINS: u64 = 2;
 /// In a [`Hello`]'s features: tells others up to the member that a message names.
 pub const RANGES: u64 = 4;
 
+/// Feature bit in a [`Hello`]: the sender understands [`Origin`] and [`MergeReport`]. Bits 3 and 4 are the
+/// [`SyncFlag`].
+pub(crate) const ORIGINS: u64 = 32;
+
+/// Maximum number of writers in an [`Origin`].
+pub(crate) const ORIGIN_MAX: usize = 32;
+
 /// The first frame on a link, in both directions. The first three fields keep
 /// their place in every version, so that any version can refuse any other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,8 +78,8 @@ pub struct Frame<D, X> {
 ///
 /// A receiver skips the fields that it does not know, and version 0.1.0 skips them all. Append new fields
 /// at the end, and make their default (zero, `None` or empty) mean "absent": the compact encoding omits
-/// trailing zeros. A new exchange attaches its field to [`Message::Deferred`], and is sent only to peers
-/// whose [`Hello`] has the matching feature bit.
+/// trailing zeros. A new exchange attaches its field to an empty [`Message::Members`], and is sent only to
+/// peers whose [`Hello`] has the matching feature bit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Extensions {
     /// Up to which member, going round the list, the receiver tells others. None if that is its own business.
@@ -87,6 +94,31 @@ pub(crate) struct Extensions {
     /// The sender's deficit, as its state encodes it. Set on `Delta`.
     #[serde(default)]
     pub(crate) deficit: Vec<u8>,
+    /// The origin of the sender's data. Sent once, directly after the handshake.
+    #[serde(default)]
+    pub(crate) origin: Option<Origin>,
+    /// A merge of two clusters, which the receiver reports and forwards.
+    #[serde(default)]
+    pub(crate) merge: Option<MergeReport>,
+}
+
+/// Identifies the cluster that a node's data comes from. See `engine::merge`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    /// Hashes of the names of the oldest writers.
+    #[serde(deserialize_with = "record::bounded::<ORIGIN_MAX, _, _>")]
+    pub(crate) writers: Vec<u32>,
+    /// Whether the sender knew the receiver as a member before this link.
+    pub(crate) knows_receiver: bool,
+}
+
+/// A report that the node `via` has found its origin to be disjoint from that of `peer`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MergeReport {
+    /// Derived from the two origins, so that reports of one merge from different nodes have the same ID.
+    pub(crate) id: u32,
+    pub(crate) via: NodeId,
+    pub(crate) peer: NodeId,
 }
 
 /// The sender's progress in its first sync. Versions before 0.2.0 send none, and count as synced.

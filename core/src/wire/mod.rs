@@ -14,4 +14,4 @@ pub use message::{
     Cause, Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, MessageKind, RANGES, Report,
     VERSION, VERSION_OLDEST, update_bytes_max,
 };
-pub(crate) use message::{Extensions, SyncFlag};
+pub(crate) use message::{Extensions, MergeReport, ORIGIN_MAX, ORIGINS, Origin, SyncFlag};

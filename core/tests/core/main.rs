@@ -8,6 +8,7 @@ mod first_sync;
 mod guests;
 mod mad;
 mod membership;
+mod merge;
 mod plumtree;
 mod ranges;
 mod redial;

@@ -331,3 +331,36 @@ async fn partition_heals_after_forget_ms_without_a_live_seed() {
     holds(&nodes[0], nodes[1].id(), Status::Alive).await;
     holds(&nodes[1], nodes[0].id(), Status::Alive).await;
 }
+
+/// Returns the node's incidents that report a merge of two clusters.
+async fn merge_incidents(node: &NodeHandle) -> Vec<serde_json::Value> {
+    let list = ask(node, "GET", "/api/v1/incidents", &[], "").await.json();
+    let incidents = list["incidents"].as_array().expect("an array");
+    incidents.iter().filter(|incident| incident["state"] == "merged").cloned().collect()
+}
+
+#[tokio::test]
+async fn joining_two_clusters_with_data_opens_an_incident_on_every_node() {
+    let production = node("production").start().await.expect("start");
+    let staging = node("staging").start().await.expect("start");
+    production.set("db", "production").await.expect("set");
+    staging.set("db", "staging").await.expect("set");
+
+    let replica = node("replica").join(production.url()).start().await.expect("start");
+    all_read(std::slice::from_ref(&replica), "db", &json!("production")).await;
+    for node in [&production, &replica] {
+        assert!(merge_incidents(node).await.is_empty(), "an ordinary join is not a merge");
+    }
+
+    let bridge = node("bridge").join(production.url()).join(staging.url()).start().await.expect("start");
+    let nodes = [production, staging, replica, bridge];
+    all_equal(&nodes).await;
+    for node in &nodes {
+        let incidents = until(&format!("a merge incident on {}", node.id()), async || {
+            Some(merge_incidents(node).await).filter(|incidents| !incidents.is_empty())
+        })
+        .await;
+        assert_eq!(incidents.len(), 1, "{incidents:?}");
+        assert!(incidents[0]["until_us"].is_null(), "the incident is open: {incidents:?}");
+    }
+}

@@ -1,0 +1,171 @@
+//! Detects that two clusters which both have data are being merged, usually by a wrong join address.
+//!
+//! A cluster has no stored identity, but every store remembers all writers that it has ever seen. The
+//! hashed names of the oldest writers are the node's *origin*. Nodes of one cluster have overlapping origins.
+//!
+//! Two clusters can only meet through a link between two nodes that do not know each other. On such a
+//! link both nodes send their origin before any data. The receiver reports a merge if the two origins are
+//! disjoint, and adopts the received origin in either case, so that an empty node that joins two clusters
+//! compares them with each other. The report is flooded, and every node emits
+//! [`Notice::ClustersMerged`]. The merge itself is not prevented.
+//!
+//! Disjoint writers also occur within one cluster, so two cases are excluded:
+//!
+//! - The peer is in the member list, was purged from it, or is a saved contact. This covers partitions and
+//!   restarts.
+//! - The node is still joining. Its origin then leaves out the writes that it has accepted since it started.
+
+use super::send::Outgoing;
+use super::{Engine, Notice};
+use crate::hash;
+use crate::id::{Address, LinkId, NodeId};
+use crate::membership::{Member, Status};
+use crate::sort::sort;
+use crate::state::State;
+use crate::time::{Duration, Instant};
+use crate::wire::{self, Cause, Extensions, MergeReport, Message, ORIGIN_MAX, Origin};
+use alloc::vec::Vec;
+
+/// Number of writers that a store contributes to the origin. With more than one, two replicas still overlap
+/// if one of them has not yet seen the oldest writer.
+const OLDEST_WRITERS: usize = 8;
+
+/// Maximum time after the start for which an unanswered seed or an unfinished first sync means that the node
+/// is still joining. Without a bound, one retired seed would disable the detection.
+const JOINING_MAX: Duration = Duration::from_secs(120);
+
+/// Number of merges that are remembered, so that each is reported and forwarded once.
+const REPORTED_MAX: usize = 8;
+
+/// The state of merge detection. None of it is saved.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Merges {
+    started_at: Instant,
+    was_started_with_seeds: bool,
+    /// Addresses of the members that the previous generation of this node knew.
+    pub(super) contacts: Vec<Address>,
+    /// Hashes of writer names, from this node's store and from peers. The latest additions come last.
+    origin: Vec<u32>,
+    /// Whether `origin` includes the origin of a peer that did not know this node.
+    has_adopted: bool,
+    reported: Vec<u32>,
+}
+
+/// Moves or appends `item` to the end of `list`, evicting the first item beyond `max`. Returns `true` if it is new.
+fn remember(list: &mut Vec<u32>, item: u32, max: usize) -> bool {
+    let is_new = !list.contains(&item);
+    list.retain(|other| *other != item);
+    list.push(item);
+    if list.len() > max {
+        list.remove(0);
+    }
+    is_new
+}
+
+impl<S: State> Engine<S> {
+    /// Records the origin of the initial state, such as a store that was loaded from disk.
+    pub(super) fn start_merge_detection(&mut self) {
+        self.merges.started_at = self.now;
+        self.merges.was_started_with_seeds = !self.config.join.is_empty();
+        self.add_own_writers();
+    }
+
+    /// Updates the origin from the state, unless this node is still joining.
+    pub(super) fn update_origin(&mut self) {
+        let members = self.membership.list();
+        let is_member = |address: &Address| members.iter().any(|it| it.address.as_ref() == Some(address));
+        let is_unsynced = match members.active_count() {
+            0 | 1 => self.merges.was_started_with_seeds,
+            _ => !self.has_caught_up(),
+        };
+        let is_joining = self.membership.own().status == Status::Joining
+            || (self.now.since(self.merges.started_at) < JOINING_MAX
+                && (is_unsynced || !self.seeds.unanswered().all(is_member)));
+        if !is_joining {
+            self.add_own_writers();
+        }
+    }
+
+    fn add_own_writers(&mut self) {
+        let writers = self.state.writers().into_iter();
+        let mut writers: Vec<_> =
+            writers.map(|it| (it.generation, hash::part(it.node.as_str(), &[]) as u32)).collect();
+        sort(&mut writers);
+        for (_, name) in writers.into_iter().take(OLDEST_WRITERS) {
+            remember(&mut self.merges.origin, name, ORIGIN_MAX);
+        }
+    }
+
+    /// Sends the origin on a newly established link. Must be called before `peer` is added to the member list.
+    ///
+    /// A known peer that is joining also receives it, because it may have restarted without its data and with
+    /// an additional join address.
+    pub(super) fn send_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
+        if features & wire::ORIGINS == 0 || self.is_client() || peer.is_client() {
+            return;
+        }
+        let is_known = self.membership.has_known(&peer.id)
+            || peer.address.as_ref().is_some_and(|address| self.merges.contacts.contains(address));
+        if !is_known {
+            self.links.set_first_contact(link, true);
+        } else if features & wire::JOINS == 0 {
+            return;
+        }
+        self.update_origin();
+        if !self.merges.origin.is_empty() {
+            let origin = Some(Origin { writers: self.merges.origin.clone(), knows_receiver: is_known });
+            self.send_extensions(link, &peer.id, Extensions { origin, ..Extensions::default() });
+        }
+    }
+
+    /// Handles the origin or the merge report in a frame's extensions, if there is one.
+    pub(super) fn on_merge_extensions(&mut self, link: LinkId, from: &NodeId, extensions: &Extensions) {
+        if let Some(theirs) = &extensions.origin
+            && self.links.set_first_contact(link, false)
+        {
+            self.on_origin(theirs, from);
+        }
+        if let Some(report) = &extensions.merge
+            && !self.links.is_guest(from)
+        {
+            self.report_merge(report);
+        }
+    }
+
+    fn on_origin(&mut self, theirs: &Origin, from: &NodeId) {
+        let ours = &self.merges.origin;
+        // A peer that knows this node belongs to its cluster, so it can only conflict with an adopted origin.
+        if (!theirs.knows_receiver || self.merges.has_adopted)
+            && !theirs.writers.iter().any(|writer| ours.contains(writer))
+            && let (Some(a), Some(b)) = (ours.iter().min(), theirs.writers.iter().min())
+        {
+            self.report_merge(&MergeReport { id: a ^ b, via: self.config.id.clone(), peer: from.clone() });
+        }
+        self.merges.has_adopted |= !theirs.knows_receiver;
+        for writer in &theirs.writers {
+            remember(&mut self.merges.origin, *writer, ORIGIN_MAX);
+        }
+    }
+
+    fn report_merge(&mut self, report: &MergeReport) {
+        if !remember(&mut self.merges.reported, report.id, REPORTED_MAX) {
+            return;
+        }
+        self.notify(Notice::ClustersMerged { via: report.via.clone(), peer: report.peer.clone() });
+        for peer in self.links.peers() {
+            if let Some(link) = self.links.preferred(&peer)
+                && self.links.can(&peer, wire::ORIGINS)
+                && !self.links.is_guest(&peer)
+            {
+                let merge = Some(report.clone());
+                self.send_extensions(link, &peer, Extensions { merge, ..Extensions::default() });
+            }
+        }
+    }
+
+    /// Sends `extensions` with an empty `Members` message, which has no effect on the receiver.
+    fn send_extensions(&mut self, link: LinkId, to: &NodeId, extensions: Extensions) {
+        let message = Message::Members { records: Vec::new(), compare: None };
+        self.send_extended(link, to, Outgoing::new(message, Cause::Greeting), extensions);
+    }
+}
