@@ -1,6 +1,25 @@
-//! How this node leaves: it says that it will, hands over what others may lack,
-//! says goodbye once a member that stays has everything, and stops. Each step has
-//! a bound. Until it stops it answers like any other, and tells whoever it meets.
+//! Graceful leave, with a handoff of the writes that no other member has.
+//!
+//! The node announces `Leaving`, and asks members that stay to compare stores with it. As soon as one of them
+//! has everything, it announces `Left`, waits [`LEAVE_GRACE`] and stops. Every step has a timeout. Until it
+//! stops, the node responds to requests and announces its status on each new link.
+//!
+//! # Example
+//!
+//! Node `c` leaves. It has a write to the key `k` that `a` is missing, and `b` is leaving as well.
+//!
+//! 1. `c` sends its `Leaving` record to `a` and `b`. Only `a` stays, so only `a` becomes a handoff target,
+//!    and receives a `Survey` and a `Summary`.
+//! 2. `a` answers the `Survey` with a `Report`. This proves that `a` is alive now. Any other message might
+//!    have been in transit since before the leave.
+//! 3. `a` answers the `Summary` with a `Digest`, because the hashes differ. `c` sees that `k` is missing,
+//!    sends it in a `Delta`, and extends its deadline by [`HANDOVER_MAX`], up to the caller's limit.
+//!    [`Engine::left_behind`] is 1 at this point.
+//! 4. After `ASK_AGAIN`, `c` repeats both requests. The `Report` from `a` now has the same hash as the store
+//!    of `c`, so `c` announces `Left` and `left_behind` is 0.
+//!
+//! If `a` fails instead, `c` tries other members. If none is left or the deadline passes, `c` leaves anyway
+//! and `left_behind` remains 1.
 
 use super::Engine;
 use crate::id::NodeId;
@@ -12,60 +31,63 @@ use crate::time::{Duration, Instant};
 use crate::wire::{Cause, CloseCode};
 use alloc::vec::Vec;
 
-/// How long a leaving node waits for somebody to take something of what it has. A guess: two rounds.
+/// How long a leaving node waits for the handoff to make progress. Two rounds at the default interval.
 pub const HANDOVER_MAX: Duration = Duration::from_secs(2);
 
-/// How long a leaving node waits for its goodbye to be written before it
-/// closes its links. A guess: several round trips on any network.
+/// How long a leaving node waits for its leave message to be written before it closes its links. Several
+/// round trips on any network.
 pub const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
-/// How soon those who were to take over are asked again, if none of them has spoken. A guess: above what a page takes.
+/// Retry interval for handoff requests while no target makes progress. It should exceed the transfer time of
+/// one repair batch.
 const ASK_AGAIN: Duration = Duration::from_millis(250);
 
-/// To how many others a leaving node turns at one time, beside those that it is linked with. A guess: where half of a
-/// cluster is gone with them, one in 256 times all are gone.
+/// Number of concurrent handoff targets up to which further members are dialled. If half of the cluster is
+/// gone, all of them are gone in one case out of 256.
 const TAKERS_AT_ONCE: usize = 8;
 
-/// To how many it turns at most. A guess: more than leave one after the other in an update.
+/// Maximum total number of handoff targets that are tried. More than normally leave in succession during an
+/// upgrade.
 const TAKERS_MAX: usize = 64;
 
-/// A node that does not run cannot leave.
+/// The error returned when a node that is already leaving, or has stopped, is asked to leave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the node is leaving already or has left")]
 pub struct LeaveError;
 
-/// Where in its life this node is.
+/// The node's lifecycle state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Life {
     Running,
-    /// No member that stays is known yet to have all that this node has.
+    /// No remaining member is known to have all of this node's data yet.
     HandingOver(Handover),
-    /// Goodbye is said.
+    /// The node has announced `Left` and is waiting for the message to be written.
     SayingGoodbye {
         until: Instant,
     },
     Stopped,
 }
 
-/// Who is to take over what this node has.
+/// The progress of a handoff.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Handover {
-    /// When it ends, however much is left.
+    /// When the handoff ends regardless of progress.
     limit: Instant,
-    /// When it ends if nobody takes anything until then.
+    /// When it ends unless there is further progress.
     until: Instant,
-    /// When those who were asked are asked again.
+    /// When the requests are repeated.
     ask_at: Instant,
-    /// Members that were asked and have neither taken everything nor refused.
+    /// The current targets: members that were asked and have neither finished nor failed.
     asked: Set<NodeId>,
-    /// All that were ever asked.
+    /// All members that have been asked.
     tried: Set<NodeId>,
-    /// Those that have answered. What the others say may have been under way for long, and they may be dead by now.
+    /// The targets that have answered a status request. A message from any other target may be old, and its
+    /// sender may have died since.
     answered: Set<NodeId>,
 }
 
 impl Life {
-    /// When the next step of a departure is due.
+    /// Returns when the next step of the leave is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         match self {
             Self::Running | Self::Stopped => None,
@@ -76,21 +98,22 @@ impl Life {
 }
 
 impl<S: State> Engine<S> {
-    /// Leaves the cluster: hands over what others lack, then says goodbye.
-    /// [`Event::Stopped`](crate::Event::Stopped) tells when it is done.
+    /// Leaves the cluster, after handing off the data that other members are missing.
+    ///
+    /// [`Event::Stopped`](crate::Event::Stopped) reports completion.
     pub fn leave(&mut self, now: Instant) -> Result<(), LeaveError> {
         self.leave_within(HANDOVER_MAX, now)
     }
 
-    /// The same, where handing over may take this long: as long as somebody goes on taking. The goodbye takes
-    /// [`LEAVE_GRACE`] more.
+    /// Like [`leave`](Self::leave), but the handoff may take up to `limit` while it makes progress. The node
+    /// stops [`LEAVE_GRACE`] after that.
     pub fn leave_within(&mut self, limit: Duration, now: Instant) -> Result<(), LeaveError> {
         if self.life != Life::Running {
             return Err(LeaveError);
         }
         self.tick(now);
         self.pending.unblock();
-        // Whoever could not be reached a moment ago may have started again.
+        // A peer that was unreachable a moment ago may have restarted.
         self.links.forget_put_offs();
         let told = self.say(Status::Leaving);
         self.life = Life::HandingOver(Handover {
@@ -108,8 +131,8 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// Of how many keys nobody else is known to have what was written last, of a node that leaves or has left. A member that
-    /// is leaving itself does not count.
+    /// Returns the number of keys whose latest write is not known to have been replicated, for a node that is
+    /// leaving or has left. A copy on another leaving member does not count.
     pub fn left_behind(&self) -> u64 {
         match self.life {
             Life::HandingOver(_) => {
@@ -121,7 +144,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A link came to be while this node leaves: the peer may not have heard.
+    /// Announces the leave on a new link, because the peer may not know of it yet.
     pub(super) fn tell_departure(&mut self, peer: &NodeId, now: Instant) {
         if matches!(self.life, Life::Running | Life::Stopped) {
             return;
@@ -135,12 +158,13 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Does the member stay, so that it can take over? Those without an address have nobody to pass it on to.
+    /// Returns `true` if the member can be a handoff target. Client nodes cannot, because they do not pass
+    /// data on.
     fn stays(&self, peer: &NodeId) -> bool {
         self.membership.list().member(peer).is_some_and(Member::is_in_tree) && !self.links.is_guest(peer)
     }
 
-    /// Asks a member to take over.
+    /// Makes a member a handoff target.
     fn turn_to(&mut self, peer: &NodeId) {
         if let Life::HandingOver(handover) = &mut self.life {
             handover.asked.insert(peer.clone());
@@ -149,16 +173,19 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// The answer to the summary says what the peer lacks, that to the survey whether it has exactly the same. (That a
-    /// summary finds no difference may be said of an earlier one.)
+    /// Sends a summary, whose response shows what the peer is missing, and a status request, whose response
+    /// shows whether the stores are equal. `InSync` would not prove that, because it may answer an earlier
+    /// summary.
     fn ask_to_take(&mut self, peer: &NodeId) {
         let outbox = self.outbox(peer);
         outbox.survey = true;
         outbox.ask(PendingSummary { store: true, cause: Cause::Leave });
     }
 
-    /// Turns to further members, as far as there is use in it: first to those who take part, then to those who left or
-    /// fell silent, the last ones first, for they may be back and know nobody. Ends if there is nobody left.
+    /// Adds handoff targets up to the limits, and ends the handoff if none is left.
+    ///
+    /// Active members are tried first. Then come members that are down or have left, the most recent first,
+    /// because they may have restarted without knowing any peer.
     fn seek_takers(&mut self, now: Instant) {
         while let Life::HandingOver(Handover { asked, tried, .. }) = &self.life
             && asked.len() < TAKERS_AT_ONCE
@@ -189,7 +216,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A member that was asked to take over cannot: it refuses, is gone, or leaves itself.
+    /// Replaces a handoff target that has rejected the link, has failed or is leaving too.
     pub(super) fn on_taker_lost(&mut self, peer: &NodeId, now: Instant) {
         if let Life::HandingOver(handover) = &mut self.life
             && handover.asked.remove(peer)
@@ -200,7 +227,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A peer answers a survey.
+    /// Records that a peer has answered a status request.
     pub(super) fn on_answered(&mut self, by: &NodeId) {
         if let Life::HandingOver(handover) = &mut self.life
             && handover.asked.contains(by)
@@ -209,7 +236,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A peer has all that this node has. If it stays, this node may go.
+    /// Records that a peer has all of this node's data. Completes the handoff if the peer is a live target.
     pub(super) fn on_taken(&mut self, by: &NodeId, now: Instant) {
         if let Life::HandingOver(handover) = &self.life
             && handover.answered.contains(by)
@@ -219,7 +246,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A peer lacks something of what this node has, and is about to get more of it.
+    /// Records that a peer is about to receive data that it is missing, which extends the handoff.
     pub(super) fn on_taking(&mut self, by: &NodeId, theirs: &S::Digest, now: Instant) {
         let stays = self.stays(by);
         if let Life::HandingOver(handover) = &mut self.life
@@ -231,7 +258,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// What is written while this node leaves has no round to wait for.
+    /// Hands off a write that was made during the leave, since there are no more gossip rounds.
     pub(super) fn hand_over_late(&mut self) {
         if self.life == Life::Running {
             return;
@@ -241,7 +268,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A step of the departure is due.
+    /// Performs the step of the leave that is due.
     pub(super) fn on_departure_due(&mut self, now: Instant) {
         match &mut self.life {
             Life::HandingOver(handover) if now >= handover.limit.min(handover.until) => self.part(false, now),
@@ -261,7 +288,7 @@ impl<S: State> Engine<S> {
         self.say(Status::Left);
     }
 
-    /// Tells all linked peers and neighbours what becomes of this node. Whom.
+    /// Announces this node's new status to all connected peers and its nearest neighbours, and returns them.
     fn say(&mut self, status: Status) -> Set<NodeId> {
         let mut told = self.links.peers();
         told.extend(self.nearest());

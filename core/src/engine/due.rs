@@ -1,45 +1,45 @@
-//! What time brings, and when: the engine's deadline with its reason. A driver that
-//! sees the same thing due again and again knows that something is wrong, and what.
+//! The engine's next deadline and its cause. The cause lets a driver diagnose a timer that keeps firing
+//! without progress.
 
 use super::{Engine, Life};
 use crate::state::State;
 use crate::time::Instant;
 
-/// What is due at the engine's deadline.
+/// The kind of timer that expires at the engine's deadline.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Due {
-    /// [`poll`](Engine::poll) has more to say.
+    /// [`poll`](Engine::poll) may have more output.
     Output,
-    /// The next step of this node's departure.
+    /// The next step of a graceful leave.
     Departure,
-    /// Values of the state end, or deletes are forgotten.
+    /// Values expire, or tombstones are garbage-collected.
     Expiry,
-    /// Somebody waits for a token of the limiter.
+    /// A rate limiter token becomes available for a pending message.
     Token,
-    /// Somebody owes an answer, or is suspected.
+    /// A probe, a suspicion or another wait for a peer reaches its next step.
     Answer,
-    /// Writes that a repair has brought are announced.
+    /// Writes that arrived through anti-entropy are announced.
     Announcement,
-    /// What neighbours have announced is asked for, or announced to them.
+    /// Plumtree announces writes, or requests announced writes that are missing.
     Graft,
-    /// The tree has moved, and its new neighbours are dialled or told.
+    /// Neighbours are dialled or updated after a membership change.
     Neighbours,
-    /// A service has not been published again in time.
+    /// A service's TTL expires.
     Service,
-    /// Members that were here a moment ago are looked for.
+    /// Recently absent members are dialled.
     Absent,
-    /// A round.
+    /// A gossip round starts.
     Round,
     /// A timeout of the first sync.
     Sync,
 }
 
-/// How often the same thing may be due in a row. A guess: a million values that end at one moment end in 4,000 steps.
+/// Number of consecutive identical timeouts that indicates a bug. For comparison, a million values that
+/// expire together need 4,000 steps.
 const REPEATS_MAX: u32 = 20_000;
 
-/// Notices for a driver that the same thing is due again and again: the engine takes no step that ends it, and the driver
-/// would turn for ever.
+/// Detects that the same timer keeps firing without progress, which would make the driver spin forever.
 #[derive(Debug, Clone, Default)]
 pub struct Watchdog {
     last: Option<(Instant, Due)>,
@@ -47,7 +47,8 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    /// The deadline has passed, and this [was due](Engine::due). Says what, once, if it has been the same for too long.
+    /// Records a timeout, given the result of [`Engine::due`]. Returns the timer once if it has repeated too
+    /// often.
     pub fn on_timeout(&mut self, due: Option<(Instant, Due)>) -> Option<Due> {
         self.repeats = if due == self.last { self.repeats.saturating_add(1) } else { 0 };
         self.last = due;
@@ -56,7 +57,7 @@ impl Watchdog {
 }
 
 impl<S: State> Engine<S> {
-    /// What is due next, and when; never, if nothing.
+    /// Returns the next deadline and its cause, or `None` if the engine has stopped.
     pub fn due(&self) -> Option<(Instant, Due)> {
         if self.must_flush && self.life != Life::Stopped {
             Some((self.now, Due::Output))
@@ -65,7 +66,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// What only time brings.
+    /// Returns the next timer, ignoring pending output.
     pub(super) fn next_due(&self) -> Option<(Instant, Due)> {
         let expiry = (self.state.deadline(), Due::Expiry);
         let due = match &self.life {
@@ -97,7 +98,7 @@ impl<S: State> Engine<S> {
     }
 }
 
-/// What never comes is last.
+/// Sort key that orders unset timers last.
 fn earliest((at, _): &(Option<Instant>, Due)) -> (bool, Option<Instant>) {
     (at.is_none(), *at)
 }

@@ -1,6 +1,7 @@
-//! What a message means: the exchange of summaries, digests and deltas, rumors,
-//! member records, and what speaking says of the one who speaks. It decides
-//! what is owed; when that goes out is the outbox's business.
+//! Handles received messages: the anti-entropy exchange of summaries, digests and deltas, as well as rumors,
+//! member records and probes.
+//!
+//! Most responses are queued in the peer's outbox, and `send` transmits them.
 
 use super::{Engine, Life, MessageOf};
 use crate::base::record::Record;
@@ -24,8 +25,10 @@ use alloc::vec::Vec;
 const TOO_MUCH: InvalidDelta = InvalidDelta("more than any node says at one time");
 
 impl<S: State> Engine<S> {
-    /// Somebody speaks on a link. If all that was heard before came by links that broke since, this node may have been set
-    /// back to an old copy of itself: then what it has written meanwhile is compared, and not told.
+    /// Records that a peer has sent a frame.
+    ///
+    /// If this is the first frame since the old links broke, this node may have been restored from a
+    /// snapshot. Its recent writes are then reconciled by anti-entropy instead of being broadcast.
     pub(super) fn on_spoken(&mut self, link: LinkId, peer: &NodeId, now: Instant) {
         if self.links.is_guest(peer) {
             return;
@@ -37,7 +40,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Takes in a frame from an established peer.
+    /// Handles a frame from an established peer.
     pub(super) fn on_frame(
         &mut self,
         from: &NodeId,
@@ -46,7 +49,8 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) -> Result<(), Refusal> {
         let (number, kind) = (frame.number, frame.message.kind());
-        // Who is refused for its name is told first who has it.
+        // Member records do not admit this node, because a peer also sends them before it rejects a name
+        // conflict.
         self.is_let_in |= kind != MessageKind::Members;
         self.stats.count_received(kind, bytes);
         if let Some(incarnation) = self.links.incarnation(from) {
@@ -62,14 +66,15 @@ impl<S: State> Engine<S> {
         }
         let news = self.on_message(from, frame.message, &extensions, now)?;
         if self.config.tracing {
-            // Reported before what it led to: causes come first in a trace.
+            // Insert the event before the outputs that the message caused, so that the trace is in causal
+            // order.
             let event = Event::Received { from: from.clone(), number, kind, bytes: bytes as u32, news };
             self.outputs.insert(before, super::Output::Event(event));
         }
         Ok(())
     }
 
-    /// Acts on a message. True if it brought anything new.
+    /// Handles a message. Returns `true` if it contained anything new.
     fn on_message(
         &mut self,
         from: &NodeId,
@@ -79,7 +84,8 @@ impl<S: State> Engine<S> {
     ) -> Result<bool, Refusal> {
         let (until, flag) = (extensions.until.as_ref(), extensions.sync);
         match message {
-            // What has a time to live says how much is left of it, and nobody knows how long this has waited.
+            // TTLs are sent as remaining time, and this message may have been queued during a suspension of
+            // unknown length.
             Message::Rumor { .. } | Message::Delta { .. } if now < self.waking_until => {
                 self.unheard.insert(from.clone());
             }
@@ -90,7 +96,7 @@ impl<S: State> Engine<S> {
                     self.on_taken(from, now);
                 }
                 match store {
-                    // Nothing was asked of the state, and so nothing is said of it.
+                    // The sender did not ask for a comparison of the state, so only acknowledge the probe.
                     None => self.send_control(from, Message::Deferred, Cause::Answer),
                     Some(hash) if hash == ours => self.send_control(from, Message::InSync, Cause::Answer),
                     Some(hash) => self.on_difference(from, hash, mode, now),
@@ -101,7 +107,7 @@ impl<S: State> Engine<S> {
                     self.outbox(from).list = Some(List::Parts);
                 }
             }
-            // What a guest holds of others' writes he can pass on to nobody.
+            // A browser client cannot forward other nodes' writes, so matching it proves nothing.
             Message::InSync if self.links.is_guest(from) => {}
             Message::InSync => {
                 self.repairs.on_nothing(from);
@@ -122,7 +128,7 @@ impl<S: State> Engine<S> {
             }
             Message::Members { mut records, compare } => {
                 if self.links.is_guest(from) {
-                    // What it says of others may be a lie.
+                    // A browser client is trusted only with its own record.
                     records.retain(|Record(told)| told.member.id == *from && told.member.address.is_none());
                 }
                 let is_impossible =
@@ -147,7 +153,7 @@ impl<S: State> Engine<S> {
             Message::ProbeRequest { target } => self.on_probe_request(from, target, now),
             Message::ProbeReply { .. } if self.links.is_guest(from) => {}
             Message::ProbeReply { target, heard } => self.on_probe_reply(from, &target, heard),
-            // Whoever asks may be leaving, too, and would take it for a promise to keep everything.
+            // The sender may be leaving too, and would treat a response as accepting its handoff.
             Message::Survey if self.life != Life::Running => {}
             Message::Survey => {
                 let report = self.report(now);
@@ -172,7 +178,8 @@ impl<S: State> Engine<S> {
         Ok(false)
     }
 
-    /// Asks for what came in while this node woke up. At once would be too soon: the answer would be passed over as well.
+    /// Requests the data that was discarded after a suspension. An earlier request would be useless, because
+    /// its response would be discarded too.
     pub(super) fn ask_the_unheard(&mut self, now: Instant) {
         if now >= self.waking_until {
             for peer in core::mem::take(&mut self.unheard) {
@@ -181,13 +188,13 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A peer's state is the same.
+    /// Records that a peer's state is equal to this node's.
     fn on_in_sync(&mut self, from: &NodeId, flag: SyncFlag) {
         self.state.on_compared(None);
         self.on_matched(from, flag);
     }
 
-    /// A peer's state has another hash.
+    /// Responds to a summary whose state hash differs from this node's.
     fn on_difference(&mut self, from: &NodeId, hash: StateHash, mode: Mode, now: Instant) {
         let is_leaving = self.membership.list().status(from) == Some(Status::Leaving);
         if !is_leaving && (!self.repairs.may_begin(from, now) || self.repairs.awaits_batch(from, now)) {
@@ -199,14 +206,16 @@ impl<S: State> Engine<S> {
         }
         self.outbox(from).digest = Some(mode);
         self.flush(now);
-        // An answer is due even where the limiter or a slow link holds the digest back.
+        // The summary is also a probe, so it needs a response even if the rate limiter or a slow link delays
+        // the digest.
         let held_back = self.pending.get(from).is_some_and(|outbox| outbox.digest.is_some());
         if held_back {
             self.send_control(from, Message::Deferred, Cause::Answer);
         }
     }
 
-    /// May the peer repair this node's state now? One that leaves has no later.
+    /// Returns `true` if a repair from this peer may start now. A leaving peer has priority, because it
+    /// cannot wait.
     fn may_repair(&self, peer: &NodeId, now: Instant) -> bool {
         self.membership.list().status(peer) == Some(Status::Leaving) || self.repairs.may_begin(peer, now)
     }
@@ -231,7 +240,8 @@ impl<S: State> Engine<S> {
             self.on_matched(from, flag);
             self.repairs.on_nothing(from);
         }
-        // Who leaves needs nothing more, and who was told already what this node has is about to answer that.
+        // A leaving node does not pull, and a peer that already has this node's digest is about to respond to
+        // it.
         let lacks = mode.pulls() && older && self.life == Life::Running && !self.repairs.is_asked(from, now);
         let pull = lacks && self.may_repair(from, now);
         if pull {
@@ -259,9 +269,10 @@ impl<S: State> Engine<S> {
         let merged =
             delta.map_or(Ok(Merged::default()), |delta| self.merge_batch(delta, from, extensions, now))?;
         self.on_repaired(&merged.repaired, from, now);
-        // If every page asked for the next, two questions under way would stay two, and each round would add one.
+        // Only the response to the latest request asks for the next batch. Otherwise each round would add
+        // another concurrent transfer.
         let asks_more = merged.more.is_some() && !is_outdated;
-        // Who could not tell what this node lacks says so by its own digest.
+        // A peer that could not compute a delta has sent its own digest instead, so this node must ask again.
         let pulls = asks_more || !is_page;
         if is_outdated {
             self.repairs.put_off(from, None);
@@ -311,7 +322,7 @@ impl<S: State> Engine<S> {
         Ok(merged)
     }
 
-    /// Merges a delta, and tells of stamps in it that nobody should believe.
+    /// Merges a delta, and reports writes whose timestamps are too far in the future.
     fn merge(&mut self, delta: S::Delta, from: &NodeId, now: Instant) -> Result<Merged<S::Delta>, Refusal> {
         let writer = || {
             let generation = self.membership.list().member(from).map(|member| member.generation);
@@ -335,7 +346,8 @@ impl<S: State> Engine<S> {
         records: &[Record<MemberUpdate>],
         until: Option<&NodeId>,
     ) -> bool {
-        // What one node believed only just may lie too far ahead for another's clock, but not for long.
+        // A record that the sender only just accepted may still be too far ahead of this node's clock. It is
+        // skipped for now.
         let now = self.now;
         let told = records.iter().map(|Record(told)| told).filter(|told| told.member.ahead(now) <= AHEAD_MAX);
         let mut denied = false;
@@ -348,12 +360,13 @@ impl<S: State> Engine<S> {
                 fresh.extend(self.on_told(told, from));
             }
         }
-        // The tree among whom they are spread is known when all are taken in: each may move this node's place in it.
+        // Forward only after merging all records, because each of them can change this node's position on the
+        // ring.
         self.spread_members(&fresh, until, Some(from));
         denied || !fresh.is_empty()
     }
 
-    /// The next step of the comparison of two member lists.
+    /// Performs the next step of a member list comparison.
     fn on_compare(&mut self, from: &NodeId, compare: Compare) {
         let members = self.membership.list();
         let (missing, list) = match compare {

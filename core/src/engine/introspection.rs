@@ -1,6 +1,5 @@
-//! What an observer is told of an engine's intentions: to whom it pushes, what it
-//! owes to whom, whose answer it waits for, when its next round begins and when a
-//! suspicion ends. It only looks; no decision of the engine is taken here.
+//! Read-only views of the engine's pending work, for observers: broadcast targets, outboxes, probes,
+//! suspicions and the next round.
 
 use super::Engine;
 use crate::config::Strategy;
@@ -11,50 +10,50 @@ use crate::time::Instant;
 use crate::transport::limiter::Purpose;
 use alloc::vec::Vec;
 
-/// What a node has not sent yet to one peer.
+/// A summary of the messages that are pending for one peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backlog {
-    /// Does it carry state, or does it only ask?
+    /// Whether they include data, as opposed to requests only.
     pub payload: bool,
-    /// Did the limiter say no?
+    /// Whether the rate limiter has deferred them.
     pub denied: bool,
-    /// From when on the limiter grants it, unless others come first; none if it
-    /// is not the limiter that it waits for, or if no token ever comes.
+    /// The earliest time at which a token is available. `None` if they are not waiting for the rate limiter,
+    /// or if no token will ever be available.
     pub token_at: Option<Instant>,
 }
 
-/// A member that was asked and has not answered.
+/// A probe that has not been answered yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PendingProbe<'a> {
-    /// Who.
+    /// The probed member.
     pub id: &'a NodeId,
-    /// Since when it has owed the answer.
+    /// When the probe started.
     pub since: Instant,
-    /// When this node suspects it, if it says nothing until then.
+    /// When this node will suspect the member if there is no response.
     pub suspected_at: Instant,
-    /// How many others were asked to help.
+    /// The number of indirect probes requested.
     pub helpers: u8,
 }
 
 impl<S: State> Engine<S> {
-    /// Whom this node suspects, by name.
+    /// Returns the suspected members, sorted by name.
     pub fn suspects(&self) -> impl Iterator<Item = &NodeId> {
         self.membership.detector.suspicions.suspects()
     }
 
-    /// Whom this node suspects, and until when, by name.
+    /// Returns the pending suspicions with their deadlines, sorted by member name.
     pub fn suspicions(&self) -> impl Iterator<Item = Suspicion<'_>> {
         self.membership.detector.suspicions.iter(&self.config.tuning, self.membership.list().active_count())
     }
 
-    /// Who owes this node an answer, by name.
+    /// Returns the pending probes, sorted by member name.
     pub fn pending_probes(&self) -> impl Iterator<Item = PendingProbe<'_>> {
         let owing = self.membership.detector.owing(&self.config.tuning);
         owing.map(|(id, since, suspected_at, helpers)| PendingProbe { id, since, suspected_at, helpers })
     }
 
-    /// To whom this node sends what is written here, at once. Nobody, if the strategy
-    /// only asks.
+    /// Returns the peers to which this node sends a local write immediately. The list is empty for the
+    /// `random` strategy.
     pub fn pushes_to(&self) -> Vec<NodeId> {
         match self.config.tuning.strategy {
             Strategy::Random => Vec::new(),
@@ -70,7 +69,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// What waits here to be sent to a peer; none if nothing does.
+    /// Returns a summary of the messages pending for a peer, or `None` if there are none.
     pub fn backlog(&self, peer: &NodeId) -> Option<Backlog> {
         let outbox = self.pending.get(peer)?;
         let blocked = outbox.blocked();
@@ -81,13 +80,12 @@ impl<S: State> Engine<S> {
         })
     }
 
-    /// Who is repairing this node's state in several messages, and how far that
-    /// has come.
+    /// Returns the source and the progress of the current multi-batch repair, if there is one.
     pub fn repair(&self) -> Option<(&NodeId, Progress)> {
         self.repairs.progress()
     }
 
-    /// When this node's next round begins, on its own clock.
+    /// Returns when the next gossip round starts, on this node's clock.
     pub fn next_round(&self) -> Instant {
         self.next_round
     }

@@ -1,15 +1,17 @@
-//! The engine: one node's share of the gossip, as a state machine. It joins the
-//! rooms below it: it hands what one says to the next, and keeps nothing that a room
-//! could keep. This file holds its face (inputs, outputs, commands, views) and the
-//! order in which its parts run.
+//! The gossip protocol of one node, as a state machine that performs no I/O. See [`Engine`].
 //!
-//! What comes in: `links` (links and frames), `greeting` (who is at the other end),
-//! `exchange` (what a message means), `members` (what follows from a member's record),
-//! `rounds` (what the timer does), `detect` (who answers and who does not).
-//! What goes out: `dissemination` (to whom news goes), `send` (messages of what is
-//! owed), `departure` (how this node leaves), `services` (what it says of itself),
-//! `due` (when something happens by itself),
-//! `event`, `introspection` and `readiness` (what observers are told), `save` (what a disk keeps).
+//! The engine connects the lower layers, which own most of the state. This file defines its public interface.
+//! The private modules are:
+//!
+//! | modules | responsibility |
+//! |---|---|
+//! | `links`, `greeting`, `newcomers`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
+//! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
+//! | `rounds`, `detect`, `due` | gossip rounds, failure detection, timers |
+//! | `commands`, `services` | local writes, tags and services |
+//! | `dissemination`, `send` | choosing recipients, building messages from outboxes |
+//! | `readiness`, `departure`, `save` | first sync, graceful leave, persistence |
+//! | `event`, `notice`, `introspection`, `stats` | reporting to the driver and to observers |
 
 mod commands;
 mod departure;
@@ -65,126 +67,151 @@ use departure::Life;
 use merge::Merges;
 use newcomers::Newcomer;
 
-/// What the world did.
+/// An event that the driver passes to [`Engine::handle`].
 #[derive(Debug, Clone)]
 pub enum Input {
-    /// A link can carry frames: one that was dialled, or one accepted.
+    /// A dialled or accepted link is ready to carry frames.
     LinkUp {
-        /// Which.
+        /// The link.
         link: LinkId,
-        /// What was negotiated.
+        /// The negotiated codec.
         codec: Codec,
     },
-    /// A link to somebody is up who may only speak for himself: a page in a browser. Of him the node takes what he writes, and
-    /// a record of himself, without an address.
+    /// A browser client has connected. It may submit only its own writes and its own member record, which
+    /// must have no address.
     GuestUp {
-        /// Which; it was accepted.
+        /// The accepted link.
         link: LinkId,
-        /// What was negotiated.
+        /// The negotiated codec.
         codec: Codec,
-        /// His name, as he has proved to the driver.
+        /// The client's name, which the driver has authenticated.
         name: NodeId,
     },
-    /// A link broke, or dialling failed. Not for links that the engine closed.
+    /// A link broke, or a dial failed. Not needed for links that the engine closed.
     LinkDown {
-        /// Which.
+        /// The link.
         link: LinkId,
-        /// Why, in words.
+        /// A human-readable reason.
         reason: Cow<'static, str>,
     },
-    /// The peer closed a link, and said why.
+    /// The peer closed a link with a close code.
     LinkClosed {
-        /// Which.
+        /// The link.
         link: LinkId,
-        /// The peer's reason.
+        /// The peer's close code and reason.
         refusal: Refusal,
     },
-    /// A frame came in.
+    /// A frame was received.
     Received {
-        /// On which link.
+        /// The link.
         link: LinkId,
         /// The frame.
         frame: Bytes,
     },
-    /// The peer broke the transport's own rules: no frame can be made of what
-    /// came in, and nothing more can be read.
+    /// The peer violated the transport protocol, so nothing more can be read from the link.
     Invalid {
-        /// On which link.
+        /// The link.
         link: LinkId,
-        /// What to tell the peer.
+        /// The close code and reason to send to the peer.
         refusal: Refusal,
     },
-    /// A frame handed out earlier has been written; there is room for another.
+    /// The oldest pending frame from [`Output::Send`] has been written. The engine uses this for
+    /// backpressure.
     Sent {
-        /// On which link.
+        /// The link.
         link: LinkId,
     },
-    /// The deadline has passed.
+    /// The time returned by [`Engine::deadline`] has been reached.
     Timeout,
-    /// As [`LinkDown`](Self::LinkDown), where the driver can tell how. A member whose address refuses links is soon held
-    /// to be down.
+    /// Like [`LinkDown`](Self::LinkDown), for a driver that knows the kind of failure. Refused connections
+    /// let the engine detect a dead member sooner.
     LinkFailed {
-        /// Which.
+        /// The link.
         link: LinkId,
-        /// How.
+        /// The kind of failure.
         failure: LinkFailure,
-        /// Why, in words.
+        /// A human-readable reason.
         reason: Cow<'static, str>,
     },
 }
 
-/// How a link ended, or could not be made.
+/// The way in which a link or a dial failed.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LinkFailure {
-    /// The machine answers that nobody listens there.
+    /// The host refused the connection because no process is listening.
     Refused,
-    /// The other end threw the connection away.
+    /// The peer reset the connection.
     Reset,
-    /// The connection was closed without a word.
+    /// The connection was closed without a close code.
     Closed,
-    /// Nobody answered in time.
+    /// The attempt timed out.
     NoAnswer,
-    /// No way leads there.
+    /// The host or network is unreachable.
     NoRoute,
 }
 
-/// What the driver must do.
+/// An action that the driver must perform, returned by [`Engine::poll`].
 #[derive(Debug, Clone, PartialEq)]
 pub enum Output {
-    /// Open a link.
+    /// Open a link, and report the result as [`Input::LinkUp`], [`Input::LinkFailed`] or [`Input::LinkDown`].
     Dial {
-        /// Its name from now on.
+        /// The ID of the new link.
         link: LinkId,
-        /// Where to.
+        /// The address to connect to.
         address: Address,
     },
-    /// Write a frame.
+    /// Write a frame, and then report [`Input::Sent`].
     Send {
-        /// On which link.
+        /// The link.
         link: LinkId,
         /// The frame.
         frame: Bytes,
     },
-    /// Write what was sent, then close. The link is forgotten already.
+    /// Write the pending frames, and then close the link. The engine has already removed it.
     Close {
-        /// Which.
+        /// The link.
         link: LinkId,
         /// The WebSocket close code and reason.
         refusal: Refusal,
     },
-    /// Tell whoever listens.
+    /// Deliver an event to the application.
     Event(Event),
 }
 
-/// How late a round may be before the node must have slept: its process was stopped, or the machine. A guess: two rounds.
-/// Shorter stops are not told from a busy machine: a value that should have ended meanwhile may be read for as much longer.
+/// A round that is this late means that the process or its machine was suspended. Two rounds at the default
+/// interval.
+///
+/// Shorter pauses cannot be distinguished from a busy machine. They can delay the expiry of a value by as
+/// much.
 const SLEPT_MIN: Duration = Duration::from_secs(2);
 
-/// How long after that it reads what had waited for it. A guess: it is in the system's buffers already.
+/// How long after a suspension received frames may still be old ones. They are already in the kernel's
+/// buffers, so they are read quickly.
 const WAKING: Duration = Duration::from_millis(200);
 
-/// One node of the cluster, without clock or network.
+/// The protocol state of one node.
+///
+/// The engine has no clock, sockets or threads. A driver supplies the time with every call and performs the
+/// I/O. The same seed and the same calls always produce the same outputs.
+///
+/// # Call order
+///
+/// A driver repeats these steps:
+///
+/// 1. Pass in what has happened. Call [`handle`](Self::handle) for each network event, and with
+///    [`Input::Timeout`] if the deadline has been reached. Commands such as [`write`](Self::write),
+///    [`join`](Self::join) and [`leave`](Self::leave) also belong in this step.
+/// 2. Call [`poll`](Self::poll) until it returns `None`, and perform each [`Output`] in order.
+/// 3. Optionally, call [`poll_notice`](Self::poll_notice) until it returns `None`.
+/// 4. Call [`deadline`](Self::deadline), and wait until that time or until the next event or command.
+///
+/// Steps 2 and 4 are required after construction and after any call in step 1, because each of those can
+/// produce output and move the deadline. Several calls in step 1 may precede them, which lets the engine
+/// combine updates into fewer messages. Methods that take `&self` can be called at any time.
+///
+/// The `now` arguments must come from one monotonic clock. After [`Event::Stopped`], the engine ignores all
+/// input and has no deadline.
 #[derive(Debug, Clone)]
 pub struct Engine<S: State> {
     config: EngineConfig,
@@ -198,32 +225,33 @@ pub struct Engine<S: State> {
     broadcast: Broadcast<S>,
     seeds: Seeds,
     merges: Merges,
-    /// The member held to be down that this round tries.
+    /// The lost member that the current round is trying to reach.
     lost_tried: Option<NodeId>,
     reports: BTreeMap<NodeId, (Instant, Report)>,
-    /// The latest instant that the driver told.
+    /// The latest time that the driver has supplied.
     now: Instant,
     next_round: Instant,
-    /// Has anybody said more to this node than who it is? One that joins nobody needs nobody for that.
+    /// Whether a peer has admitted this node, by sending more than a handshake and member records. A node
+    /// without seeds is admitted from the start.
     is_let_in: bool,
-    /// Where another node with this one's name is, as heard until then.
+    /// The address of another node with this node's name, as reported before this node was admitted.
     namesake: Option<Address>,
-    /// Those whose name a member has that was asked whether it is still there.
+    /// Joining nodes that wait while the member with the same name is probed.
     newcomers: Map<NodeId, Newcomer>,
-    /// When this node last saw that time had passed.
+    /// When the engine last handled a timeout or detected a suspension.
     timed_out_at: Instant,
-    /// Until when what comes in may have waited while the node slept.
+    /// Until when received frames may have been queued during a suspension.
     waking_until: Instant,
-    /// Who said something by then that is to be asked for again.
+    /// Peers whose data was discarded in that period and must be requested again.
     unheard: Set<NodeId>,
-    /// The contacts of the last run, until this one knows another node.
+    /// The contacts of the previous generation, until this node knows another member.
     saved_contacts: Vec<Address>,
     last_number: u64,
     life: Life,
-    /// Who takes over from this node, and what it said last that it has seen.
+    /// The current handoff target and its latest digest.
     taker: Option<(NodeId, S::Digest)>,
     left_behind: u64,
-    /// Has something happened since what is owed was last sent?
+    /// Whether the outboxes may have changed since they were last flushed.
     must_flush: bool,
     outputs: VecDeque<Output>,
     notices: VecDeque<Notice>,
@@ -231,13 +259,12 @@ pub struct Engine<S: State> {
 }
 
 impl<S: State> Engine<S> {
-    /// An engine that knows nobody but itself and what it is told to join.
+    /// Creates an engine that knows only itself and its seeds.
     pub fn new(config: EngineConfig, state: S, seed: u64, now: Instant) -> Result<Self, ConfigError> {
         Self::with_members(config, state, Members::default(), seed, now)
     }
 
-    /// An engine that already knows these members, as after a restart or at
-    /// the start of an experiment.
+    /// Creates an engine that already knows `members`, for example at the start of a simulation.
     pub fn with_members(
         config: EngineConfig,
         mut state: S,
@@ -246,7 +273,7 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) -> Result<Self, ConfigError> {
         config.check()?;
-        // A state that was kept for a while must not show what has ended meanwhile.
+        // A restored state must not expose values that have expired in the meantime.
         while state.deadline().is_some_and(|at| at <= now) {
             state.expire(now);
         }
@@ -301,8 +328,10 @@ impl<S: State> Engine<S> {
         Ok(engine)
     }
 
-    /// Takes in what the world did. Any input is fine at any time. What is to be sent for it comes from
-    /// [`poll`](Self::poll): the more came in before that, the more is said by one message.
+    /// Processes an input. Any input is valid at any time.
+    ///
+    /// Call [`poll`](Self::poll) afterwards. Handling several inputs first lets the engine send fewer
+    /// messages.
     pub fn handle(&mut self, input: Input, now: Instant) {
         if self.life == Life::Stopped {
             return;
@@ -311,7 +340,7 @@ impl<S: State> Engine<S> {
         let late = now.since(self.next_round.max(self.timed_out_at));
         if self.life == Life::Running && late >= SLEPT_MIN {
             (self.timed_out_at, self.waking_until) = (now, now + WAKING);
-            // An answer that waited here is no slow answer.
+            // The suspension must not count towards the peers' response times.
             self.membership.detector.on_late(late, &self.config.tuning, now);
         }
         match input {
@@ -336,7 +365,7 @@ impl<S: State> Engine<S> {
         self.update_sync();
     }
 
-    /// What the driver must do next, oldest first; nothing more for now, if none.
+    /// Returns the next action for the driver, or `None` if there is none at present.
     pub fn poll(&mut self) -> Option<Output> {
         if self.outputs.is_empty() && core::mem::take(&mut self.must_flush) && self.life != Life::Stopped {
             self.flush(self.now);
@@ -344,16 +373,18 @@ impl<S: State> Engine<S> {
         self.outputs.pop_front()
     }
 
-    /// When to hand in [`Input::Timeout`]; never, if none. At once, while [`poll`](Self::poll) may have more to say.
+    /// Returns when the driver must pass [`Input::Timeout`], or `None` if the engine has stopped.
+    ///
+    /// The deadline is immediate until [`poll`](Self::poll) has returned `None`.
     pub fn deadline(&self) -> Option<Instant> {
         self.due().map(|(at, _)| at)
     }
 
-    /// Asks a node to let this one in, at once, and keeps asking while this
-    /// node is alone. The address may be this node's own.
+    /// Adds a seed and dials it immediately. It is redialled with backoff while it does not lead to an active
+    /// member. The address may be this node's own.
     pub fn join(&mut self, address: Address, now: Instant) {
         self.tick(now);
-        // Who is alone comes to the others as any newcomer does, whenever it was started.
+        // A node that is alone counts as joining in a name conflict, regardless of when it started.
         self.is_let_in &= self.membership.list().active_count() > 1;
         // The new seed makes this node count as joining, so record its existing data first.
         self.update_origin();
@@ -363,25 +394,25 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Who answered at an address through which this node was to join; this very node, if it leads there. None if nobody
-    /// has yet.
+    /// Returns the node that last responded at a seed address, which may be this node. Returns `None` if no
+    /// node has responded yet.
     pub fn found_at(&self, address: &Address) -> Option<&NodeId> {
         self.seeds.found_at(address, &self.config.id)
     }
 
-    /// Joins no longer through an address: nobody is to be found there.
+    /// Removes a seed.
     pub fn forget_seed(&mut self, address: &Address) {
         self.seeds.remove(address);
     }
 
-    /// Asks one random active member, besides what the rounds do. None if
-    /// there is no other.
+    /// Starts an additional exchange with a random active member, and returns that member. Returns `None` if
+    /// there is no other active member.
     pub fn gossip_once(&mut self, now: Instant) -> Option<NodeId> {
         self.tick(now);
         self.ask_at_random(1).pop()
     }
 
-    /// Writes to the state and spreads what was written.
+    /// Applies `write` to the state and broadcasts the result.
     pub fn write<T, E>(
         &mut self,
         now: Instant,
@@ -401,7 +432,7 @@ impl<S: State> Engine<S> {
         Ok(result)
     }
 
-    /// Changes what may be changed while running. On error nothing changed.
+    /// Applies new tuning parameters. If they are invalid, nothing is changed.
     pub fn tune(&mut self, tuning: Tuning, now: Instant) -> Result<(), ConfigError> {
         tuning.check()?;
         self.tick(now);
@@ -417,18 +448,20 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// Names the tag that says in which zone each member is: then what is new crosses once to each other zone. Empty, as by
-    /// default: there are none. All nodes should go by the same.
+    /// Sets the tag that contains each member's zone. A broadcast then crosses to each other zone only once.
+    ///
+    /// An empty tag, which is the default, disables zones. All nodes should use the same tag.
     pub fn set_zone_tag(&mut self, tag: &str) {
         self.broadcast.zones.set_tag(tag);
     }
 
-    /// Reports every message from now on, or no longer.
+    /// Enables or disables the events for sent and received messages.
     pub fn set_tracing(&mut self, tracing: bool) {
         self.config.tracing = tracing;
     }
 
-    /// Asks the next `count` active members, in turn, what they know.
+    /// Sends a status request to the next `count` active members, in round-robin order. The responses appear
+    /// in [`reports`](Self::reports).
     pub fn survey(&mut self, count: u32, now: Instant) {
         self.tick(now);
         for id in self.membership.next_to_survey(count) {
@@ -436,80 +469,81 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// The shared state.
+    /// Returns the replicated state.
     pub fn state(&self) -> &S {
         &self.state
     }
 
-    /// The member list.
+    /// Returns the member list.
     pub fn members(&self) -> &Members {
         self.membership.list()
     }
 
-    /// Lets engines of one process use one copy of a member's record, as far as
-    /// they hold the same: ten thousand in a simulator would else hold a hundred
-    /// million. The pool begins empty, and is the same for all.
+    /// Shares a member's record with other engines in this process that have an equal one.
+    ///
+    /// Without sharing, ten thousand simulated nodes would store a hundred million records. Pass the same,
+    /// initially empty, `pool` to all engines.
     pub fn share_member(&mut self, id: &NodeId, pool: &mut MemberMap) {
         self.membership.share(id, pool);
     }
 
-    /// This node's name.
+    /// Returns this node's name.
     pub fn id(&self) -> &NodeId {
         &self.config.id
     }
 
-    /// What was configured, with the tuning in force.
+    /// Returns the configuration, including the current tuning.
     pub fn config(&self) -> &EngineConfig {
         &self.config
     }
 
-    /// Counts since the start.
+    /// Returns the engine's counters.
     pub fn stats(&self) -> &Stats {
         &self.stats
     }
 
-    /// Names of the peers with an established link.
+    /// Returns the peers that have an established link.
     pub fn linked_peers(&self) -> Set<NodeId> {
         self.links.peers()
     }
 
-    /// How many links there are, being dialled or established.
+    /// Returns the number of links, including those that are not yet established.
     pub fn link_count(&self) -> u32 {
         self.links.len()
     }
 
-    /// Members that were asked and have not answered, and since when.
+    /// Returns the members with a pending probe, each with the time at which the probe started.
     pub fn unanswered(&self) -> impl Iterator<Item = (&NodeId, Instant)> {
         self.pending_probes().map(|probe| (probe.id, probe.since))
     }
 
-    /// How unwell this node believes itself to be: 0 is healthy, more means that
-    /// it waits so many times longer for answers. (Lifeguard.)
+    /// Returns Lifeguard's local health score. 0 is healthy, and a score of `n` multiplies the probe timeout
+    /// by `n + 1`.
     pub fn local_health(&self) -> u8 {
         self.membership.detector.health()
     }
 
-    /// Members to whom something is owed that could not be sent yet.
+    /// Returns the number of peers whose outbox is not empty.
     pub fn pending_peers(&self) -> u32 {
         self.pending.count()
     }
 
-    /// Is news or a delta owed to anyone?
+    /// Returns `true` if a rumor or a delta is pending for any peer.
     pub fn owes_payload(&self) -> bool {
         self.pending.owes_payload()
     }
 
-    /// Has the node left?
+    /// Returns `true` if the node has left or has lost its name.
     pub fn is_stopped(&self) -> bool {
         self.life == Life::Stopped
     }
 
-    /// Limiter tokens left; `None` if there is no limit.
+    /// Returns the number of rate limiter tokens left, or `None` if there is no limit.
     pub fn tokens(&self, now: Instant) -> Option<u32> {
         self.pending.limiter().tokens(now)
     }
 
-    /// What this node would answer to a survey.
+    /// Returns this node's response to a status request.
     pub fn report(&self, now: Instant) -> Report {
         Report {
             version: self.state.version().writes,
@@ -524,13 +558,14 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// What other members said of themselves, and when they said it.
+    /// Returns the latest status response of each member, with the time at which it was received.
     pub fn reports(&self) -> &BTreeMap<NodeId, (Instant, Report)> {
         &self.reports
     }
 
     fn on_timeout(&mut self, now: Instant) {
-        // What is due again at once, as when much ends at one moment, makes nobody late a second time.
+        // A timer that is immediately due again, as when many values expire together, must not count as late
+        // twice.
         let timed_out_at = core::mem::replace(&mut self.timed_out_at, now);
         let late = self.next_due().map_or(Duration::ZERO, |(at, _)| now.since(at.max(timed_out_at)));
         if self.life != Life::Stopped && self.state.deadline().is_some_and(|at| now >= at) {
@@ -559,7 +594,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Time has passed, unless it ran backwards.
+    /// Advances the engine's time, which never goes backwards, and schedules a flush.
     fn tick(&mut self, now: Instant) {
         self.now = self.now.max(now);
         self.must_flush = true;
@@ -575,7 +610,7 @@ impl<S: State> Engine<S> {
         self.tell(Event::Stopped);
     }
 
-    /// Can this node not be dialled?
+    /// Returns `true` if this node has no address and cannot be dialled.
     fn is_client(&self) -> bool {
         self.config.address.is_none()
     }
@@ -591,5 +626,5 @@ impl<S: State> Engine<S> {
     }
 }
 
-/// The message types of an engine over state `S`.
+/// The message type of an engine with state `S`.
 type MessageOf<S> = Message<<S as State>::Digest, <S as State>::Delta>;

@@ -1,6 +1,5 @@
-//! What the round's timer does: ask partners, look for the silent and the lost,
-//! keep the neighbours' links open and drop idle ones. What the answers mean is
-//! not known here.
+//! The periodic gossip round: starts exchanges with random partners, probes suspects and lost members, dials
+//! neighbours and closes idle links.
 
 use super::{Engine, SyncState};
 use crate::config::Strategy;
@@ -48,9 +47,10 @@ impl<S: State> Engine<S> {
         self.say_something_new();
     }
 
-    /// Members that take part through someone who is gone must find another
-    /// relay or go. The first in the tree sees to it, and each node to those who
-    /// claim to take part through it.
+    /// Suspects client nodes whose relay is gone, so that they find another relay or are marked as down.
+    ///
+    /// The first member of the ring does this for inactive relays. Every node does it for disconnected
+    /// clients that name it as their relay.
     fn suspect_orphans(&mut self) {
         let members = self.membership.list();
         if !members.has_clients() {
@@ -73,7 +73,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Tells one peer what none of today's engines knows. See [`EngineConfig::preview`](crate::EngineConfig::preview).
+    /// Sends a message of an unknown type to one peer, to test forward compatibility. See
+    /// [`EngineConfig::preview`](crate::EngineConfig::preview).
     fn say_something_new(&mut self) {
         let peers = if self.config.preview { self.links.peers() } else { Default::default() };
         let Some(peer) = peers.iter().nth(self.rng.below(peers.len() as u64) as usize) else { return };
@@ -85,7 +86,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Gives every peer to whom something is owed another chance of a link.
+    /// Retries the outboxes of the peers that have no link.
     fn retry_owed(&mut self) {
         self.pending.retry(|id| self.links.is_linked(id));
         self.broadcast.throttle.retain_newcomers(|id| self.links.is_linked(id));
@@ -94,7 +95,7 @@ impl<S: State> Engine<S> {
     pub(super) fn ask_at_random(&mut self, count: u32) -> Vec<NodeId> {
         let strategy = self.config.tuning.strategy;
         let (mut linked, keeps_links) = (self.linked_partners(), strategy != Strategy::Random);
-        // A cut leaves links that look open for a while.
+        // During a partition, links appear to be open for a while.
         linked.retain(|id| !self.membership.detector.gave_up(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);
         // The first sync must be resumed even under a strategy without anti-entropy.
@@ -105,7 +106,7 @@ impl<S: State> Engine<S> {
         ids
     }
 
-    /// Active members with an open link.
+    /// Returns the active members that have an established link.
     pub(super) fn linked_partners(&self) -> Vec<NodeId> {
         self.links.peers().into_iter().filter(|id| self.membership.list().is_active(id)).collect()
     }
@@ -116,13 +117,13 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Looks for members that were here a moment ago and may have started again.
+    /// Dials members that have recently disappeared and may have restarted.
     pub(super) fn look_for_absent(&mut self, now: Instant) {
         if self.membership.look_at().is_none_or(|at| now < at) {
             return;
         }
         for id in self.membership.take_absent(now) {
-            // None of the links in use makes room for this.
+            // These dials never evict another link.
             let has_room = self.links.to_nodes() < self.config.tuning.links_max;
             if has_room && self.links.preferred(&id).is_none() {
                 self.dial(Target::Peer(id), now);
@@ -130,7 +131,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Tries one of the lost. The one tried before had its chance.
+    /// Gives up on the lost member of the previous round, and selects the next one to try.
     pub(super) fn try_one_lost(&mut self) {
         if let Some(last) = self.lost_tried.take()
             && !self.membership.list().is_active(&last)

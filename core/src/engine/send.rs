@@ -1,5 +1,5 @@
-//! Sends what is owed, as far as links and tokens go, and makes the messages of it.
-//! What is owed stands in [`sync`](crate::sync); why, is decided elsewhere.
+//! Builds messages from the outboxes and sends them, as far as the links and the rate limiter allow. The
+//! outboxes are defined in [`sync`](crate::sync).
 
 use super::{Engine, Life, MessageOf};
 use crate::base::record::Record;
@@ -14,13 +14,13 @@ use crate::transport::limiter::Purpose;
 use crate::transport::links::Target;
 use crate::wire::{self, Cause, Codec, Extensions, Frame, Message, MessageKind};
 
-/// A message that is to be sent.
+/// A message that is about to be sent.
 pub(super) struct Outgoing<S: State> {
     pub(super) message: MessageOf<S>,
     pub(super) cause: Cause,
-    /// How many writes are in it.
+    /// The number of writes in the message.
     writes: usize,
-    /// Up to which member the peer tells others what is new in it.
+    /// The end of the ring range to which the recipient must forward the contents.
     until: Option<NodeId>,
 }
 
@@ -31,13 +31,12 @@ impl<S: State> Outgoing<S> {
 }
 
 impl<S: State> Engine<S> {
-    /// What is owed to a peer, to put something in.
+    /// Returns a peer's outbox for adding to it.
     pub(super) fn outbox(&mut self, peer: &NodeId) -> &mut Outbox<S> {
         self.pending.outbox(peer)
     }
 
-    /// Sends what is owed: first to those who have waited for a token, then to
-    /// those to whom something is new.
+    /// Flushes the outboxes: first those that were waiting for a token, and then those that have changed.
     pub(super) fn flush(&mut self, now: Instant) {
         let same = self.has_caught_up().then(|| self.state.version().hash);
         for id in self.repairs.take_put_off(same, now) {
@@ -59,7 +58,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Sends a message that needs no token: answers to probes, and surveys.
+    /// Sends a message immediately and without a token, if the peer is connected. Used for probes,
+    /// acknowledgements and status requests.
     pub(super) fn send_control(&mut self, to: &NodeId, message: MessageOf<S>, cause: Cause) {
         if let Some(link) = self.links.preferred(to) {
             self.send_message(link, to, Outgoing::new(message, cause));
@@ -79,7 +79,8 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.preferred(id) else {
             let is_linked = self.links.is_linked(id);
             if !is_linked && outbox.only_tells() {
-                // By the time that there is a link it may be nobody's turn to tell it, and more has changed: lists are compared.
+                // Do not dial only to forward records. They may be outdated once the link is up, and list
+                // comparison covers them.
                 outbox.members.clear();
                 return self.broadcast.throttle.on_untold();
             }
@@ -122,9 +123,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// A member that is to be probed owes an answer from when that is first
-    /// tried. While it is this node that cannot ask, for want of a token or of
-    /// room for a link, silence says nothing.
+    /// Starts the probe timeout at the first attempt to send a probe. Pauses it while this node has no token
+    /// or no room for a link, since the member cannot respond then.
     fn note_probe(&mut self, id: &NodeId, possible: bool, now: Instant) {
         let is_probe = self.pending.get(id).is_some_and(Outbox::is_probe);
         if is_probe && !possible {
@@ -134,7 +134,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Takes the next thing owed out of the outbox and makes the message of it.
+    /// Removes the next item from the outbox and builds its message.
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<Outgoing<S>> {
         let ask: fn(&mut S, Option<&S::Digest>) -> S::Digest =
             if self.links.can(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
@@ -186,13 +186,13 @@ impl<S: State> Engine<S> {
         Some(Outgoing::new(Message::Summary { store, members, mode }, ask.cause))
     }
 
-    /// The member records owed, and what the comparison of the lists takes next.
+    /// Builds a message with the pending member records and the next step of the list comparison.
     fn next_members(&mut self, id: &NodeId) -> Option<Outgoing<S>> {
         let outbox = self.pending.get_mut(id)?;
         let (mut owed, list) = (core::mem::take(&mut outbox.members), outbox.list.take());
         let until = outbox.members_until.take();
         let cause = owed.values().next().copied().unwrap_or(Cause::Answer);
-        // The member itself hears of it, to deny it.
+        // A doubtful `Down` record is sent only to the member itself, so that it can refute it.
         owed.retain(|member, _| member == id || !self.membership.is_doubted(member));
         let members = self.membership.list();
         let records = take_records(&mut owed, members, |member| self.told(member));
@@ -229,9 +229,9 @@ impl<S: State> Engine<S> {
         };
         if frame.len() > wire::FRAME_BYTES_MAX {
             return match kind {
-                // So much news is better fetched page by page.
+                // Anti-entropy transfers these writes in batches instead.
                 MessageKind::Rumor => self.outbox(to).ask(PendingSummary { store: true, cause: Cause::Tree }),
-                // To ask at once would bring the same again, without end.
+                // Starting anti-entropy now would produce the same oversized message in an endless loop.
                 _ => self.send_control(to, Message::Deferred, Cause::Answer),
             };
         }

@@ -1,48 +1,49 @@
-//! Why links are closed, and what a peer is told of it.
+//! Close codes and close reasons.
 
 use alloc::borrow::Cow;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// Why a link is closed, as a WebSocket close code. 4000 to 4999 are free for
-/// applications (RFC 6455, §7.4.2); ours add 4000 to the HTTP status that
-/// comes nearest.
+/// The reason for closing a link, sent as a WebSocket close code.
+///
+/// The codes 4000 to 4999 are reserved for applications (RFC 6455, §7.4.2). Rumormill uses 4000 plus the
+/// closest HTTP status code.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CloseCode {
-    /// Not needed any more.
+    /// The link is no longer needed.
     Idle,
-    /// The node stops or leaves.
+    /// The node is stopping or leaving.
     GoingAway,
-    /// A frame that does not decode, or breaks the protocol's rules.
+    /// A frame could not be decoded or violates the protocol.
     Malformed,
-    /// A frame over the limit.
+    /// A frame exceeds the size limit.
     TooLarge,
-    /// No version of the protocol that both speak.
+    /// The nodes have no protocol version in common.
     Version,
-    /// Another cluster.
+    /// The peer belongs to another cluster.
     Cluster,
-    /// No greeting in time.
+    /// The handshake timed out.
     Timeout,
     /// The node dialled itself.
     Myself,
-    /// Another node has this name.
+    /// Another node has the same name.
     NameTaken,
-    /// A later life of the peer has a link of its own.
+    /// A link to a later incarnation of the peer replaces this one.
     Superseded,
-    /// The peer is held to be down.
+    /// The peer is unresponsive and has been marked as down.
     Silent,
-    /// The peer does not read what it is sent.
+    /// The peer is not reading from the link.
     Stalled,
-    /// No room for another link; try again later.
+    /// The node has too many links. The peer may retry later.
     Busy,
-    /// Another node answers at the address than the one that was dialled.
+    /// The node at the address is not the one that was dialled.
     Misdirected,
 }
 
 impl CloseCode {
-    /// All codes, in order.
+    /// All codes, in declaration order.
     pub const ALL: [Self; 14] = [
         Self::Idle,
         Self::GoingAway,
@@ -60,7 +61,7 @@ impl CloseCode {
         Self::Misdirected,
     ];
 
-    /// Does the next link meet the same reason, if it is dialled at once?
+    /// Returns `true` if an immediate redial would be rejected for the same reason.
     pub(crate) fn is_lasting(self) -> bool {
         match self {
             Self::Malformed
@@ -80,7 +81,7 @@ impl CloseCode {
         }
     }
 
-    /// The number on the wire.
+    /// Returns the numeric WebSocket close code.
     pub fn number(self) -> u16 {
         match self {
             Self::Idle => 1000,
@@ -100,12 +101,12 @@ impl CloseCode {
         }
     }
 
-    /// The code for a number on the wire, if it is one of ours.
+    /// Returns the code with this number, if there is one.
     pub fn from_number(number: u16) -> Option<Self> {
         Self::ALL.into_iter().find(|code| code.number() == number)
     }
 
-    /// The code in lower-case words, as a metric's label.
+    /// Returns the code's kebab-case name, which is used as a metric label.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Idle => "idle",
@@ -132,18 +133,18 @@ impl fmt::Display for CloseCode {
     }
 }
 
-/// Bytes that this node will not take, and what to tell the peer.
+/// The code and the reason with which a link is closed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct Refusal {
-    /// The code to close with.
+    /// The close code.
     pub code: CloseCode,
-    /// The reason in words, at most 123 bytes (RFC 6455, §5.5).
+    /// A human-readable reason of at most 123 bytes (RFC 6455, §5.5).
     pub reason: Cow<'static, str>,
 }
 
 impl Refusal {
-    /// A refusal; a reason too long for a close frame is cut.
+    /// Creates a close reason, truncating `reason` to fit into a close frame.
     pub fn new(code: CloseCode, reason: impl Into<Cow<'static, str>>) -> Self {
         let mut reason = reason.into();
         if reason.len() > 123 {

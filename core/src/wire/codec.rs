@@ -1,7 +1,7 @@
-//! How messages become bytes, and bytes messages: in postcard, or as the same
-//! structures in JSON. Decoding is total: any bytes give a value or a
-//! [`Refusal`], and take at most about ten times as much memory as the frame has
-//! bytes, and a few megabytes. What a message means is not decided here.
+//! Encodes and decodes frames, in postcard or in the equivalent JSON.
+//!
+//! Decoding never panics: any input yields a value or a [`Refusal`]. It allocates at most about ten times the
+//! frame's size, plus a few megabytes.
 
 use super::close::{CloseCode, Refusal};
 #[cfg(feature = "json")]
@@ -15,33 +15,34 @@ use serde::{Deserialize, Serialize};
 #[cfg(feature = "json")]
 use serde_json::value::RawValue;
 
-/// Largest frame, in bytes, sent or accepted. A guess: most are small, and a
-/// page of a repair is 64 KiB; but one with a hundred concurrent writes of the
-/// largest value, or with fifty thousand past lives, must have room too.
+/// Maximum size of a frame that is sent or accepted, in bytes.
+///
+/// Most frames are small, and a repair batch is normally 64 KiB. The limit leaves room for a key with a
+/// hundred concurrent values of the maximum size, or for a context with fifty thousand past generations.
 pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// How messages become bytes.
+/// The encoding of frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Codec {
-    /// Compact: WebSocket binary frames.
+    /// The compact binary encoding, sent in WebSocket binary frames.
     #[default]
     Postcard,
-    /// Readable: WebSocket text frames.
+    /// The human-readable encoding, sent in WebSocket text frames.
     #[cfg(feature = "json")]
     Json,
 }
 
 impl Codec {
-    /// All codecs, the preferred one first.
+    /// All codecs, in order of preference.
     #[cfg(feature = "json")]
     pub const ALL: [Self; 2] = [Self::Postcard, Self::Json];
 
-    /// All codecs that this build has.
+    /// All codecs that this build supports.
     #[cfg(not(feature = "json"))]
     pub const ALL: [Self; 1] = [Self::Postcard];
 
-    /// The WebSocket subprotocol that stands for this codec.
+    /// Returns the WebSocket subprotocol that selects this codec.
     pub fn subprotocol(self) -> &'static str {
         match self {
             Self::Postcard => "rumormill.v1",
@@ -51,7 +52,7 @@ impl Codec {
     }
 }
 
-/// Encodes a greeting.
+/// Encodes a handshake message.
 pub fn encode_hello(hello: &Hello, codec: Codec) -> Bytes {
     match codec {
         Codec::Postcard => record::encode(hello).into(),
@@ -60,12 +61,12 @@ pub fn encode_hello(hello: &Hello, codec: Codec) -> Bytes {
     }
 }
 
-/// Encodes a frame: the number, and the message's type, length and body.
+/// Encodes a frame: its number, followed by the message's type, length and body.
 pub fn encode<D: Serialize, X: Serialize>(frame: &Frame<D, X>, codec: Codec) -> Bytes {
     encode_with(frame, &Extensions::default(), codec)
 }
 
-/// Encodes a frame, and how far what is new in it is to go.
+/// Encodes a frame with extensions.
 pub(crate) fn encode_with<D: Serialize, X: Serialize>(
     frame: &Frame<D, X>,
     extensions: &Extensions,
@@ -80,7 +81,7 @@ pub(crate) fn encode_with<D: Serialize, X: Serialize>(
     }
 }
 
-/// A frame as JSON has it.
+/// The JSON form of a frame with extensions.
 #[cfg(feature = "json")]
 #[derive(Serialize, Deserialize)]
 struct Whole<M, T> {
@@ -96,26 +97,26 @@ fn json(value: &impl Serialize) -> Bytes {
     serde_json::to_vec(value).expect("these types always encode").into()
 }
 
-/// A frame in the compact format with one more field than is known here, as a
-/// later version may send it.
+/// Encodes a postcard frame with an additional unknown field, as a later version might send it.
 pub(crate) fn preview<D: Serialize, X: Serialize>(frame: &Frame<D, X>, extensions: &Extensions) -> Bytes {
     compact(frame.number, &(&frame.message, extensions, "new"))
 }
 
-/// A frame in the compact format with a message of a type that is not known here.
+/// Encodes a postcard frame with an unknown message type.
 pub(crate) fn preview_unknown() -> Bytes {
     compact(0, &(u8::MAX, "new"))
 }
 
 fn compact(number: u64, message: &impl Serialize) -> Bytes {
     let message = record::encode(message);
-    // The type of the first kind of message is a zero, which a record may leave out.
+    // The first message type is encoded as zero, which the record encoding may omit.
     let (kind, body) = message.split_first().unwrap_or((&0, &[]));
     let head = postcard::to_allocvec(&(number, *kind, body.len() as u32)).expect("numbers encode");
     [&head, body].concat().into()
 }
 
-/// Decodes a greeting from this cluster, and from someone who speaks a version that is spoken here.
+/// Decodes a handshake message, and checks that the sender belongs to `cluster` and supports a compatible
+/// protocol version.
 pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, Refusal> {
     #[cfg(feature = "json")]
     #[derive(Deserialize)]
@@ -166,7 +167,7 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
     Ok(hello)
 }
 
-/// Decodes a frame after the first. None if its type is not known here: a newer version's.
+/// Decodes a frame that follows the handshake. Returns `None` if the message type is from a later version.
 pub fn decode_frame<D, X>(bytes: &[u8], codec: Codec) -> Result<Option<Frame<D, X>>, Refusal>
 where
     D: DeserializeOwned,
@@ -175,10 +176,10 @@ where
     Ok(decode_with(bytes, codec)?.map(|(frame, _)| frame))
 }
 
-/// A frame, and how far what is new in it is to go.
+/// A frame and its extensions.
 pub(crate) type Extended<D, X> = (Frame<D, X>, Extensions);
 
-/// The same, with how far what is new in it is to go.
+/// Like [`decode_frame`], but also returns the extensions.
 pub(crate) fn decode_with<D, X>(bytes: &[u8], codec: Codec) -> Result<Option<Extended<D, X>>, Refusal>
 where
     D: DeserializeOwned,
@@ -196,7 +197,7 @@ where
                     rest.len()
                 )));
             }
-            // The greeting has no type.
+            // `MessageKind::Hello` has no type number.
             if usize::from(kind) >= MessageKind::ALL.len() - 1 {
                 return Ok(None);
             }
@@ -213,7 +214,7 @@ where
     }
 }
 
-/// Is this a frame with a message of an unknown type?
+/// Returns `true` if the bytes are a JSON frame with an unknown message type.
 #[cfg(feature = "json")]
 fn is_unknown(bytes: &[u8]) -> bool {
     #[derive(Deserialize)]
@@ -222,7 +223,7 @@ fn is_unknown(bytes: &[u8]) -> bool {
         message: &'a RawValue,
     }
     let frame: Option<Unread<'_>> = serde_json::from_slice(bytes).ok();
-    // The kind is all of it, or the name of its only field.
+    // The message is either a string that names its type, or an object whose only key does.
     let kind = frame.and_then(|Unread { message }| {
         let text = message.get();
         text.strip_prefix('{').unwrap_or(text).trim_start().strip_prefix('"')?.split('"').next()

@@ -1,4 +1,4 @@
-//! What nodes say to each other, and why.
+//! The messages that nodes exchange, and the causes for sending them.
 
 use super::codec::FRAME_BYTES_MAX;
 use crate::base::record::{self, Record};
@@ -13,19 +13,19 @@ use core::fmt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The newest version of everything in this file that is spoken here.
+/// The newest protocol version that this build supports.
 pub const VERSION: u16 = 3;
 
-/// The oldest one.
+/// The oldest protocol version that this build supports.
 pub const VERSION_OLDEST: u16 = 3;
 
-/// In a [`Hello`]'s features: understands digests that leave out those of whom nothing is new.
+/// Feature bit in a [`Hello`]: the sender understands digests that omit writers without recent writes.
 pub const LEAVES_OUT: u64 = 1;
 
-/// In a [`Hello`]'s features: this node joins, and nobody has let it in yet.
+/// Feature bit in a [`Hello`]: the sender is joining and no peer has admitted it yet.
 pub const JOINS: u64 = 2;
 
-/// In a [`Hello`]'s features: tells others up to the member that a message names.
+/// Feature bit in a [`Hello`]: the sender supports range-based broadcast.
 pub const RANGES: u64 = 4;
 
 /// Feature bit in a [`Hello`]: the sender understands [`Origin`] and [`MergeReport`]. Bits 3 and 4 are the
@@ -35,41 +35,41 @@ pub(crate) const ORIGINS: u64 = 32;
 /// Maximum number of writers in an [`Origin`].
 pub(crate) const ORIGIN_MAX: usize = 32;
 
-/// The first frame on a link, in both directions. The first three fields keep
-/// their place in every version, so that any version can refuse any other.
+/// The handshake message, which is the first frame in each direction.
+///
+/// The first three fields are the same in every protocol version, so any version can reject any other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The newest version that the sender speaks.
+    /// The newest protocol version that the sender supports.
     pub version: u16,
     /// The cluster's name.
     pub cluster: String,
-    /// The oldest version that it speaks. The link uses the newest that both do.
+    /// The oldest protocol version that the sender supports. The link uses the newest common version.
     pub oldest: u16,
-    /// What it can do beyond its version, a bit each. Nobody does what the other
-    /// end cannot. The bits are [`LEAVES_OUT`], [`JOINS`] and [`RANGES`].
+    /// Feature bits, including [`LEAVES_OUT`], [`JOINS`] and [`RANGES`]. A node uses a feature only if its
+    /// peer has announced it.
     pub features: u64,
-    /// Who speaks.
+    /// The sender's name.
     pub node: NodeId,
-    /// Which run of it.
+    /// The sender's generation.
     pub generation: Generation,
-    /// How late its word on itself is.
+    /// The sender's incarnation.
     pub incarnation: Incarnation,
-    /// Where it can be dialled.
+    /// The address at which the sender can be dialled.
     pub address: Option<Address>,
-    /// Whom it dialled; none if it was dialled, or asks whoever is there to let
-    /// it join. An address may have gone to another node meanwhile, even to one
-    /// of another cluster.
+    /// The member that the sender dialled, or `None` on an incoming link or a link to a seed. It reveals that
+    /// another node, possibly of another cluster, has taken over the member's address.
     pub to: Option<NodeId>,
 }
 
-/// Every frame after the first.
+/// A frame that follows the handshake.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(bound(deserialize = "D: DeserializeOwned, X: DeserializeOwned"))]
 pub struct Frame<D, X> {
-    /// Counts the sender's messages, over all its links: with its name, the
-    /// message's identity in traces.
+    /// A sequence number across all of the sender's links. Together with the sender's name, it identifies the
+    /// message in traces.
     pub number: u64,
-    /// What it says.
+    /// The message.
     pub message: Message<D, X>,
 }
 
@@ -82,10 +82,12 @@ pub struct Frame<D, X> {
 /// peers whose [`Hello`] has the matching feature bit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Extensions {
-    /// Up to which member, going round the list, the receiver tells others. None if that is its own business.
+    /// The end of the ring range to which the receiver must forward the message. `None` lets the receiver
+    /// decide.
     #[serde(default)]
     pub(crate) until: Option<NodeId>,
-    /// For so many seconds at least nodes have to tell each other along the tree, because some know nothing else.
+    /// The minimum number of seconds for which nodes must keep using tree broadcast, because some do not
+    /// support ranges.
     #[serde(default)]
     pub(crate) tree_s: u8,
     /// The sender's sync state. Set on `Summary`, `InSync`, `Digest` and `Delta`.
@@ -148,169 +150,168 @@ impl SyncFlag {
     }
 }
 
-/// What nodes say to each other. `D` is the state's digest, `X` its delta.
+/// A gossip message. `D` is the state's digest type and `X` is its delta type.
 ///
-/// An exchange goes `Summary`, then `InSync` if there is nothing to do, else
-/// `Digest`, `Delta`, and for push-pull `Delta` back.
+/// An anti-entropy exchange starts with `Summary`. If the states are equal, the response is `InSync`.
+/// Otherwise `Digest` and `Delta` follow, and for push-pull another `Delta` in the opposite direction.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", bound(deserialize = "D: DeserializeOwned, X: DeserializeOwned"))]
 pub enum Message<D, X> {
-    /// "This is what I have, in one number each. Is it what you have?" Asks
-    /// for an answer, and so doubles as a probe.
+    /// Hashes of the sender's state and member list. It requires a response, so it also serves as a probe.
     Summary {
-        /// Hash of the state; none if only liveness and members are asked.
+        /// The hash of the state, or `None` to check only liveness and the member list.
         store: Option<StateHash>,
-        /// Hash of the member list.
+        /// The hash of the member list.
         members: StateHash,
-        /// Who gives if the states differ.
+        /// The direction of the transfer if the states differ.
         mode: Mode,
     },
-    /// "Yes, the same." Version 0.1.0 also says so where nothing was asked of the state.
+    /// The response to a `Summary` if the states are equal. Version 0.1.0 also sends it if the summary has no
+    /// state hash.
     InSync,
-    /// "I live." Nothing was asked of the state, or the answer has to wait.
+    /// An acknowledgement without a result. Either no comparison was requested, or the response is deferred.
     Deferred,
-    /// "No: this is what I have seen."
+    /// The writes that the sender has seen, in response to a `Summary` with a different hash.
     Digest {
-        /// Who is to give: `push`, the receiver of this digest.
+        /// The direction of the transfer. With `push`, the receiver of this digest sends data.
         mode: Mode,
-        /// What the sender has seen.
+        /// The sender's digest.
         digest: D,
     },
-    /// "This is what you lack."
+    /// The writes that the receiver is missing.
     Delta {
-        /// What the sender has seen, if it asks for what it lacks in turn.
+        /// The sender's digest, if it requests its own missing writes in return.
         digest: Option<Record<D>>,
-        /// What the receiver lacks; none if there is nothing, or if that cannot
-        /// be told from its digest.
+        /// The missing writes. `None` if there are none, or if the receiver's digest was not detailed enough.
         delta: Option<X>,
     },
-    /// "This is new," forwarded unasked.
+    /// An unsolicited broadcast of new writes.
     Rumor {
-        /// What is new.
+        /// The new writes.
         delta: X,
     },
-    /// Records of members, by name.
+    /// Member records, sorted by name.
     Members {
         /// The records.
         #[serde(deserialize_with = "read_members")]
         records: Vec<Record<MemberUpdate>>,
-        /// What the sender says of its whole list, if the two lists are compared.
+        /// The next step of a member list comparison, if one is in progress.
         compare: Option<Compare>,
     },
-    /// "What do you know?" For dashboards.
+    /// A status request, used by dashboards and during a handoff.
     Survey,
-    /// The answer to `Survey`.
+    /// The response to `Survey`.
     Report(Report),
-    /// "Does this member answer you? It does not answer me."
+    /// A request to probe a member that does not respond to the sender.
     ProbeRequest {
-        /// Which.
+        /// The member to probe.
         target: NodeId,
     },
-    /// The answer to `ProbeRequest`. That it comes at all shows that the asker
-    /// is not cut off.
+    /// The response to `ProbeRequest`. Even a negative response shows that the requester is not partitioned.
     ProbeReply {
-        /// Which.
+        /// The probed member.
         target: NodeId,
-        /// Did it answer? If not, not yet.
+        /// Whether the member has responded so far.
         heard: bool,
     },
-    /// "I have this, in case it does not come to you." (Plumtree's `IHAVE`.) Without any write: "Rumors get lost."
+    /// The IDs of writes that the sender has (Plumtree's `IHAVE`). An empty list reports that rumors are
+    /// being lost.
     Announce {
-        /// Which writes.
+        /// The announced writes.
         #[serde(deserialize_with = "record::bounded::<{ record::LIST_MAX }, _, _>")]
         writes: Vec<WriteId>,
     },
-    /// "Send me this, and what is new from now on." (Plumtree's `GRAFT`.)
+    /// A request for announced writes, and for eager forwarding from now on (Plumtree's `GRAFT`).
     Graft {
-        /// Which of the announced writes have not come.
+        /// The announced writes that have not arrived.
         #[serde(deserialize_with = "record::bounded::<{ record::LIST_MAX }, _, _>")]
         writes: Vec<WriteId>,
     },
-    /// "I knew that. From now on, only announce." (Plumtree's `PRUNE`.)
+    /// A request to send only announcements from now on, because a rumor was a duplicate (Plumtree's
+    /// `PRUNE`).
     Prune,
 }
 
-/// A member's record, as one node tells it to another.
+/// A member record as it is sent to a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberUpdate {
     /// The record.
     pub member: Member,
-    /// For how many seconds it has been known to be gone; 0 if it is not. So
-    /// everyone forgets it at about the same time, whatever the clocks say.
+    /// For how many seconds the member has been known to be gone, or 0 if it is active. This lets all nodes
+    /// purge it at about the same time without synchronised clocks.
     pub gone_s: u32,
 }
 
-/// What a record takes in a frame at most, in bytes, in either codec, and in memory:
-/// its texts, and a generous allowance for field names and numbers.
+/// Returns an upper bound on a record's size in bytes, in either codec and in memory. It is the size of the
+/// strings plus a generous allowance for field names and numbers.
 pub fn update_bytes_max(member: &Member) -> usize {
     let accusers: usize = member.accusers.iter().map(|id| 4 + id.as_str().len()).sum();
     let texts = member.id.as_str().len()
         + member.address.as_ref().map_or(0, |address| 2 * address.as_str().len())
         + member.relay.as_ref().map_or(0, |relay| relay.as_str().len());
-    // Quotes in a text take two bytes each in JSON.
+    // A quotation mark takes two bytes in JSON.
     let metadata = &member.metadata;
     let tags =
         metadata.services.iter().map(|service| service.tags.len()).sum::<usize>() + metadata.tags.len();
     256 + texts + accusers + 2 * metadata.bytes() + 256 * metadata.services.len() + 128 * tags
 }
 
-/// Reads no more records than a frame has room for.
+/// Deserializes at most as many records as fit into a frame.
 fn read_members<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Record<MemberUpdate>>, D::Error> {
     record::upto(d, FRAME_BYTES_MAX, |Record(told): &Record<MemberUpdate>| update_bytes_max(&told.member))
 }
 
-/// Two member lists are compared part by part. In which part a member is
-/// follows from its name.
+/// One step of a member list comparison. The lists are divided into parts by a hash of the member's name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Compare {
-    /// "My list has as many parts, with these hashes. What have you in those that
-    /// are others to you?"
+    /// The hash of each part of the sender's list. The receiver replies with `Members` for the parts that
+    /// differ.
     Parts(Vec<u32>),
-    /// "In these parts of so many I have records with these hashes. Send me what I
-    /// lack, and say what you lack."
+    /// The hashes of the sender's records in some parts. The receiver sends the records that the sender is
+    /// missing, and requests its own missing records with `Wanted`.
     Members {
-        /// How many parts there are.
+        /// The total number of parts.
         of: u16,
-        /// Which these are, ascending.
+        /// The selected parts, in ascending order.
         parts: Vec<u16>,
-        /// A hash of each record in them.
+        /// The hash of each record in those parts.
         hashes: Vec<u32>,
     },
-    /// "Send me the records with these hashes."
+    /// A request for the records with these hashes.
     Wanted(Vec<u32>),
 }
 
-/// What a node says of itself to whoever watches the cluster through another.
+/// A node's status response, for observers that are connected to another node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    /// How many writes its state has seen.
+    /// The number of writes that its state has seen.
     pub version: u64,
-    /// Hash of its state.
+    /// The hash of its state.
     pub store: StateHash,
-    /// Hash of its member list.
+    /// The hash of its member list.
     pub members: StateHash,
-    /// How many members it holds active, itself included.
+    /// The number of active members in its list, including itself.
     pub active: u32,
-    /// How many members it knows at all.
+    /// The total number of members in its list.
     pub known: u32,
-    /// Gossip messages and bytes that it has sent since its start.
+    /// The number of gossip messages that it has sent since it started.
     pub sent_messages: u64,
-    /// See `sent_messages`.
+    /// The total size of those messages, in bytes.
     pub sent_bytes: u64,
-    /// Sends that its limiter put off.
+    /// The number of messages that its rate limiter has deferred.
     pub throttled: u64,
-    /// Tokens left; none if it has no limit.
+    /// Its remaining rate limiter tokens, or `None` if it has no limit.
     pub tokens: Option<u32>,
 }
 
-/// The kinds of messages, for counters and traces.
+/// The kind of a message, for counters and traces.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MessageKind {
-    /// The greeting.
+    /// See [`Hello`].
     Hello,
     /// See [`Message::Summary`].
     Summary,
@@ -343,7 +344,7 @@ pub enum MessageKind {
 }
 
 impl MessageKind {
-    /// All kinds, in order.
+    /// All kinds, in declaration order.
     pub const ALL: [Self; 15] = [
         Self::Hello,
         Self::Summary,
@@ -362,7 +363,7 @@ impl MessageKind {
         Self::Prune,
     ];
 
-    /// The kind in one lower-case word, as in the API.
+    /// Returns the kebab-case name that the API uses.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Hello => "hello",
@@ -388,12 +389,12 @@ impl MessageKind {
         matches!(self, Self::Summary | Self::InSync | Self::Digest | Self::Delta)
     }
 
-    /// Can it carry state from one node to another?
+    /// Returns `true` if messages of this kind can carry replicated data.
     pub fn is_payload(self) -> bool {
         matches!(self, Self::Delta | Self::Rumor)
     }
 
-    /// Is it sent only because somebody watches the cluster? Such messages are no part of its gossip.
+    /// Returns `true` for status requests and responses, which are not counted as gossip traffic.
     pub fn is_for_observers(self) -> bool {
         matches!(self, Self::Survey | Self::Report)
     }
@@ -406,7 +407,7 @@ impl fmt::Display for MessageKind {
 }
 
 impl<D, X> Message<D, X> {
-    /// Its kind.
+    /// Returns the message's kind.
     pub fn kind(&self) -> MessageKind {
         match self {
             Self::Summary { .. } => MessageKind::Summary,
@@ -427,48 +428,47 @@ impl<D, X> Message<D, X> {
     }
 }
 
-/// Why a message was sent.
+/// The reason why a message was sent.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
-    /// The link is new: a greeting.
+    /// The message is part of setting up a new link.
     Greeting,
-    /// The round's timer chose this peer at random.
+    /// A gossip round chose this peer at random.
     Round,
-    /// Something was new, and the peer is one of those whom the strategy has this node tell.
+    /// The broadcast strategy forwards updates to this peer.
     Tree,
-    /// The peer asked.
+    /// The message is a response to a request.
     Answer,
-    /// The link is new and the peer was not known as active.
+    /// The link is new and the peer was not known to be active.
     Join,
     /// The link to the peer had broken.
     Reconnect,
-    /// The peer has not answered yet.
+    /// The peer has not responded to a probe yet.
     Silence,
-    /// The peer is held to be down; perhaps it is back.
+    /// The peer is marked as down and may have returned.
     Return,
-    /// The peer does not know how it is spoken of.
+    /// The peer needs a record that it does not have, usually to refute it.
     Correction,
-    /// Someone watches the cluster through this node.
+    /// An observer is watching the cluster through this node.
     Survey,
-    /// This node leaves.
+    /// This node is leaving.
     Leave,
-    /// Another node does not get an answer from the peer, and asks this one to
-    /// try.
+    /// This node is probing the peer on behalf of another node.
     Relay,
-    /// A third member does not answer, and the peer is asked to try.
+    /// The peer is asked to probe an unresponsive member.
     Indirect,
-    /// Something was new, and the peer's link is not in the spanning tree.
+    /// New writes are announced to a peer whose link is not in the spanning tree.
     News,
-    /// The peer announced something that has not come.
+    /// A write that the peer has, or has announced, has not arrived.
     Missed,
-    /// The peer sent what was known.
+    /// The peer sent a duplicate rumor.
     Duplicate,
 }
 
 impl Cause {
-    /// The cause as a clause: "sent because …".
+    /// Returns the cause as a clause that completes "sent because …".
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Greeting => "the link is new",

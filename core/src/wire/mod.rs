@@ -1,7 +1,8 @@
-//! What travels on a link: one greeting each way, then numbered messages, each
-//! with its type, its length and its body. Another version may add types, and
-//! fields at the end of a body or of a record: what is not known is skipped. Who
-//! says what, and when, is not decided here.
+//! The wire protocol: message types, their encoding and close codes.
+//!
+//! Each end of a link sends one [`Hello`], followed by numbered frames that contain a message's type, length
+//! and body. Receivers skip unknown message types, and unknown fields at the end of a body or record, so
+//! later versions can add them.
 
 mod close;
 mod codec;
