@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_due_again_and_again_is_told_once() {
+    fn watchdog_reports_a_repeating_timer_once() {
         let mut watchdog = Watchdog::default();
         let at = |micros| Some((Instant::from_micros(micros), Due::Expiry));
         for micros in 0..u64::from(REPEATS_MAX) * 2 {
