@@ -106,15 +106,15 @@ pub(crate) const TARGET: &str = module_path!();
 pub(crate) fn clock_set(node: &NodeId, by_us: i64) {
     let by_s = by_us / 1_000_000;
     if by_s == 0 {
-        debug!(%node, by_us, "the machine's clock was set");
+        debug!(%node, by_us, "the system clock was changed");
     } else {
-        warn!(%node, by_s, "the machine's clock was set; new writes are stamped by it");
+        warn!(%node, by_s, "the system clock was changed; new writes use the new time");
     }
 }
 
 /// Logs that the same engine timer keeps firing without progress.
 pub(crate) fn stuck(node: &NodeId, due: Due) {
-    error!(%node, ?due, "the node does the same thing again and again, which is a defect: restart it, and report this line");
+    error!(%node, ?due, "a timer keeps firing without progress, which is a bug; restart the node and report this message");
 }
 
 /// Logs a link that this node closed.
@@ -122,13 +122,13 @@ pub(crate) fn closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, 
     match code {
         code if is_routine(*code) => debug!(%node, remote, %code, %reason, "closed a link"),
         CloseCode::Myself if matches!(link, LinkId::Dialed(_)) => {
-            info!(%node, remote, "the join address is this node itself; nobody to join there");
+            info!(%node, remote, "ignoring a join address that leads to this node itself");
         }
         CloseCode::Myself => {}
         _ => warn_once!(
             "refused",
             format_args!("{node} {code} {reason}"),
-            %node, remote, %code, number = code.number(), %reason, "refused a link"
+            %node, remote, %code, number = code.number(), %reason, "rejected a connection"
         ),
     }
 }
@@ -141,7 +141,7 @@ pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason
         warn_once!(
             "was refused",
             format_args!("{node} {remote} {code}"),
-            %node, remote, %code, number = code.number(), %reason, "the peer refused a link"
+            %node, remote, %code, number = code.number(), %reason, "the peer rejected the connection"
         );
     }
 }
@@ -159,7 +159,7 @@ pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_
             after if is_refused { Duration::ZERO } else { LASTS },
             "cannot join",
             format_args!("{node} {remote}"),
-            %node, address = remote, reason, "nobody to join there; trying again in the background"
+            %node, address = remote, reason, "failed to join; retrying in the background"
         );
     } else {
         debug!(%node, remote, reason, "lost a link");
@@ -171,10 +171,10 @@ pub(crate) fn event(node: &NodeId, event: &Event) {
     match event {
         Event::Member { id, status, was, incarnation } if id == node => {
             let was = was.map(|was| was.as_str());
-            info!(%node, %status, was, incarnation = incarnation.0, "this node's own status");
+            info!(%node, %status, was, incarnation = incarnation.0, "this node's status changed");
         }
         Event::Member { id, status, was: None, .. } => {
-            info!(%node, member = %id, %status, "met a member")
+            info!(%node, member = %id, %status, "discovered a member")
         }
         Event::Member { id, status, was: Some(was), .. } => {
             info!(%node, member = %id, %status, %was, "a member's status changed");
@@ -191,19 +191,19 @@ pub(crate) fn event(node: &NodeId, event: &Event) {
             warn_once!(
                 "clock",
                 format_args!("{node} {from}"),
-                %node, %from, writes, "writes came with stamps from the future: some node's clock is wrong"
+                %node, %from, writes, "received writes with timestamps from the future; check the clocks of all nodes"
             );
         }
         Event::Throttled { to, purpose } => {
-            debug!(%node, %to, ?purpose, "the limiter put off a send");
+            debug!(%node, %to, ?purpose, "the rate limiter deferred a message");
         }
         Event::NameTaken { address, kept: true, .. } => {
             let other = address.as_ref().map(Address::as_str);
-            warn!(%node, other, "another node uses this node's name and was told to stop: start it with another --name");
+            warn!(%node, other, "rejected another node that uses this node's name; start it with another --name");
         }
         Event::NameTaken { address, kept: false, .. } => {
             let other = address.as_ref().map(Address::as_str);
-            error!(%node, other, "another node has this name, so this one stops: start it with another --name");
+            error!(%node, other, "stopping because another node has this name; start this node with another --name");
         }
         Event::Service { node: whose, name, health, reason } => {
             let health = health.map_or("withdrawn", Health::as_str);
@@ -237,7 +237,10 @@ mod tests {
         assert!(!is_new("test", "a"));
         assert!(is_new("test", "b"));
         assert!(is_new("another test", "a"));
-        assert!(!super::is_new("test", "c", Duration::from_millis(50)), "it may be over at once");
+        assert!(
+            !super::is_new("test", "c", Duration::from_millis(50)),
+            "the problem has not lasted long enough"
+        );
         std::thread::sleep(Duration::from_millis(50));
         assert!(super::is_new("test", "c", Duration::from_millis(50)));
     }

@@ -52,7 +52,7 @@ const TAKERS_MAX: usize = 64;
 
 /// The error returned when a node that is already leaving, or has stopped, is asked to leave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the node is leaving already or has left")]
+#[error("the node is already leaving or has left")]
 pub struct LeaveError;
 
 /// The node's lifecycle state.

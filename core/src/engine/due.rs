@@ -112,7 +112,7 @@ mod tests {
         let mut watchdog = Watchdog::default();
         let at = |micros| Some((Instant::from_micros(micros), Due::Expiry));
         for micros in 0..u64::from(REPEATS_MAX) * 2 {
-            assert_eq!(watchdog.on_timeout(at(micros)), None, "it goes on");
+            assert_eq!(watchdog.on_timeout(at(micros)), None, "the deadline advances");
         }
         let told = (0..REPEATS_MAX * 2).filter_map(|_| watchdog.on_timeout(at(7)));
         assert_eq!(told.collect::<alloc::vec::Vec<_>>(), [Due::Expiry]);

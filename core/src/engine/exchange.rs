@@ -22,7 +22,7 @@ use crate::wire::{
 };
 use alloc::vec::Vec;
 
-const TOO_MUCH: InvalidDelta = InvalidDelta("more than any node says at one time");
+const TOO_MUCH: InvalidDelta = InvalidDelta("the message exceeds the protocol's limits");
 
 impl<S: State> Engine<S> {
     /// Records that a peer has sent a frame.

@@ -57,11 +57,11 @@ impl<S: State> Engine<S> {
         let Hello { node: peer, incarnation, generation, address, features, .. } = hello;
         if let Some(name) = self.links.get(id).and_then(|link| link.guest.as_ref()) {
             if address.is_some() || peer != *name {
-                let reason = alloc::format!("this page takes part as '{name}', and without an address");
+                let reason = alloc::format!("this browser client must use the name '{name}' and no address");
                 return Err(Refusal::new(CloseCode::NameTaken, reason));
             }
             if self.membership.list().member(&peer).is_some_and(|known| known.address.is_some()) {
-                return Err(Refusal::new(CloseCode::NameTaken, "a node has this name"));
+                return Err(Refusal::new(CloseCode::NameTaken, "the name belongs to a node"));
             }
         }
         let greeting =
@@ -69,7 +69,7 @@ impl<S: State> Engine<S> {
         if greeting.ahead(self.now) > AHEAD_MAX {
             return Err(Refusal::new(
                 CloseCode::Malformed,
-                "a life that no clock shows: set that node's clock",
+                "the generation is too far in the future; check that node's clock",
             ));
         }
         if peer == own.id {
@@ -134,10 +134,7 @@ impl<S: State> Engine<S> {
         self.broadcast.throttle.on_link(&peer, is_new);
         if !dialed && !self.links.is_guest(&peer) && self.links.to_nodes() > self.links_welcome() {
             self.introduce(&peer);
-            return Err(Refusal::new(
-                CloseCode::Busy,
-                "no room for a link that stays; go on with the others",
-            ));
+            return Err(Refusal::new(CloseCode::Busy, "too many links; connect to other members"));
         }
         self.pending.on_link(&peer);
         Ok(())
@@ -159,7 +156,7 @@ impl<S: State> Engine<S> {
             (_, Some(to)) if *to != self.config.id => (&self.config.id, to),
             _ => return Ok(()),
         };
-        let reason = alloc::format!("'{answers}' answers where '{wanted}' was");
+        let reason = alloc::format!("expected '{wanted}' at this address, but found '{answers}'");
         if let Some(Target::Peer(peer)) = target
             && let Some(member) = self.membership.list().member(peer)
         {

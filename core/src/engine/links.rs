@@ -93,7 +93,7 @@ impl<S: State> Engine<S> {
             // members.
             let most = self.links_welcome();
             if !self.make_room(most, now) && self.links.to_nodes() >= most.saturating_mul(PASSING_LINKS) {
-                return self.turn_away(id, "no room for another link; try again later");
+                return self.turn_away(id, "too many links; try again later");
             }
             self.links.accept(id, now);
         }
@@ -108,7 +108,7 @@ impl<S: State> Engine<S> {
     /// Accepts a link from a browser client.
     pub(super) fn on_guest_up(&mut self, id: LinkId, codec: Codec, name: NodeId, now: Instant) {
         if self.links.to_guests() >= self.links_welcome() {
-            return self.turn_away(id, "no room for another page; take part through another node");
+            return self.turn_away(id, "too many browser clients; connect to another node");
         }
         self.on_link_up(id, codec, now);
         self.links.on_guest(id, name);
@@ -268,7 +268,9 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.get(id) else { return };
         let codec = link.codec;
         let outcome = match &link.stage {
-            Stage::Dialing => Err(Refusal::new(CloseCode::Malformed, "a frame before the link was up")),
+            Stage::Dialing => {
+                Err(Refusal::new(CloseCode::Malformed, "received a frame before the link was up"))
+            }
             Stage::Greeting => match wire::decode_hello(frame, codec, &self.config.cluster) {
                 Ok(hello) => self.on_hello(id, hello, frame.len()),
                 Err(refusal) => Err(refusal),
@@ -325,8 +327,7 @@ impl<S: State> Engine<S> {
     ) {
         let Some(link) = self.links.get(id) else { return };
         if link.is_stalled() {
-            return self
-                .close(id, Refusal::new(CloseCode::Stalled, "the peer does not read what it is sent"));
+            return self.close(id, Refusal::new(CloseCode::Stalled, "the peer is not reading from the link"));
         }
         let bytes = frame.len() as u32;
         self.links.on_handed(id, bytes);
@@ -357,7 +358,7 @@ impl<S: State> Engine<S> {
     pub(super) fn close_silent_links(&mut self, peer: &NodeId) {
         for link in self.links.with(peer).to_vec() {
             self.on_broken();
-            self.close(link, Refusal::new(CloseCode::Silent, "no answer for too long"));
+            self.close(link, Refusal::new(CloseCode::Silent, "the peer is unresponsive"));
         }
     }
 

@@ -22,9 +22,7 @@ pub enum ForgetError {
     #[error("there is no such member")]
     Unknown,
     /// The member has this status, and is neither down nor has it left.
-    #[error(
-        "it is {0}, and only a member that is down can be forgotten; tell it to leave, or wait until the others have noticed"
-    )]
+    #[error("cannot forget the member because it is {0}; make it leave, or wait until it is marked as down")]
     NotDown(Status),
 }
 
@@ -253,7 +251,7 @@ impl<S: State> Engine<S> {
             return Refusal::new(CloseCode::Myself, "a node dialled itself");
         }
         if self.life != Life::Running {
-            return Refusal::new(CloseCode::GoingAway, "this node leaves, and its name is free soon");
+            return Refusal::new(CloseCode::GoingAway, "this node is leaving; its name will be free soon");
         }
         let Member { incarnation, generation, address, .. } = greeting;
         // An admitted member keeps its name against a joining node. Version 0.1.0 does not report whether it

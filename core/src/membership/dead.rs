@@ -164,7 +164,7 @@ mod tests {
         members.forget(&down.id);
         dead.purge(&down.id, down.incarnation, down.status);
         let alive = Member { status: Status::Alive, ..down.clone() };
-        assert!(dead.is_past(&alive, Duration::ZERO, &members, forget, at(61)), "someone was away");
+        assert!(dead.is_past(&alive, Duration::ZERO, &members, forget, at(61)), "the record is stale");
         let later = Member { incarnation: Incarnation(down.incarnation.0 + 1), ..alive };
         assert!(!dead.is_past(&later, Duration::ZERO, &members, forget, at(61)));
         assert_eq!(dead.revive(&down.id), Some(down.incarnation));

@@ -263,7 +263,7 @@ impl Detector {
                 // no relay.
                 let silent = helpers.filter(|helpers| *helpers > 0).map_or(1, |helpers| helpers - nacks);
                 self.worsen(silent, tuning);
-                self.owing.get_mut(&id).expect("it owes an answer").failed = true;
+                self.owing.get_mut(&id).expect("the probe is pending").failed = true;
                 steps.push(Step::Suspect(id));
             }
         }
@@ -277,7 +277,7 @@ impl Detector {
             }
         }
         for (id, again_at) in again {
-            self.owing.get_mut(&id).expect("it owes an answer").again_at = again_at;
+            self.owing.get_mut(&id).expect("the probe is pending").again_at = again_at;
             steps.push(Step::Ask(id));
         }
         for (target, relay) in &mut self.relays {
@@ -379,7 +379,7 @@ mod tests {
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
         asked(&mut detector, "a", 100);
-        assert_eq!(detector.deadline(&Tuning::default(), 5), Some(at(250)), "it is one question");
+        assert_eq!(detector.deadline(&Tuning::default(), 5), Some(at(250)), "a resend is not a new probe");
         assert_eq!(due(&mut detector, 250), [Step::Ask(id("a"))]);
         assert_eq!(due(&mut detector, 500), [Step::Help(id("a")), Step::Ask(id("a"))]);
         detector.helped(&id("a"), 3);
@@ -387,7 +387,7 @@ mod tests {
         assert_eq!(due(&mut detector, 750), [Step::Ask(id("a"))]);
         assert_eq!(due(&mut detector, 999), []);
         assert_eq!(due(&mut detector, 1_000), [Step::Suspect(id("a"))]);
-        assert_eq!(detector.health(), 2, "two of three helpers said nothing");
+        assert_eq!(detector.health(), 2, "two of three relays did not respond");
         assert_eq!(detector.deadline(&Tuning::default(), 5), None);
         assert_eq!(due(&mut detector, 60_000), [], "once");
     }
@@ -398,7 +398,7 @@ mod tests {
         detector.worsen(50, &Tuning::default());
         assert_eq!(detector.health(), 8);
         heard(&mut detector, "a", 0);
-        assert_eq!(detector.health(), 8, "it was not asked");
+        assert_eq!(detector.health(), 8, "the member was not probed");
         for _ in 0..9 {
             asked(&mut detector, "a", 0);
             heard(&mut detector, "a", 1);
@@ -416,7 +416,11 @@ mod tests {
         }
         assert!(!due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
         let steps = due(&mut detector, 2_000);
-        assert_eq!(steps, [Step::Suspect(id("a")), Step::Suspect(id("b"))], "but not for ever");
+        assert_eq!(
+            steps,
+            [Step::Suspect(id("a")), Step::Suspect(id("b"))],
+            "the members are suspected eventually"
+        );
         // If another member responds in the meantime, the probed members are at fault.
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
@@ -438,10 +442,10 @@ mod tests {
             asked(&mut detector, "a", 0);
             heard(&mut detector, "a", 20);
         }
-        assert_eq!(patience(&detector), 1_000, "it answers at once again");
+        assert_eq!(patience(&detector), 1_000, "the member responds quickly again");
         detector.on_denied(&id("a"), &tuning);
         detector.on_gone(&id("a"));
-        assert_eq!(patience(&detector), 1_000, "its next life may be better");
+        assert_eq!(patience(&detector), 1_000, "the timeout is reset");
         // A response that arrives after the suspicion still measures the response time.
         asked(&mut detector, "a", 0);
         assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
@@ -468,9 +472,9 @@ mod tests {
     fn unreachable_member_and_its_relay_are_remembered() {
         let mut detector = Detector::default();
         asked(&mut detector, "a", 0);
-        assert!(!detector.gave_up(&id("a")), "it may still answer");
+        assert!(!detector.gave_up(&id("a")), "the probe is still pending");
         detector.on_ack(&id("a"), &id("c"));
-        assert!(detector.gave_up(&id("a")), "it lives, but not for this node");
+        assert!(detector.gave_up(&id("a")), "the member is reachable only indirectly");
         assert_eq!(detector.last_helper(&id("a")), Some(&id("c")));
         heard(&mut detector, "a", 500);
         assert!(!detector.gave_up(&id("a")) && detector.last_helper(&id("a")).is_none());
@@ -485,10 +489,10 @@ mod tests {
         asked(&mut detector, "a", 0);
         detector.held(&id("a"), at(900));
         detector.held(&id("a"), at(5_000));
-        assert!(!due(&mut detector, 9_000).contains(&Step::Suspect(id("a"))), "it could not be asked");
+        assert!(!due(&mut detector, 9_000).contains(&Step::Suspect(id("a"))), "the probe could not be sent");
         asked(&mut detector, "a", 10_000);
         assert!(!due(&mut detector, 10_099).contains(&Step::Suspect(id("a"))));
-        assert!(due(&mut detector, 10_100).contains(&Step::Suspect(id("a"))), "a second in all");
+        assert!(due(&mut detector, 10_100).contains(&Step::Suspect(id("a"))), "one second in total");
     }
 
     #[test]

@@ -403,10 +403,14 @@ mod tests {
         list.merge(offering("a", 7));
         let a = list.member(&NodeId::new("a").expect("valid")).expect("known");
         assert_eq!(a.accusers.iter().map(NodeId::as_str).collect::<Vec<_>>(), ["d", "e", "f", "g"]);
-        assert_eq!((a.status, a.metadata.version), (Status::Suspect, 7), "one of an earlier life too");
+        assert_eq!(
+            (a.status, a.metadata.version),
+            (Status::Suspect, 7),
+            "metadata merges across incarnations"
+        );
         let denied = member("a", 4, Status::Alive);
         assert!(list.merge(denied).is_some());
-        assert!(list.merge(suspect("a", "b")).is_none(), "denied");
+        assert!(list.merge(suspect("a", "b")).is_none(), "the suspicion was refuted");
     }
 
     #[test]
@@ -450,7 +454,7 @@ mod tests {
         let mut list = Members::default();
         assert!(list.merge(member("a", 1, Status::Down)).is_some());
         assert!(list.merge(member("a", 2, Status::Alive)).is_some());
-        assert!(list.merge(member("a", 1, Status::Left)).is_none(), "old news");
+        assert!(list.merge(member("a", 1, Status::Left)).is_none(), "the record is outdated");
         assert_eq!(list.tree_position(&NodeId::new("a").expect("valid")), Some(0));
     }
 

@@ -96,16 +96,16 @@ pub enum InvalidMetadata {
     #[error("{0} must be at most {TEXT_BYTES_MAX} bytes long and without control characters")]
     Text(&'static str),
     /// The TTL is zero or exceeds [`TTL_MS_MAX`].
-    #[error("a time to live must be 1 ms to 30 days; leave it out for a health that lasts")]
+    #[error("the TTL must be between 1 ms and 30 days; leave it out if the health should not expire")]
     Ttl,
     /// The member already has the maximum number of services.
-    #[error("a node may have {SERVICES_MAX} services at most: withdraw one first")]
+    #[error("a node may have at most {SERVICES_MAX} services; withdraw one first")]
     TooManyServices,
     /// There are too many tags.
-    #[error("a node or a service may have {TAGS_MAX} tags at most")]
+    #[error("a node or a service may have at most {TAGS_MAX} tags")]
     TooManyTags,
     /// The total size exceeds [`METADATA_BYTES_MAX`].
-    #[error("tags and services of a node may hold {METADATA_BYTES_MAX} bytes of text in all")]
+    #[error("the tags and services of a node may total at most {METADATA_BYTES_MAX} bytes")]
     TooLarge,
 }
 
@@ -280,7 +280,7 @@ impl<'de> Deserialize<'de> for Metadata {
         }
         let Unchecked { version, generation, tags, services } = Unchecked::deserialize(d)?;
         if !services.is_sorted_by(|a, b| a.name < b.name) {
-            return Err(de::Error::custom("services must be different and in order"));
+            return Err(de::Error::custom("services must be unique and sorted by name"));
         }
         let metadata = Self { version, generation, tags: tags.into(), services: services.into() };
         metadata.check().map_err(de::Error::custom)?;
@@ -360,7 +360,7 @@ impl OwnMetadata {
         for service in services.iter_mut().filter(|service| due.contains(&service.name)) {
             let ttl = Duration::from_millis(service.ttl_ms.unwrap_or_default());
             service.health = Health::Down;
-            service.reason = alloc::format!("nobody has said for {ttl} how it does");
+            service.reason = alloc::format!("TTL expired: no health update for {ttl}");
         }
         self.ends.retain(|name, _| !due.contains(name));
         self.published.services = services.into();
@@ -422,15 +422,15 @@ mod tests {
         own.publish(web.clone(), NOW).expect("valid");
         own.publish(Service::new("api"), NOW).expect("valid");
         let later = NOW + Duration::from_millis(900);
-        assert_eq!(own.publish(web.clone(), later), Ok(false), "nobody needs to hear of it");
+        assert_eq!(own.publish(web.clone(), later), Ok(false), "a renewal is not a change");
         assert!(!own.expire(NOW + Duration::from_millis(1_000)));
-        let end = own.deadline().expect("it has an end");
+        let end = own.deadline().expect("the service has a TTL");
         assert_eq!(end, later + Duration::from_secs(1));
         assert!(own.expire(end));
         assert_eq!(own.deadline(), None);
         let health: Vec<Health> = own.published.services.iter().map(|service| service.health).collect();
         assert_eq!(health, [Health::Up, Health::Down]);
-        assert_eq!(own.published.services[1].reason, "nobody has said for 1 s how it does");
+        assert_eq!(own.published.services[1].reason, "TTL expired: no health update for 1 s");
         assert_eq!(own.publish(web, end), Ok(true), "it is up again");
     }
 

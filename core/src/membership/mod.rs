@@ -89,7 +89,7 @@ impl Membership {
 
     /// Returns this node's record.
     pub(crate) fn own(&self) -> &Member {
-        self.list.member(&self.id).expect("a node is in its own list from the start")
+        self.list.member(&self.id).expect("a node is always in its own list")
     }
 
     /// Shares a record's memory with other engines in this process.
@@ -106,7 +106,7 @@ impl Membership {
         let News { before, after } = &news;
         debug_assert!(
             before.as_ref().is_none_or(|it| it.metadata <= after.metadata),
-            "tags and services never go back"
+            "the metadata version never decreases"
         );
         if before.is_none() {
             self.redials.remove(&after.id);
@@ -261,8 +261,8 @@ mod tests {
         let membership = Membership::new(member("a", Some("ws://a/")), pages.collect(), Instant::ZERO);
         assert_eq!(membership.list().len(), MEMBERS_MAX);
         assert_eq!(membership.in_the_way_of(&member("tab-new", None)), None);
-        assert_eq!(membership.in_the_way_of(&member("tab-1", None)), None, "it is in there");
-        let gone = membership.in_the_way_of(&member("b", Some("ws://b/"))).expect("a page");
+        assert_eq!(membership.in_the_way_of(&member("tab-1", None)), None, "the member is already listed");
+        let gone = membership.in_the_way_of(&member("b", Some("ws://b/"))).expect("a client is evicted");
         assert!(gone.as_str().starts_with("tab-"));
     }
 }

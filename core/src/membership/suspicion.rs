@@ -161,11 +161,11 @@ mod tests {
         let tuning = Tuning::default();
         let secs = |members, confirmations| timeout(&tuning, members, 3, confirmations).as_millis();
         assert_eq!((secs(5, 0), secs(5, 3)), (24_000, 4_000));
-        assert_eq!(secs(5, 1), 14_000, "half of the way, log 2 / log 4");
+        assert_eq!(secs(5, 1), 14_000, "halfway: log 2 / log 4");
         assert_eq!(secs(5, 2), 8_160);
         assert!((7_800..=8_000).contains(&secs(100, 3)), "{}", secs(100, 3));
         assert!((11_400..=12_000).contains(&secs(1_000, 3)), "{}", secs(1_000, 3));
-        assert_eq!(timeout(&tuning, 2, 0, 0).as_millis(), 4_000, "nobody could confirm it");
+        assert_eq!(timeout(&tuning, 2, 0, 0).as_millis(), 4_000, "no member can confirm it");
         let fixed = Tuning { suspicion_max_mult: 1, ..tuning };
         assert_eq!(timeout(&fixed, 5, 3, 0), timeout(&fixed, 5, 3, 3));
     }

@@ -380,14 +380,14 @@ impl Links {
             let quiet = now.since(link.used_at);
             match &link.stage {
                 Stage::Greeting if quiet >= HELLO_TIMEOUT => {
-                    closing.push((*id, Refusal::new(CloseCode::Timeout, "no greeting in time")));
+                    closing.push((*id, Refusal::new(CloseCode::Timeout, "the handshake timed out")));
                 }
                 Stage::Dialing | Stage::Greeting => {}
                 Stage::Established { peer, .. } => {
                     let patience = if matches!(id, LinkId::Dialed(_)) { idle } else { idle * 3 };
                     let spare = || self.preferred(peer) != Some(*id) || !is_neighbour(peer);
                     if quiet >= patience && spare() {
-                        closing.push((*id, Refusal::new(CloseCode::Idle, "not needed any more")));
+                        closing.push((*id, Refusal::new(CloseCode::Idle, "the link is idle")));
                     } else if quiet * 3 >= idle * 2 && matches!(id, LinkId::Dialed(_)) && spare() {
                         spares.push((link.used_at, *id));
                     }
@@ -396,7 +396,7 @@ impl Links {
         }
         sort(&mut spares);
         for (_, id) in &spares[..spares.len().saturating_sub(SPARE_LINKS_MAX)] {
-            closing.push((*id, Refusal::new(CloseCode::Idle, "one of too many that are not needed")));
+            closing.push((*id, Refusal::new(CloseCode::Idle, "too many idle links")));
         }
         closing
     }
@@ -420,7 +420,7 @@ impl Links {
         });
         let (code, _, id) =
             candidates.min_by_key(|(code, used_at, id)| (*code == CloseCode::Idle, *used_at, *id))?;
-        Some((id, Refusal::new(code, "makes room for another link")))
+        Some((id, Refusal::new(code, "evicted for a new link")))
     }
 }
 
@@ -476,6 +476,6 @@ mod tests {
         assert!(links.on_up(silent, Codec::default(), at(10)));
         assert_eq!(closing(&links, 15), [(spare, CloseCode::Idle), (silent, CloseCode::Timeout)]);
         let evicted = links.evictable(|_| false, at(15)).map(|(id, _)| id);
-        assert_eq!(evicted, Some(silent), "before any that has greeted");
+        assert_eq!(evicted, Some(silent), "an overdue handshake is evicted first");
     }
 }

@@ -99,7 +99,7 @@ mod tests {
         seeds.add(address.clone());
         seeds.add(address.clone());
         let due = |seeds: &Seeds, s| seeds.due(Instant::ZERO + Duration::from_secs(s)).count();
-        assert_eq!(due(&seeds, 0), 1, "it stands there once");
+        assert_eq!(due(&seeds, 0), 1, "duplicates are ignored");
         for pause in [2, 4, 8, 16, 30, 30] {
             seeds.on_failed(&address, &tuning, &mut rng, Instant::ZERO);
             assert_eq!((due(&seeds, pause - 1), due(&seeds, pause)), (0, 1));

@@ -125,7 +125,7 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
         #[serde(default)]
         oldest: u16,
     }
-    let malformed = || Refusal::new(CloseCode::Malformed, "the first frame is not a greeting of Rumormill");
+    let malformed = || Refusal::new(CloseCode::Malformed, "the first frame is not a Rumormill handshake");
     check_size(bytes)?;
     let (version, oldest) = match codec {
         Codec::Postcard => match record::decode::<u16>(bytes) {
@@ -145,11 +145,11 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
         }
     };
     if version < VERSION_OLDEST {
-        let reason = alloc::format!("protocol version {version} is too old here: update that node");
+        let reason = alloc::format!("protocol version {version} is too old here; upgrade that node");
         return Err(Refusal::new(CloseCode::Version, reason));
     }
     if oldest > VERSION {
-        let reason = alloc::format!("protocol version {oldest} is not spoken here yet: update this node");
+        let reason = alloc::format!("protocol version {oldest} is not supported yet; upgrade this node");
         return Err(Refusal::new(CloseCode::Version, reason));
     }
     let hello: Hello = match codec {
@@ -159,7 +159,7 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
     };
     if hello.cluster != cluster {
         let reason = alloc::format!(
-            "this is cluster '{cluster}', not '{}': give both one name to join them",
+            "this is cluster '{cluster}', not '{}'; use the same name to join them",
             hello.cluster
         );
         return Err(Refusal::new(CloseCode::Cluster, reason));
@@ -202,14 +202,14 @@ where
                 return Ok(None);
             }
             let (message, extensions) = record::decode_with(&[&[kind], rest].concat())
-                .map_err(|error| malformed(alloc::format!("a message that does not decode: {error}")))?;
+                .map_err(|error| malformed(alloc::format!("failed to decode a message: {error}")))?;
             Ok(Some((Frame { number, message }, extensions)))
         }
         #[cfg(feature = "json")]
         Codec::Json => match serde_json::from_slice::<Whole<Message<D, X>, Extensions>>(bytes) {
             Ok(Whole { number, message, extensions }) => Ok(Some((Frame { number, message }, extensions))),
             Err(_) if is_unknown(bytes) => Ok(None),
-            Err(error) => Err(malformed(alloc::format!("not a frame: {error}"))),
+            Err(error) => Err(malformed(alloc::format!("failed to decode a frame: {error}"))),
         },
     }
 }
@@ -233,7 +233,8 @@ fn is_unknown(bytes: &[u8]) -> bool {
 
 fn check_size(bytes: &[u8]) -> Result<(), Refusal> {
     if bytes.len() > FRAME_BYTES_MAX {
-        let reason = alloc::format!("a frame of {} bytes; {FRAME_BYTES_MAX} are allowed", bytes.len());
+        let reason =
+            alloc::format!("a frame has {} bytes; at most {FRAME_BYTES_MAX} are allowed", bytes.len());
         return Err(Refusal::new(CloseCode::TooLarge, reason));
     }
     Ok(())

@@ -473,20 +473,20 @@ impl Cause {
         match self {
             Self::Greeting => "the link is new",
             Self::Round => "this round chose the peer at random",
-            Self::Tree => "this node tells the peer what is new",
+            Self::Tree => "this node forwards updates to the peer",
             Self::Answer => "the peer asked",
-            Self::Join => "the peer is new here",
+            Self::Join => "the peer has just joined",
             Self::Reconnect => "the link had broken",
             Self::Silence => "the peer has not answered yet",
             Self::Return => "the peer was down and may be back",
-            Self::Correction => "the peer is wrongly suspected or held to be gone",
+            Self::Correction => "the peer may need to refute its status",
             Self::Survey => "a dashboard watches through this node",
-            Self::Leave => "this node leaves",
+            Self::Leave => "this node is leaving",
             Self::Relay => "another node gets no answer from the peer",
             Self::Indirect => "a third member does not answer this node",
-            Self::News => "the peer has it from elsewhere, if all is well",
-            Self::Missed => "what the peer announced has not come",
-            Self::Duplicate => "the peer sent what was known",
+            Self::News => "the peer should receive it from another node",
+            Self::Missed => "an announced write has not arrived",
+            Self::Duplicate => "the peer sent a duplicate",
         }
     }
 }

@@ -31,7 +31,7 @@ fn responsive_member_is_not_marked_down_on_a_report() {
         net.run(Duration::from_millis(500));
     }
     assert!(!was_down(&net, "b"));
-    assert_eq!(net.engine("b").stats().refutations, 0, "nobody has suspected it");
+    assert_eq!(net.engine("b").stats().refutations, 0, "b was never suspected");
 }
 
 /// When a partition heals, every response can report members as down. Probing on each report would cause an
@@ -47,7 +47,7 @@ fn repeated_down_reports_do_not_each_cause_a_probe() {
         other.say(&mut net, b_is_down());
         net.run(Duration::from_millis(1));
     }
-    assert!(asked(&net) - before <= 2, "{} questions for a hundred rumors", asked(&net) - before);
+    assert!(asked(&net) - before <= 2, "{} probes for 100 reports", asked(&net) - before);
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn down_report_is_accepted_after_a_failed_probe() {
     assert_eq!(
         net.engine("a").members().status(&id("b")),
         Some(Status::Down),
-        "a suspicion lasts for four seconds"
+        "the report was accepted before the suspicion timed out"
     );
 }
 
@@ -101,7 +101,8 @@ fn killed_member_is_marked_down_and_broadcasts_bypass_it() {
             let key = Key::new("k").expect("a key");
             for (number, writer) in others.iter().enumerate() {
                 let value = Value::json(&number.into()).expect("a value");
-                net.command(writer, |engine, now| engine.set(&key, value.clone(), None, now)).expect("free");
+                net.command(writer, |engine, now| engine.set(&key, value.clone(), None, now))
+                    .expect("the write succeeds");
                 net.run(Duration::from_millis(50));
                 for other in &others {
                     let read = net.engine(other).state().register(&key);
@@ -144,7 +145,7 @@ fn live_member_that_refuses_connections_stays_up() {
 fn partitioned_node_does_not_spread_its_down_records() {
     let mut net = Net::joined(&["a", "b", "c", "d"], Tuning::default());
     net.cut(&["d"], &["a", "b", "c"]);
-    net.run_until("each side holds the other to be down", |net| {
+    net.run_until("each side marks the other as down", |net| {
         let is_down = |at: &str, of: &str| net.engine(at).members().status(&id(of)) == Some(Status::Down);
         ["a", "b", "c"].iter().all(|other| is_down(other, "d") && is_down("d", other))
     });
@@ -164,15 +165,15 @@ fn partitioned_node_does_not_spread_its_down_records() {
 #[test]
 fn member_that_returns_and_leaves_immediately_is_marked_left() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
-    net.command("b", |engine, now| engine.leave(now)).expect("it runs");
-    net.run_until("it has stopped", |net| net.engine("b").is_stopped());
+    net.command("b", |engine, now| engine.leave(now)).expect("the node is running");
+    net.run_until("the node has stopped", |net| net.engine("b").is_stopped());
     net.kill("b");
     net.cut(&["a"], &["b"]);
     net.start(config("b", &["a"], Tuning::default()), 2);
-    net.command("b", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("b", |engine, now| engine.leave(now)).expect("the node is running");
     // The node is already leaving when the two connect.
     net.cuts.clear();
-    net.run_until("it has stopped", |net| net.engine("b").is_stopped());
+    net.run_until("the node has stopped", |net| net.engine("b").is_stopped());
     net.kill("b");
     net.run(Duration::from_secs(30));
     assert_eq!(net.engine("a").members().status(&id("b")), Some(Status::Left));

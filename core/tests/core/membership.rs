@@ -48,7 +48,7 @@ fn indirect_probes_bridge_a_broken_path() {
     }
     assert_eq!(status(&net, "a", "b"), Some(Status::Alive));
     let failed: u64 = net.engines.values().map(|engine| engine.stats().probes_failed).sum();
-    assert_eq!(failed, 0, "a helper had an answer each time");
+    assert_eq!(failed, 0, "an indirect probe always succeeded");
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn suspect_stays_active_and_refutation_clears_the_suspicion() {
     assert_eq!(net.engine("a").members().active_count(), 5);
     assert!(!record(&net, "a", "c").accusers.is_empty());
     net.cuts.clear();
-    net.run_until("c is alive to all", |net| {
+    net.run_until("c is alive on all nodes", |net| {
         ABCDE.iter().all(|at| status(net, at, "c") == Some(Status::Alive))
     });
     assert!(record(&net, "e", "c").incarnation > before);
@@ -113,13 +113,15 @@ fn leaving_node_hands_off_unreplicated_writes() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid] {
         let mut net = Net::joined(&ABCDE, Tuning { strategy, ..Tuning::default() });
         let key = Key::new("last").expect("valid");
-        net.command("c", |engine, now| engine.set(&key, Value::text("words").expect("short"), None, now))
-            .expect("free");
-        net.command("c", |engine, now| engine.leave(now)).expect("it runs");
+        net.command("c", |engine, now| {
+            engine.set(&key, Value::text("words").expect("the value is valid"), None, now)
+        })
+        .expect("the write succeeds");
+        net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
         net.run(Duration::from_secs(3));
-        assert!(net.engine("c").is_stopped(), "{strategy}: within its bounds");
-        let goodbye = net.engines.remove(&id("c")).expect("it was there");
-        net.run_until("all have it", |net| net.agree());
+        assert!(net.engine("c").is_stopped(), "{strategy}: the leave finishes in time");
+        let goodbye = net.engines.remove(&id("c")).expect("the entry exists");
+        net.run_until("all nodes have the write", |net| net.agree());
         assert_eq!(net.engine("a").state().version().hash, goodbye.state().version().hash, "{strategy}");
         assert!(ABCDE.iter().filter(|at| **at != "c").all(|at| status(&net, at, "c") == Some(Status::Left)));
         assert!(!was_ever(&net, "c", Status::Suspect), "{strategy}");
@@ -130,13 +132,14 @@ fn leaving_node_hands_off_unreplicated_writes() {
 fn write_during_leave_is_handed_off_and_expires_on_time() {
     for strategy in [Strategy::Random, Strategy::Hybrid] {
         let mut net = Net::joined(&ABCDE, Tuning { strategy, ..Tuning::default() });
-        net.command("c", |engine, now| engine.leave(now)).expect("it runs");
-        let (key, value) = (Key::new("late").expect("valid"), Value::text("words").expect("short"));
+        net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
+        let (key, value) =
+            (Key::new("late").expect("valid"), Value::text("words").expect("the value is valid"));
         let ttl = Duration::from_millis(200);
-        net.command("c", |engine, now| engine.set(&key, value, Some(ttl), now)).expect("free");
+        net.command("c", |engine, now| engine.set(&key, value, Some(ttl), now)).expect("the write succeeds");
         assert!(net.engine("c").state().register(&key).is_some());
         let told = ABCDE.iter().filter(|at| net.engine(at).state().register(&key).is_some());
-        assert!(told.count() > 1, "{strategy}: someone else has it at once");
+        assert!(told.count() > 1, "{strategy}: the write is replicated immediately");
         net.run(Duration::from_millis(300));
         assert!(!net.engine("c").is_stopped());
         assert!(ABCDE.iter().all(|at| net.engine(at).state().register(&key).is_none()), "{strategy}");
@@ -146,7 +149,7 @@ fn write_during_leave_is_handed_off_and_expires_on_time() {
 #[test]
 fn member_that_left_rejoins_immediately() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
-    net.command("c", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     net.run(Duration::from_secs(3));
     net.start(config("c", &["d"], Tuning::default()), 2);
     assert_eq!(status(&net, "d", "c"), Some(Status::Alive));
@@ -174,9 +177,9 @@ fn name_conflict_stops_the_later_node_with_a_reason() {
         let Event::NameTaken { address: theirs, kept: false, .. } = event else { return false };
         *node == id("twin") && *theirs == Some(address("b"))
     });
-    assert!(told, "and named whom it gave way to");
+    assert!(told, "the event names the other node");
     net.engines.remove(&id("twin"));
-    net.run_until("all hold the first to be b", |net| {
+    net.run_until("all nodes list the original b", |net| {
         ABCDE.iter().all(|at| {
             let held = record(net, at, "b");
             held.status == Status::Alive && held.address == Some(address("b"))
@@ -198,7 +201,7 @@ fn member_keeps_its_name_against_a_joining_node_regardless_of_clocks() {
         net.run(Duration::from_secs(3));
         second(&mut net, "b", join, generation);
         net.run(Duration::from_secs(1));
-        let case = format!("{count} nodes, through {join}, born {generation}");
+        let case = format!("{count} nodes, seed {join}, generation {generation}");
         assert!(net.engine("twin").is_stopped(), "{case}");
         net.engines.remove(&id("twin"));
         net.run(Duration::from_secs(30));
@@ -224,8 +227,8 @@ fn lone_node_that_joins_loses_a_name_conflict() {
         net.run(Duration::from_secs(2));
         net.command("twin", |engine, now| engine.join(address("a"), now));
         net.run(Duration::from_secs(10));
-        assert!(net.engine("twin").is_stopped(), "born {generation}");
-        assert!(!net.engine("b").is_stopped(), "born {generation}");
+        assert!(net.engine("twin").is_stopped(), "generation {generation}");
+        assert!(!net.engine("b").is_stopped(), "generation {generation}");
     }
 }
 
@@ -234,7 +237,7 @@ fn restart_at_a_new_address_is_not_a_name_conflict() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.kill("b");
     second(&mut net, "b", "d", 2);
-    net.run_until("all know where b is now", |net| {
+    net.run_until("all nodes know the new address of b", |net| {
         ["a", "c", "d", "e", "twin"].iter().all(|at| {
             let held = record(net, at, "b");
             held.status == Status::Alive && held.address == Some(address("twin"))
@@ -248,14 +251,14 @@ fn restart_at_a_new_address_is_not_a_name_conflict() {
 fn replacement_keeps_the_name_when_the_old_node_resumes() {
     for count in [2, 5] {
         let mut net = Net::joined(&ABCDE[..count], Tuning::default());
-        let asleep = net.engines.remove(&id("b")).expect("it runs");
+        let asleep = net.engines.remove(&id("b")).expect("the node is running");
         net.run_until("b is down", |net| status(net, "a", "b") == Some(Status::Down));
         second(&mut net, "b", "a", 5);
         net.run(Duration::from_secs(5));
         net.engines.insert(id("b"), asleep);
         net.run_until("the old one has stopped", |net| net.engine("b").is_stopped());
         net.run(Duration::from_secs(60));
-        assert!(!net.engine("twin").is_stopped(), "of {count}");
+        assert!(!net.engine("twin").is_stopped(), "{count} nodes");
         assert_eq!(record(&net, "a", "b").address, Some(address("twin")));
         assert_eq!(status(&net, "a", "b"), Some(Status::Alive));
     }
@@ -276,7 +279,7 @@ fn address_reused_by_another_cluster_does_not_merge_them() {
     assert_eq!((status(&net, "b", "a"), status(&net, "other", "a")), (None, None));
     assert_eq!(status(&net, "other", "target"), Some(Status::Alive));
     let refused = net.closes.iter().filter(|(_, code)| *code == CloseCode::Misdirected).count();
-    assert!((1..=2).contains(&refused), "seen once, and not dialled again: {refused}");
+    assert!((1..=2).contains(&refused), "the address must not be redialled: {refused} rejections");
 }
 
 #[test]
@@ -311,7 +314,9 @@ fn mass_expiry_after_suspension_does_not_slow_failure_detection() {
     for n in 0..5_000 {
         let (key, ttl) = (Key::new(&format!("k{n}")).expect("valid"), Some(Duration::from_secs(30)));
         net.command("a", |engine, now| {
-            engine.set(&key, Value::text("words").expect("short"), ttl, now).expect("free");
+            engine
+                .set(&key, Value::text("words").expect("the value is valid"), ttl, now)
+                .expect("the write succeeds");
         });
     }
     net.now = net.now + Duration::from_secs(60);
@@ -329,8 +334,8 @@ fn resumed_node_requests_missed_writes_once() {
     let tuning = Tuning { limiter: LimiterConfig::Unlimited, ..Tuning::default() };
     let mut net = Net::joined(&["a", "b"], tuning);
     net.cut(&["a"], &["b"]);
-    let (key, value) = (Key::new("k").expect("valid"), Value::text("new").expect("short"));
-    net.command("a", |engine, now| engine.set(&key, value, None, now)).expect("free");
+    let (key, value) = (Key::new("k").expect("valid"), Value::text("new").expect("the value is valid"));
+    net.command("a", |engine, now| engine.set(&key, value, None, now)).expect("the write succeeds");
     net.cuts.clear();
     net.now = net.now + Duration::from_secs(5);
     net.run_until("both are equal", Net::agree);
@@ -354,7 +359,7 @@ fn merged_clusters_keep_one_node_per_name() {
     let dials = net.engine("a").stats().dials - before;
     assert!(refused > 0 && dials <= 10, "{dials} dials in a minute, {refused} links refused");
     let live = ["a", "later"].into_iter().filter(|name| !net.engine(name).is_stopped());
-    assert_eq!(live.count(), 1, "of two nodes with one name");
+    assert_eq!(live.count(), 1, "one node per name remains");
 }
 
 #[test]
@@ -363,11 +368,11 @@ fn stale_peer_does_not_resurrect_a_purged_member() {
     let mut net = Net::joined(&ABCDE, tuning);
     net.kill("c");
     // A suspended process keeps its outdated member list.
-    let asleep = net.engines.remove(&id("e")).expect("it runs");
+    let asleep = net.engines.remove(&id("e")).expect("the node is running");
     assert!(asleep.members().is_active(&id("c")));
     net.run_until("c is down", |net| status(net, "a", "c") == Some(Status::Down));
     net.run(Duration::from_secs(50));
-    assert_eq!(status(&net, "a", "c"), Some(Status::Down), "remembered, and tried");
+    assert_eq!(status(&net, "a", "c"), Some(Status::Down), "c has not been purged yet");
     net.run(Duration::from_secs(30));
     for at in ["a", "b", "d"] {
         assert_eq!(status(&net, at, "c"), None, "{at} has forgotten c");
@@ -375,7 +380,7 @@ fn stale_peer_does_not_resurrect_a_purged_member() {
     net.events.clear();
     net.engines.insert(id("e"), asleep);
     net.run_until("all agree", Net::agree);
-    net.run_until("e gives c up too", |net| net.engine("e").members().active_count() == 4);
+    net.run_until("e marks c as down too", |net| net.engine("e").members().active_count() == 4);
     net.run(Duration::from_secs(30));
     assert!(net.engines.values().all(|engine| engine.members().active_count() == 4), "a, b, d, e");
     let elsewhere: Vec<_> = net.events.iter().filter(|(at, _)| *at != id("e")).cloned().collect();
@@ -400,9 +405,9 @@ fn forget_purges_a_down_member_on_all_nodes() {
     net.run_until("c is down", |net| all(net, Some(Status::Down)));
     assert_eq!(forget(&mut net, "c"), Ok(()));
     assert_eq!(forget(&mut net, "c"), Ok(()), "a second time");
-    net.run_until("c is down to nobody", |net| all(net, Some(Status::Left)));
+    net.run_until("c is marked as left on all nodes", |net| all(net, Some(Status::Left)));
     net.run(Duration::from_secs(60));
-    assert!(all(&net, None), "four minutes early");
+    assert!(all(&net, None), "c is purged before forget_us");
     assert!(net.agree());
 }
 
@@ -411,7 +416,7 @@ fn forget_purges_a_member_that_left() {
     let tuning = Tuning { forget_us: Duration::from_secs(300), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE, tuning);
     net.run(Duration::from_secs(300));
-    net.command("c", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     net.run(Duration::from_secs(10));
     assert_eq!(status(&net, "a", "c"), Some(Status::Left));
     net.command("b", |engine, now| engine.forget(&id("c"), now)).expect("it has left");
@@ -443,10 +448,10 @@ fn purged_member_rejoins_with_a_greater_incarnation() {
     assert_eq!(status(&net, "a", "c"), None);
     // The node was restored from a snapshot, so its clock went backwards.
     net.start(config("c", &["b"], tuning), 1);
-    net.run_until("c is alive to all", |net| {
+    net.run_until("c is alive on all nodes", |net| {
         ABCDE.iter().all(|at| status(net, at, "c") == Some(Status::Alive))
     });
-    assert!(record(&net, "a", "c").incarnation > Incarnation(1), "it had to outdo its own grave");
+    assert!(record(&net, "a", "c").incarnation > Incarnation(1), "c has refuted its purged record");
 }
 
 #[test]
@@ -460,19 +465,22 @@ fn services_replicate_and_follow_their_node_status() {
     let row = |health, reason: &str| vec![("c".to_string(), "web".to_string(), health, reason.to_string())];
     assert!(
         ABCDE.iter().all(|at| services(&net, at) == row(Health::Degraded, "the disk is 91 % full")),
-        "at once, along the tree"
+        "the change is broadcast immediately"
     );
     net.kill("c");
     net.run_until("web is down", |net| services(net, "e") == row(Health::Down, "its node is down"));
     let down = net.events.iter().filter(|(at, event)| {
         *at == id("e") && matches!(event, Event::Service { health: Some(Health::Down), .. })
     });
-    assert_eq!(down.count(), 1, "told once");
+    assert_eq!(down.count(), 1, "one event is emitted");
 
     net.start(config("c", &["a"], Tuning::default()), 2);
-    assert!(services(&net, "e").is_empty(), "those of the earlier run mean nothing");
+    assert!(services(&net, "e").is_empty(), "services of the earlier generation are ignored");
     net.command("c", |engine, now| engine.publish(service("web", Health::Up, ""), now)).expect("valid");
-    assert!(ABCDE.iter().all(|at| services(&net, at) == row(Health::Up, "")), "at once");
+    assert!(
+        ABCDE.iter().all(|at| services(&net, at) == row(Health::Up, "")),
+        "the change is broadcast immediately"
+    );
     assert!(net.command("c", |engine, now| engine.withdraw("web", now)));
     assert!(!net.command("c", |engine, now| engine.withdraw("web", now)), "only once");
     assert!(ABCDE.iter().all(|at| services(&net, at).is_empty()));
@@ -480,7 +488,7 @@ fn services_replicate_and_follow_their_node_status() {
         .events
         .iter()
         .filter(|(at, event)| *at == id("e") && matches!(event, Event::Service { health: None, .. }));
-    assert_eq!(withdrawn.count(), 2, "with the run, and by hand");
+    assert_eq!(withdrawn.count(), 2, "once by the restart and once explicitly");
 }
 
 #[test]
@@ -496,11 +504,11 @@ fn service_is_down_everywhere_after_its_ttl() {
     assert_eq!(
         net.engine("c").stats().sent(MessageKind::Members).messages,
         told,
-        "to say the same costs nothing"
+        "a renewal sends no message"
     );
     assert!(ABCDE.iter().all(|at| net.engine(at).services().all(|(_, seen)| seen == web)));
     net.run(Duration::from_secs(4));
-    let why = "nobody has said for 3 s how it does";
+    let why = "TTL expired: no health update for 3 s";
     let down = vec![("c".to_string(), "web".to_string(), Health::Down, why.to_string())];
     assert!(ABCDE.iter().all(|at| services(&net, at) == down));
 }
@@ -514,22 +522,22 @@ fn tags_replicate_and_do_not_survive_a_restart() {
     };
     net.command("c", |engine, now| engine.set_tags(tags("eu-1"), now)).expect("valid");
     net.command("c", |engine, now| engine.set_tags(tags("eu-2"), now)).expect("valid");
-    assert_eq!(seen(&net), vec![Some(tags("eu-2")); 5], "at once, along the tree");
+    assert_eq!(seen(&net), vec![Some(tags("eu-2")); 5], "the change is broadcast immediately");
     net.kill("c");
     net.start(config("c", &["a"], Tuning::default()), 2);
     net.run(Duration::from_secs(2));
     assert!(seen(&net).iter().flatten().all(Tags::is_empty), "{:?}", seen(&net));
     net.command("c", |engine, now| engine.set_tags(tags("eu-3"), now)).expect("valid");
-    assert_eq!(seen(&net), vec![Some(tags("eu-3")); 5], "though the earlier run had counted further");
+    assert_eq!(seen(&net), vec![Some(tags("eu-3")); 5], "the earlier generation had a greater version");
 }
 
 #[test]
 fn services_go_down_as_soon_as_their_node_is_leaving() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.command("c", |engine, now| engine.publish(service("web", Health::Up, ""), now)).expect("valid");
-    net.command("c", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     for at in ["a", "b", "d", "e"] {
-        assert!(services(&net, at).iter().all(|(_, _, health, _)| *health == Health::Down), "{at}, at once");
+        assert!(services(&net, at).iter().all(|(_, _, health, _)| *health == Health::Down), "at {at}");
     }
 }
 
@@ -551,35 +559,43 @@ fn client_node_gossips_through_its_relay_and_is_not_on_the_ring() {
         assert_eq!(members.tree_position(&id("tab")), None);
     }
     let key = Key::new("from").expect("valid");
-    net.command("tab", |engine, now| engine.set(&key, Value::text("the tab").expect("short"), None, now))
-        .expect("free");
-    assert!(net.agree(), "through its relay, at once");
-    net.command("e", |engine, now| engine.set(&key, Value::text("e").expect("short"), None, now))
-        .expect("free");
-    assert!(net.agree(), "and back");
+    net.command("tab", |engine, now| {
+        engine.set(&key, Value::text("the tab").expect("the value is valid"), None, now)
+    })
+    .expect("the write succeeds");
+    assert!(net.agree(), "the write is forwarded by the relay");
+    net.command("e", |engine, now| {
+        engine.set(&key, Value::text("e").expect("the value is valid"), None, now)
+    })
+    .expect("the write succeeds");
+    assert!(net.agree(), "the relay forwards writes to the client");
     net.run(Duration::from_secs(60));
     assert_eq!(net.engine("tab").link_count(), 1);
     assert!(!was_ever(&net, "tab", Status::Suspect));
 
     net.kill("tab");
-    net.run_until("all notice", |net| ABCDE.iter().all(|at| status(net, at, "tab") == Some(Status::Down)));
+    net.run_until("all nodes mark the client as down", |net| {
+        ABCDE.iter().all(|at| status(net, at, "tab") == Some(Status::Down))
+    });
 }
 
 #[test]
 fn leaving_client_node_is_marked_left_although_its_relay_died() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b"]), 1);
-    net.run_until("all know it", |net| ABCDE.iter().all(|at| status(net, at, "tab") == Some(Status::Alive)));
+    net.run_until("all nodes know the client", |net| {
+        ABCDE.iter().all(|at| status(net, at, "tab") == Some(Status::Alive))
+    });
     let life = record(&net, "a", "tab").incarnation;
     net.kill("b");
-    net.command("tab", |engine, now| engine.leave(now)).expect("it runs");
-    net.run_until("it has stopped", |net| net.engine("tab").is_stopped());
+    net.command("tab", |engine, now| engine.leave(now)).expect("the node is running");
+    net.run_until("the node has stopped", |net| net.engine("tab").is_stopped());
     net.engines.remove(&id("tab"));
     let others = ["a", "c", "d", "e"];
-    net.run_until("all know that it left", |net| {
+    net.run_until("all nodes mark the client as left", |net| {
         others.iter().all(|at| status(net, at, "tab") == Some(Status::Left))
     });
-    assert_eq!(record(&net, "a", "tab").incarnation, life, "nobody was told of another life");
+    assert_eq!(record(&net, "a", "tab").incarnation, life, "the incarnation is unchanged");
 }
 
 /// A node that starts while its predecessor of the same name is leaving must not be stopped.
@@ -587,7 +603,7 @@ fn leaving_client_node_is_marked_left_although_its_relay_died() {
 fn leaving_node_does_not_defend_its_name() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.run(Duration::from_secs(1));
-    net.command("c", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     let moved = Some(address("moved"));
     let newcomer =
         EngineConfig { generation: Generation(9), address: moved, ..config("c", &["c"], Tuning::default()) };
@@ -605,7 +621,7 @@ fn earlier_client_node_wins_a_name_conflict() {
     net.add_as(id("twin"), twin, Store::new(id("tab"), Generation(5)));
     net.run_until("the newcomer has stopped", |net| net.engine("twin").is_stopped());
     net.engines.remove(&id("twin"));
-    net.run_until("all hold the first to be alive", |net| {
+    net.run_until("all nodes list the first client as alive", |net| {
         ABCDE.iter().all(|at| {
             let held = record(net, at, "tab");
             held.status == Status::Alive && held.generation == Generation(2)
@@ -621,7 +637,7 @@ fn restarted_client_node_is_not_a_name_conflict() {
     net.run(Duration::from_secs(1));
     net.kill("tab");
     net.start(client("tab", &["d"]), 3);
-    net.run_until("all know its new life", |net| {
+    net.run_until("all nodes know the new generation", |net| {
         ABCDE.iter().all(|at| {
             let held = record(net, at, "tab");
             held.status == Status::Alive && held.relay == Some(id("d"))
@@ -635,7 +651,7 @@ fn client_node_switches_relay_when_its_relay_dies() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     net.start(client("tab", &["b", "d"]), 1);
     net.run(Duration::from_secs(3));
-    let relay = record(&net, "a", "tab").relay.expect("it has one");
+    let relay = record(&net, "a", "tab").relay.expect("the client has a relay");
     net.kill(relay.as_str());
     net.run_until("the client node has another relay", |net| {
         let others = ABCDE.iter().filter(|at| **at != relay.as_str());

@@ -190,7 +190,7 @@ impl<S: State> Net<S> {
     pub(crate) fn command<T>(&mut self, name: &str, command: impl FnOnce(&mut Engine<S>, Instant) -> T) -> T {
         let node = id(name);
         let now = self.now;
-        let result = command(self.engines.get_mut(&node).expect("the node runs"), now);
+        let result = command(self.engines.get_mut(&node).expect("the node is running"), now);
         self.drain(&node);
         self.settle();
         result
@@ -236,7 +236,7 @@ impl<S: State> Net<S> {
         let mut steps = 0;
         while let Some((id, input)) = self.queue.pop_front() {
             steps += 1;
-            assert!(steps < 100_000, "the nodes do not come to rest");
+            assert!(steps < 100_000, "the nodes exchange messages endlessly");
             if let Some(engine) = self.engines.get_mut(&id) {
                 engine.handle(input, self.now);
                 self.drain(&id);
@@ -283,7 +283,7 @@ impl<S: State> Net<S> {
             Ok(hello) => wire::encode_hello(&Hello { features: 0, ..hello }, self.codec),
             Err(_) => {
                 let decoded = wire::decode_frame::<S::Digest, S::Delta>(frame, self.codec);
-                wire::encode(&decoded.expect("well-formed").expect("a message of today"), self.codec)
+                wire::encode(&decoded.expect("well-formed").expect("a known message type"), self.codec)
             }
         }
     }
@@ -295,7 +295,7 @@ impl<S: State> Net<S> {
         let failure = if listener.is_none() { LinkFailure::Refused } else { LinkFailure::NoAnswer };
         let reachable = listener.filter(|peer| !self.cuts.contains(&(from.clone(), peer.clone())));
         let Some(peer) = reachable else {
-            let failed = Input::LinkFailed { link, failure, reason: "nobody answers".into() };
+            let failed = Input::LinkFailed { link, failure, reason: "no response".into() };
             return self.queue.push_back((from, failed));
         };
         self.accepted += 1;

@@ -17,7 +17,9 @@ fn engine() -> Engine<Store> {
     let mut engine =
         Engine::new(EngineConfig::new("test", id("a")), Store::new(id("a"), Generation(1)), 1, NOW)
             .expect("valid");
-    engine.set(&Key::new("kept").expect("valid"), Value::text("v").expect("short"), None, NOW).expect("free");
+    engine
+        .set(&Key::new("kept").expect("valid"), Value::text("v").expect("the value is valid"), None, NOW)
+        .expect("the write succeeds");
     engine
 }
 
@@ -63,24 +65,29 @@ fn refuses(codec: Codec, frames: &[Vec<u8>], code: CloseCode, words: &str) {
     assert!(reason.contains(words), "{reason}");
     assert!(reason.len() <= 123, "fits a close frame");
     assert_eq!(engine.stats().closed(code), 1);
-    assert_eq!(engine.state().len(), 1, "the state is as it was");
+    assert_eq!(engine.state().len(), 1, "the state is unchanged");
     assert_eq!(engine.link_count(), 0);
     link_up(&mut engine, Codec::Postcard);
     hand(&mut engine, wire::encode_hello(&hello(), Codec::Postcard));
-    assert_eq!(engine.linked_peers().len(), 1, "the node goes on");
+    assert_eq!(engine.linked_peers().len(), 1, "the node still accepts links");
 }
 
 #[test]
 fn invalid_hello_is_rejected() {
     for codec in Codec::ALL {
         let encode = |hello: &Hello| wire::encode_hello(hello, codec).to_vec();
-        refuses(codec, &[b"\xff\xff\xff\xff garbage".to_vec()], CloseCode::Malformed, "not a greeting");
-        refuses(codec, &[Vec::new()], CloseCode::Malformed, "not a greeting");
+        refuses(
+            codec,
+            &[b"\xff\xff\xff\xff garbage".to_vec()],
+            CloseCode::Malformed,
+            "not a Rumormill handshake",
+        );
+        refuses(codec, &[Vec::new()], CloseCode::Malformed, "not a Rumormill handshake");
         let good = encode(&hello());
-        refuses(codec, &[good[..good.len() - 2].to_vec()], CloseCode::Malformed, "not a greeting");
+        refuses(codec, &[good[..good.len() - 2].to_vec()], CloseCode::Malformed, "not a Rumormill handshake");
         refuses(codec, &[vec![b' '; FRAME_BYTES_MAX + 1]], CloseCode::TooLarge, "bytes");
         let later = Hello { version: 9, oldest: 8, ..hello() };
-        refuses(codec, &[encode(&later)], CloseCode::Version, "version 8 is not spoken here yet");
+        refuses(codec, &[encode(&later)], CloseCode::Version, "version 8 is not supported yet");
         let other = Hello { cluster: "other".into(), ..hello() };
         refuses(codec, &[encode(&other)], CloseCode::Cluster, "this is cluster 'test', not 'other'");
         let long = Hello { cluster: "x".repeat(500), ..hello() };
@@ -101,7 +108,7 @@ fn leaving_during_a_handshake_sends_one_hello() {
     hand(&mut engine, wire::encode_hello(&hello(), Codec::Postcard));
     let second = LinkId::Accepted(2);
     engine.handle(Input::LinkUp { link: second, codec: Codec::Postcard }, NOW);
-    engine.leave(NOW).expect("it runs");
+    engine.leave(NOW).expect("the node is running");
     let other = Hello { node: id("c"), address: Some(address("c")), ..hello() };
     let frame = wire::encode_hello(&other, Codec::Postcard);
     engine.handle(Input::Received { link: second, frame }, NOW);
@@ -113,10 +120,15 @@ fn leaving_during_a_handshake_sends_one_hello() {
 #[test]
 fn version_1_hello_is_rejected_as_too_old() {
     let postcard = b"\x01\x04test\x01b\x01\x01\x01\x0dws://b/gossip".to_vec();
-    refuses(Codec::Postcard, &[postcard], CloseCode::Version, "version 1 is too old here: update that node");
+    refuses(Codec::Postcard, &[postcard], CloseCode::Version, "version 1 is too old here; upgrade that node");
     let json =
         br#"{"version":1,"cluster":"test","node":"b","incarnation":1,"generation":1,"address":"ws://b/gossip"}"#;
-    refuses(Codec::Json, &[json.to_vec()], CloseCode::Version, "version 1 is too old here: update that node");
+    refuses(
+        Codec::Json,
+        &[json.to_vec()],
+        CloseCode::Version,
+        "version 1 is too old here; upgrade that node",
+    );
 }
 
 #[test]

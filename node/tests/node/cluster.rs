@@ -51,7 +51,7 @@ async fn writes_on_both_sides_of_a_partition_converge() {
             }
         }
     }
-    assert_eq!(left[0].get("right").await, Ok(None), "nothing crosses the cut");
+    assert_eq!(left[0].get("right").await, Ok(None), "no write crosses the partition");
 
     faults.heal();
     all_read(&nodes, "left", &json!(1)).await;
@@ -75,7 +75,7 @@ async fn stopped_node_is_down_and_alive_again_after_restart() {
     let gone = nodes.pop().expect("three nodes");
     let (id, address) = (gone.id().clone(), gone.local_addr());
     gone.shutdown().await;
-    assert!(gone.status().await.is_err(), "a stopped node says so");
+    assert!(gone.status().await.is_err(), "a stopped node returns an error");
     for node in &nodes {
         holds(node, &id, Status::Down).await;
     }
@@ -103,7 +103,7 @@ async fn node_that_left_rejects_writes() {
     }
     assert_eq!(leaver.set("late", 1).await, Err(ChangeError::Left));
     assert_eq!(leaver.increment("late", 1).await, Err(ChangeError::Left));
-    assert_eq!(leaver.status().await.expect("it still answers").status, Status::Left);
+    assert_eq!(leaver.status().await.expect("the node still responds").status, Status::Left);
     nodes[0].set("after", 1).await.expect("set");
     all_read(&[nodes[0].clone(), nodes[2].clone()], "after", &json!(1)).await;
     timeout(LIMIT, leaver.shutdown()).await.expect("it stops");
@@ -124,8 +124,8 @@ async fn thirty_nodes_do_not_form_a_full_mesh() {
     // A node needs links to the members up to ten positions away in each direction and to its recent gossip
     // partners. A full mesh has 29.
     for node in &nodes {
-        until(&format!("{} to close what it does not need", node.id()), async || {
-            (node.status().await.expect("the node runs").totals.links <= 25).then_some(())
+        until(&format!("{} to close its idle links", node.id()), async || {
+            (node.status().await.expect("the node is running").totals.links <= 25).then_some(())
         })
         .await;
     }
@@ -155,10 +155,17 @@ async fn join_resolves_host_names() {
 async fn loopback_node_refuses_to_join_a_remote_seed() {
     // This address is reserved for documentation (RFC 5737), so it is not local.
     let elsewhere = "http://192.0.2.1:7700";
-    let refused = node("local").join(elsewhere).start().await.expect_err("it listens on this machine only");
+    let refused = node("local").join(elsewhere).start().await.expect_err("the node listens on loopback only");
     assert!(refused.to_string().contains("cannot reach this one at ws://127.0.0.1"), "{refused}");
     let alone = node("alone").start().await.expect("start");
-    assert!(alone.join(elsewhere).await.expect_err("as before").to_string().contains("--advertise"));
+    assert!(
+        alone
+            .join(elsewhere)
+            .await
+            .expect_err("the node listens on loopback only")
+            .to_string()
+            .contains("--advertise")
+    );
 }
 
 #[tokio::test]
@@ -177,18 +184,16 @@ async fn join_waits_for_a_late_seed_and_connects_existing_clusters() {
     let address = placeholder.local_addr();
     placeholder.shutdown().await;
     let early = node("early").join(address.to_string()).start().await.expect("a node starts alone");
-    assert_eq!(early.status().await.expect("runs").status, Status::Joining);
+    assert_eq!(early.status().await.expect("the node is running").status, Status::Joining);
     let later = node("later").listen(address.to_string()).start().await.expect("start");
     holds(&early, later.id(), Status::Alive).await;
-    assert_eq!(early.status().await.expect("runs").status, Status::Alive);
+    assert_eq!(early.status().await.expect("the node is running").status, Status::Alive);
 
     let others = cluster(2, |builder| builder).await;
     others[0].join(&early.url()).await.expect("join");
     for node in others.iter().chain([&early, &later]) {
-        until("the two clusters to be one", async || {
-            (count_of(node, Status::Alive).await == 4).then_some(())
-        })
-        .await;
+        until("the two clusters to merge", async || (count_of(node, Status::Alive).await == 4).then_some(()))
+            .await;
     }
 }
 
@@ -196,7 +201,7 @@ async fn join_waits_for_a_late_seed_and_connects_existing_clusters() {
 async fn node_that_joins_itself_keeps_running() {
     let alone = node("alone").start().await.expect("start");
     assert_eq!(alone.join(&alone.url()).await, Err(JoinError::Myself));
-    until("the node to have met itself", async || {
+    until("the node to dial itself", async || {
         (crate::support::metric(&alone, "rumormill_links_closed_total{code=\"myself\"}").await > 0)
             .then_some(())
     })
@@ -218,7 +223,7 @@ async fn nodes_of_another_cluster_stay_apart() {
         .await;
     }
     assert_eq!(count_of(&here, Status::Alive).await, 1);
-    assert_eq!(there.status().await.expect("runs").status, Status::Joining);
+    assert_eq!(there.status().await.expect("the node is running").status, Status::Joining);
 }
 
 #[tokio::test]
@@ -227,7 +232,7 @@ async fn slow_watcher_skips_to_the_latest_value() {
     let mut watch = nodes[1].watch("app/").await.expect("watch");
     nodes[0].set("other", 1).await.expect("set");
     nodes[0].set("app/a", 1).await.expect("set");
-    let event = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node runs");
+    let event = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node is running");
     assert_eq!((event.key.as_str(), event.entry.map(|entry| entry.value)), ("app/a", Some(json!(1))));
     assert_eq!(event.from.as_ref(), Some(nodes[0].id()));
 
@@ -236,13 +241,13 @@ async fn slow_watcher_skips_to_the_latest_value() {
     }
     let mut seen = 0;
     let last = loop {
-        let event = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node runs");
+        let event = timeout(LIMIT, watch.next()).await.expect("in time").expect("the node is running");
         seen += 1;
         if event.entry.as_ref().is_some_and(|entry| entry.value == json!(999)) {
             break event;
         }
     };
-    assert!(seen < 1_000, "a slow watcher is spared what is outdated; it saw {seen}");
+    assert!(seen < 1_000, "a slow watcher skips outdated values, but it saw {seen}");
     assert_eq!(last.from, None, "written at the watched node");
 
     nodes[1].shutdown().await;
@@ -267,8 +272,8 @@ async fn services_replicate_and_go_down_with_their_node() {
         ask(&nodes[1], "POST", "/api/v1/services", &[("content-type", "application/json")], body).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
     let sees = async |at: usize, health: Health, reason: &str| {
-        until(&format!("{} to see that", nodes[at].id()), async || {
-            let services = nodes[at].services().await.expect("it runs");
+        until(&format!("{} to see the service health", nodes[at].id()), async || {
+            let services = nodes[at].services().await.expect("the node is running");
             let found =
                 services.iter().find(|service| service.name == "http" && service.node == *nodes[1].id());
             found.filter(|service| service.health == health && service.reason.contains(reason)).map(drop)
@@ -298,14 +303,14 @@ async fn services_replicate_and_go_down_with_their_node() {
         assert!(answer.body.contains(part), "{}", answer.body);
     }
     assert!(nodes[0].publish(Service::new("mine")).await.is_ok());
-    assert!(nodes[0].withdraw("mine").await.expect("it runs"), "it was there");
-    assert!(!nodes[0].withdraw("mine").await.expect("it runs"));
+    assert!(nodes[0].withdraw("mine").await.expect("the node is running"), "the entry exists");
+    assert!(!nodes[0].withdraw("mine").await.expect("the node is running"));
     let gone = ask(&nodes[0], "DELETE", "/api/v1/services/mine", &[], "").await;
     assert_eq!((gone.status, gone.body.contains("no service 'mine'")), (404, true), "{}", gone.body);
-    nodes[0].ready().await.expect("it runs");
+    nodes[0].ready().await.expect("the node is running");
     let ready = ask(&nodes[0], "GET", "/readyz", &[], "").await;
     assert_eq!((ready.status, ready.body.as_str()), (200, "ready\n"));
-    nodes[0].leave().await.expect("it runs");
+    nodes[0].leave().await.expect("the node is running");
     assert_eq!(ask(&nodes[0], "GET", "/readyz", &[], "").await.status, 503);
 }
 
@@ -321,7 +326,7 @@ async fn partition_heals_after_forget_ms_without_a_live_seed() {
     faults.cut(&[nodes[0].id().clone()], &[nodes[1].id().clone()]);
     for node in &nodes {
         until("the node to purge all other members", async || {
-            (node.members().await.expect("the node runs").len() == 1).then_some(())
+            (node.members().await.expect("the node is running").len() == 1).then_some(())
         })
         .await;
     }
