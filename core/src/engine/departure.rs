@@ -32,6 +32,7 @@ use crate::wire::{Cause, CloseCode};
 use alloc::vec::Vec;
 
 /// How long a leaving node waits for the handoff to make progress. Two rounds at the default interval.
+#[doc(alias = "handoff timeout")]
 pub const HANDOVER_MAX: Duration = Duration::from_secs(2);
 
 /// How long a leaving node waits for its leave message to be written before it closes its links. Several
@@ -133,6 +134,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the number of keys whose latest write is not known to have been replicated, for a node that is
     /// leaving or has left. A copy on another leaving member does not count.
+    #[doc(alias = "unreplicated keys")]
     pub fn left_behind(&self) -> u64 {
         match self.life {
             Life::HandingOver(_) => {

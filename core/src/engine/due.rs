@@ -6,6 +6,7 @@ use crate::state::State;
 use crate::time::Instant;
 
 /// The kind of timer that expires at the engine's deadline.
+#[doc(alias = "timer kind")]
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Due {

@@ -210,6 +210,7 @@ pub enum TraceEvent {
 }
 
 /// The reason why a frame was dropped.
+#[doc(alias = "drop reason")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {

@@ -19,6 +19,7 @@ use bytes::Bytes;
 
 /// Factor by which the number of links may briefly exceed its limit. The additional links only introduce
 /// joining nodes to other members. With the default limits this allows about a thousand links.
+#[doc(alias = "link overflow factor")]
 pub const PASSING_LINKS: u32 = 8;
 
 /// Number of peers probed after a link breaks, to detect whether this node was restored from a snapshot.

@@ -79,6 +79,7 @@ pub enum Input {
     },
     /// A browser client has connected. It may submit only its own writes and its own member record, which
     /// must have no address.
+    #[doc(alias = "browser client")]
     GuestUp {
         /// The accepted link.
         link: LinkId,
@@ -462,6 +463,7 @@ impl<S: State> Engine<S> {
 
     /// Sends a status request to the next `count` active members, in round-robin order. The responses appear
     /// in [`reports`](Self::reports).
+    #[doc(alias = "status request")]
     pub fn survey(&mut self, count: u32, now: Instant) {
         self.tick(now);
         for id in self.membership.next_to_survey(count) {
@@ -513,6 +515,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the members with a pending probe, each with the time at which the probe started.
+    #[doc(alias = "pending probes")]
     pub fn unanswered(&self) -> impl Iterator<Item = (&NodeId, Instant)> {
         self.pending_probes().map(|probe| (probe.id, probe.since))
     }
@@ -529,6 +532,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if a rumor or a delta is pending for any peer.
+    #[doc(alias = "has pending data")]
     pub fn owes_payload(&self) -> bool {
         self.pending.owes_payload()
     }

@@ -5,6 +5,7 @@ use crate::ordered::Map;
 use crate::wire::{CloseCode, MessageKind};
 
 /// Traffic counters.
+#[doc(alias = "traffic counters")]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
     /// The number of messages.

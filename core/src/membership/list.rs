@@ -39,6 +39,7 @@ fn hash_of(id: &NodeId) -> u64 {
 }
 
 /// The change that a merge made to a member's record.
+#[doc(alias = "member change")]
 #[derive(Debug, Clone)]
 pub struct News {
     /// The previous record, or `None` if the member was unknown.

@@ -137,6 +137,7 @@ impl Member {
 
     /// Returns the merge of two records of the same member. The operation is commutative, associative and
     /// idempotent.
+    #[doc(alias = "merge")]
     pub fn joined(&self, other: &Self) -> Self {
         let (mut joined, lesser) = match self.standing().cmp(&other.standing()) {
             Ordering::Less => (other.clone(), self),
@@ -167,6 +168,7 @@ impl Member {
     }
 
     /// Returns the record's precedence in a merge: all fields that are totally ordered.
+    #[doc(alias = "precedence")]
     pub fn standing(&self) -> impl Ord + use<'_> {
         (self.incarnation, self.status, self.generation, &self.address, &self.relay)
     }

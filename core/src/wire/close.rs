@@ -134,6 +134,7 @@ impl fmt::Display for CloseCode {
 }
 
 /// The code and the reason with which a link is closed.
+#[doc(alias = "close reason")]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct Refusal {

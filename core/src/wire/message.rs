@@ -38,6 +38,7 @@ pub(crate) const ORIGIN_MAX: usize = 32;
 /// The handshake message, which is the first frame in each direction.
 ///
 /// The first three fields are the same in every protocol version, so any version can reject any other.
+#[doc(alias = "handshake")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
     /// The newest protocol version that the sender supports.
@@ -283,6 +284,7 @@ pub enum Compare {
 }
 
 /// A node's status response, for observers that are connected to another node.
+#[doc(alias = "status response")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
