@@ -200,7 +200,7 @@ const WAKING: Duration = Duration::from_millis(200);
 ///
 /// A driver repeats these steps:
 ///
-/// 1. Pass in what has happened. Call [`handle`](Self::handle) for each network event, and with
+/// 1. Supply input. Call [`handle`](Self::handle) for each network event, and with
 ///    [`Input::Timeout`] if the deadline has been reached. Commands such as [`write`](Self::write),
 ///    [`join`](Self::join) and [`leave`](Self::leave) also belong in this step.
 /// 2. Call [`poll`](Self::poll) until it returns `None`, and perform each [`Output`] in order.

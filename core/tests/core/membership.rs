@@ -120,9 +120,9 @@ fn leaving_node_hands_off_unreplicated_writes() {
         net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
         net.run(Duration::from_secs(3));
         assert!(net.engine("c").is_stopped(), "{strategy}: the leave finishes in time");
-        let goodbye = net.engines.remove(&id("c")).expect("the entry exists");
+        let departed = net.engines.remove(&id("c")).expect("the entry exists");
         net.run_until("all nodes have the write", |net| net.agree());
-        assert_eq!(net.engine("a").state().version().hash, goodbye.state().version().hash, "{strategy}");
+        assert_eq!(net.engine("a").state().version().hash, departed.state().version().hash, "{strategy}");
         assert!(ABCDE.iter().filter(|at| **at != "c").all(|at| status(&net, at, "c") == Some(Status::Left)));
         assert!(!was_ever(&net, "c", Status::Suspect), "{strategy}");
     }
