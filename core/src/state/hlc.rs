@@ -1,21 +1,25 @@
-//! The hybrid logical clock that orders writes to registers: as close to real
-//! time as the writers' clocks, and always after everything that the writer
-//! had seen (Kulkarni et al., "Logical Physical Clocks", 2014). It never reads
-//! a clock; the driver's instant comes in.
+//! The hybrid logical clock that orders concurrent writes to registers (Kulkarni et al., "Logical Physical
+//! Clocks", 2014).
+//!
+//! A timestamp stays close to the wall clock, and is later than the timestamps that its writer had accepted.
+//! The caller supplies the current time.
 
 use crate::time::{Duration, Instant};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// How far the clock lets a stamp from elsewhere pull it ahead of real time.
-/// A guess: machines that keep their time are within a second of each other,
-/// and those that do not are often off by whole minutes or hours.
+/// Maximum amount by which a received timestamp may be ahead of the wall clock and still advance the local
+/// clock.
+///
+/// Synchronised clocks agree to within a second, whereas misconfigured ones are often wrong by minutes or
+/// hours.
 pub const AHEAD_MAX: Duration = Duration::from_secs(60);
 
-/// A stamp of the hybrid clock, in microseconds since the Unix epoch. Where
-/// real time has not moved on since the last stamp, the next one is a
-/// microsecond later: the logical part counts in the same unit, so a stamp
-/// is one number that fits JSON's 53 bits until the year 2255.
+/// A hybrid logical clock timestamp, in microseconds since the Unix epoch.
+///
+/// If the wall clock has not advanced past the previous timestamp, the next timestamp is one microsecond
+/// later. There is no separate logical counter, so a timestamp is a single number that fits in the 53 bits of
+/// a JSON number until the year 2255.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Hlc(pub u64);
@@ -27,17 +31,21 @@ impl fmt::Debug for Hlc {
 }
 
 impl Hlc {
-    /// The stamp for a local write at `now`; the clock remembers it. If it is so far ahead that nobody would believe it, the
-    /// machine's clock was set back, and it begins anew: who replaces a write has seen it, and need not outdo its stamp.
+    /// Advances the clock and returns the timestamp for a local write at `now`.
+    ///
+    /// If the clock is more than [`AHEAD_MAX`] ahead of `now`, the wall clock must have been set back, and
+    /// the clock restarts at `now`. This is safe because a write supersedes the writes that its writer has
+    /// seen, regardless of their timestamps.
     pub fn tick(&mut self, now: Instant) -> Self {
         let is_believable = self.0 <= (now + AHEAD_MAX).as_micros();
         self.0 = if is_believable { now.as_micros().max(self.0.saturating_add(1)) } else { now.as_micros() };
         *self
     }
 
-    /// Takes note of a stamp seen at `now`, so that the next own stamp is
-    /// later. False, and no effect, if the stamp is further in the future than
-    /// [`AHEAD_MAX`]: one broken clock must not set everyone's.
+    /// Advances the clock to the received timestamp `seen`, so that the next local timestamp is later.
+    ///
+    /// Returns `false` and does nothing if `seen` is more than [`AHEAD_MAX`] ahead of `now`. This keeps one
+    /// wrong clock from affecting all other nodes.
     #[must_use]
     pub fn observe(&mut self, seen: Self, now: Instant) -> bool {
         let believable = seen.0 <= (now + AHEAD_MAX).as_micros();

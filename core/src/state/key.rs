@@ -1,31 +1,30 @@
-//! Keys and the kinds of what stands under them: parsed once, within their
-//! limits for ever after.
+//! Keys, which are validated on construction, and the kinds of value that a key can have.
 
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// Longest key, in bytes. A guess: etcd's users rarely pass 200.
+/// Maximum length of a key, in bytes.
 pub const KEY_BYTES_MAX: usize = 256;
 
-/// What kind of value stands under a key.
+/// The data type (CRDT) of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// A value that a later write replaces.
+    /// A last-writer-wins register.
     Register,
-    /// A number that every node adds to.
+    /// A counter that any node can increment or decrement.
     Counter,
-    /// A value whose concurrent writes are all kept, until a later write that
-    /// has seen them resolves the conflict.
+    /// A multi-value register, which keeps all concurrent writes until a write that has seen them replaces
+    /// them.
     MultiValue,
-    /// A set of values; of a concurrent add and remove the add wins.
+    /// An add-wins set: an element remains if it is added and removed concurrently.
     Set,
 }
 
 impl Kind {
-    /// All kinds, in order.
+    /// All kinds, in ascending order.
     pub const ALL: [Self; 4] = [Self::Register, Self::Counter, Self::MultiValue, Self::Set];
 }
 
@@ -40,25 +39,26 @@ impl fmt::Display for Kind {
     }
 }
 
-/// A key: 1 to 256 bytes of UTF-8 without control characters. It is part of
-/// URLs, which browsers, programs and proxies rewrite on the way: so it does not
-/// begin with a slash, and between slashes there is neither nothing nor `.` or `..`.
+/// A key: 1 to 256 bytes of UTF-8 without control characters.
+///
+/// Keys appear in URL paths, which clients and proxies normalise. A key therefore must not start with `/`,
+/// contain `//`, or have `.` or `..` as a path segment.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(Arc<str>);
 
-/// Why a key was refused.
+/// The reason why a key is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidKey {
-    /// It was empty.
+    /// The key is empty.
     #[error("a key must not be empty")]
     Empty,
-    /// It was too long.
+    /// The key is longer than [`KEY_BYTES_MAX`].
     #[error("a key may be {KEY_BYTES_MAX} bytes at most")]
     TooLong,
-    /// It held a control character.
+    /// The key contains a control character.
     #[error("a key must not hold control characters")]
     Control,
-    /// Another key would be read and written by that path.
+    /// URL path normalisation would turn the key into a different key.
     #[error(
         "a key must not begin with a slash, nor hold '//' or the parts '.' and '..': paths lose them on their way"
     )]
@@ -66,13 +66,13 @@ pub enum InvalidKey {
 }
 
 impl Key {
-    /// Checks and keeps a key.
+    /// Validates `key` and creates a key from it.
     pub fn new(key: &str) -> Result<Self, InvalidKey> {
         Self::check(key)?;
         Ok(Self(key.into()))
     }
 
-    /// Is this text a key?
+    /// Checks that `key` is a valid key.
     pub(crate) fn check(key: &str) -> Result<(), InvalidKey> {
         match key {
             "" => Err(InvalidKey::Empty),
@@ -84,12 +84,12 @@ impl Key {
         }
     }
 
-    /// The key of something that is stored, and so was checked.
+    /// Creates a key from a string that was validated before it was stored.
     pub(crate) fn stored(key: &str) -> Self {
         Self(key.into())
     }
 
-    /// The key as text.
+    /// Returns the key as a string slice.
     pub fn as_str(&self) -> &str {
         &self.0
     }

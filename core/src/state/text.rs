@@ -1,6 +1,6 @@
-//! The simplest shared state: one string that anyone may replace. It exists
-//! for the three-node demo and to prove that the engine asks nothing of a
-//! state beyond [`State`].
+//! A minimal replicated state: a single string that any node can replace.
+//!
+//! It is used by the three-node demo, and shows that the engine depends only on the [`State`] trait.
 
 use super::{Change, Comparison, DecodeError, InvalidDelta, Merged, Part, State, Version, WriteId};
 use crate::id::{Generation, NodeId, Writer};
@@ -12,11 +12,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Longest string, in bytes. A guess; the demo types them by hand.
+/// Maximum length of the string, in bytes.
 pub const TEXT_BYTES_MAX: usize = 64 * 1024;
 
-/// One string with its history. Of two concurrent strings the later stamp
-/// wins, then the greater author: never whoever carried it.
+/// A replicated last-writer-wins string.
+///
+/// Of two concurrent writes, the one with the later timestamp wins. Ties are broken by the author, so the
+/// result does not depend on which peer delivered a write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Text {
     writer: Writer,
@@ -24,8 +26,8 @@ pub struct Text {
     current: Written,
 }
 
-/// A string, when and by whom it was written, and everything that had been
-/// written by then. Its own delta.
+/// The delta of a [`Text`]: the string, its timestamp and author, and the version vector of all writes that
+/// it accounts for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Written {
     value: String,
@@ -34,28 +36,28 @@ pub struct Written {
     seen: VersionVector,
 }
 
-/// The string is longer than [`TEXT_BYTES_MAX`]; the state is as it was.
+/// The error returned when a string is longer than [`TEXT_BYTES_MAX`]. The state is unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the text is longer than {TEXT_BYTES_MAX} bytes")]
 pub struct TextTooLong;
 
 impl Text {
-    /// An empty string at a node that begins to write as this `generation`.
+    /// Creates an empty string that the given generation of `node` writes to.
     pub fn new(node: NodeId, generation: Generation) -> Self {
         Self { writer: Writer { node, generation }, clock: Hlc::default(), current: Written::default() }
     }
 
-    /// The string.
+    /// Returns the current string.
     pub fn value(&self) -> &str {
         &self.current.value
     }
 
-    /// Who wrote the string; none if nobody did.
+    /// Returns the writer of the current string, or `None` if it has never been set.
     pub fn author(&self) -> Option<&Writer> {
         self.current.author.as_ref()
     }
 
-    /// Replaces the string.
+    /// Replaces the string, and returns the update to broadcast.
     pub fn set(&mut self, value: &str, now: Instant) -> Result<Merged<Written>, TextTooLong> {
         if value.len() > TEXT_BYTES_MAX {
             return Err(TextTooLong);
@@ -69,7 +71,7 @@ impl Text {
 }
 
 impl Written {
-    /// The later one wins, and has seen what both had.
+    /// Keeps the later of the two writes, and merges their version vectors.
     fn merge(&mut self, theirs: Self) {
         let order = |written: &Self| (written.stamp, written.author.clone(), written.value.clone());
         let wins = match self.seen.compare(&theirs.seen) {
@@ -90,7 +92,7 @@ impl Written {
     }
 }
 
-/// The one key that a text has.
+/// Returns the change notification for the only key, `text`.
 fn change() -> Change {
     Change { key: Key::new("text").expect("a literal that is a valid key"), kind: Kind::Register }
 }

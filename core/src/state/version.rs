@@ -1,7 +1,7 @@
-//! Version vectors: which writes of which writer a replica has. They compare
-//! and merge; they never tick by themselves and are never pruned by age.
-//! (Parker et al., "Detection of Mutual Inconsistency in Distributed
-//! Systems", 1983.)
+//! Version vectors, which record the writes that a replica has seen from each writer (Parker et al.,
+//! "Detection of Mutual Inconsistency in Distributed Systems", 1983).
+//!
+//! Merging does not increment a vector, and entries are never pruned.
 
 use crate::hash::{self, StateHash};
 use crate::id::{Generation, NodeId, Writer};
@@ -12,7 +12,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The highest sequence number per writer up to which nothing is missing.
+/// For each writer, the highest sequence number up to which all writes have been seen.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VersionVector {
     entries: Map<Writer, u64>,
@@ -20,12 +20,12 @@ pub struct VersionVector {
 }
 
 impl VersionVector {
-    /// The sequence number for a writer; 0 for an unknown one.
+    /// Returns the sequence number for `writer`, or 0 if the writer is unknown.
     pub fn sequence(&self, writer: &Writer) -> u64 {
         self.entries.get(writer).copied().unwrap_or(0)
     }
 
-    /// Raises a writer to `sequence`; a lower one changes nothing.
+    /// Raises the sequence number for `writer` to `sequence`. Does nothing if it is already at least as high.
     pub fn raise(&mut self, writer: &Writer, sequence: u64) {
         let before = self.sequence(writer);
         if sequence > before {
@@ -37,14 +37,14 @@ impl VersionVector {
         }
     }
 
-    /// Counts one more write of `writer` and returns its sequence number.
+    /// Increments the sequence number for `writer` and returns the new value.
     pub fn increment(&mut self, writer: &Writer) -> u64 {
         let next = self.sequence(writer).saturating_add(1);
         self.raise(writer, next);
         next
     }
 
-    /// Raises every writer to what `other` has.
+    /// Sets this vector to the element-wise maximum of itself and `other`.
     pub fn merge(&mut self, other: &Self) {
         let mut new = Vec::new();
         for (writer, sequence) in &other.entries {
@@ -58,34 +58,34 @@ impl VersionVector {
         self.entries.extend(new);
     }
 
-    /// What both vectors cover.
+    /// Returns the element-wise minimum of the two vectors.
     pub fn meet(&self, other: &Self) -> Self {
         let lesser =
             |(writer, sequence): (&Writer, u64)| (writer.clone(), sequence.min(other.sequence(writer)));
         self.iter().map(lesser).collect()
     }
 
-    /// Does this vector cover everything that `other` covers?
+    /// Returns `true` if this vector includes every write that `other` includes.
     pub fn covers(&self, other: &Self) -> bool {
         other.entries.iter().all(|(writer, sequence)| self.sequence(writer) >= *sequence)
     }
 
-    /// What this vector is, seen from `other`.
+    /// Returns the causal order of this vector relative to `other`.
     pub fn compare(&self, other: &Self) -> Comparison {
         Comparison::of(self.covers(other), other.covers(self))
     }
 
-    /// How many writes of all writers it covers.
+    /// Returns the total number of writes from all writers.
     pub fn total(&self) -> u64 {
         self.entries.values().fold(0, |sum, n| sum.saturating_add(*n))
     }
 
-    /// Writers with their sequence numbers, in the writers' order.
+    /// Returns an iterator over the writers and their sequence numbers, in writer order.
     pub fn iter(&self) -> impl Iterator<Item = (&Writer, u64)> {
         self.entries.iter().map(|(writer, sequence)| (writer, *sequence))
     }
 
-    /// A hash that equal vectors share. Kept up to date, so reading is free.
+    /// Returns a hash of the vector in constant time. Equal vectors have equal hashes.
     pub fn hash(&self) -> StateHash {
         self.hash
     }
@@ -98,7 +98,8 @@ fn entry_hash(writer: &Writer, sequence: u64) -> u64 {
 impl FromIterator<(Writer, u64)> for VersionVector {
     fn from_iter<I: IntoIterator<Item = (Writer, u64)>>(entries: I) -> Self {
         let mut entries: Vec<(Writer, u64)> = entries.into_iter().filter(|(_, n)| *n > 0).collect();
-        // What a peer sent is in order already, as a rule. Else the greatest of a writer's numbers comes last and counts.
+        // Input from a peer is normally sorted already. Otherwise, sorting puts the highest number of a
+        // repeated writer last, so that it wins.
         if !entries.is_sorted_by(|(a, _), (b, _)| a < b) {
             sort::sort(&mut entries);
         }
@@ -110,8 +111,8 @@ impl FromIterator<(Writer, u64)> for VersionVector {
     }
 }
 
-/// A list of `[node, [[generation, sequence], …]]`: a node's name is written once,
-/// however often it was started.
+/// Encodes the vector as a list of `[node, [[generation, sequence], …]]`, so that each node name appears only
+/// once.
 impl Serialize for VersionVector {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         let mut nodes: Vec<(&NodeId, Vec<(Generation, u64)>)> = Vec::new();

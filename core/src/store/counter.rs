@@ -1,21 +1,25 @@
-//! Counters that stay exact when increments and deletes are concurrent. What
-//! each writer adds has a place of its own, where the total of its run stands;
-//! an increment replaces the total before it. A delete replaces all that stands
-//! there and notes what it took away of each run, because an increment that it
-//! had not seen may still arrive with the whole total. (The difficulty is that of
-//! Baquero, Almeida and Lerche, "The Problem with Embedded CRDT Counters", 2016.)
+//! Counters that stay exact when increments and deletes are concurrent.
 //!
-//! The writer itself knows better: it confirms what others deleted of its share with a
-//! write that replaces their note. Where it cannot, because its life is over, the note
-//! is kept for 30 days. An increment that arrives later than that may count too much,
-//! and not everywhere the same: the price of forgetting.
+//! Each writer has its own entry, called its share. A *run* is a series of increments by that writer,
+//! identified by the sequence number of the first one. Each increment replaces the previous write with the
+//! new total of the run.
+//!
+//! A delete replaces all writes in a share, and records the total that it removed from each run. This is
+//! needed because a concurrent increment carries the total of the whole run. For example, if a delete removes
+//! a total of 10 while the writer concurrently adds 2, the share contains a total of 12 and a removed amount
+//! of 10, and reads 2. (The problem is described by Baquero, Almeida and Lerche, "The Problem with Embedded
+//! CRDT Counters", 2016.)
+//!
+//! The owner of a share knows all of its increments, so it confirms a delete by replacing the removed amounts
+//! with a plain tombstone. If that writer no longer exists, the amounts are kept for 30 days by default. An
+//! increment that arrives after that may be overcounted, and replicas may then disagree.
 
 use super::runs::Runs;
 use super::write::{Content, TAKEN_MAX, Taken, Write};
 use crate::sort::sort_by;
 use alloc::vec::Vec;
 
-/// What a writer's share of a counter reads; none if there is nothing to read.
+/// Returns the value of one writer's share, or `None` if it has no live increments.
 pub(super) fn read(entry: &[Write]) -> Option<i64> {
     let taken = taken(entry);
     let shares = totals(entry).filter_map(|run| match find(&taken, run.start) {
@@ -23,11 +27,11 @@ pub(super) fn read(entry: &[Write]) -> Option<i64> {
         Some(taken) => Some(Taken { last: 0, total: run.total.saturating_sub(taken.total), ..run }),
         None => Some(Taken { last: 0, ..run }),
     });
-    // A run stands twice where two nodes at once wrote again what a third had lost. It counts once.
+    // A run appears twice if two nodes concurrently restored a write that a third had lost. Count it once.
     latest(shares.collect()).iter().map(|run| run.total).reduce(i64::saturating_add)
 }
 
-/// The runs that stand, as a delete would take them away.
+/// Returns the live totals, in the form in which a delete would record them.
 fn totals(entry: &[Write]) -> impl Iterator<Item = Taken> {
     entry.iter().filter_map(|write| match write.content {
         Content::Total { start, total } => Some(Taken { start, last: write.dot.sequence, total }),
@@ -35,8 +39,8 @@ fn totals(entry: &[Write]) -> impl Iterator<Item = Taken> {
     })
 }
 
-/// What deletes took away of each run. A run has one writer, so of two deletes
-/// the one that had seen more of it had seen all that the other had.
+/// Returns the amount removed from each run. A run has a single writer, so the delete that saw the later
+/// increment also saw everything that any other delete saw.
 fn taken(entry: &[Write]) -> Vec<Taken> {
     let mut all = Vec::new();
     for write in entry {
@@ -47,7 +51,7 @@ fn taken(entry: &[Write]) -> Vec<Taken> {
     latest(all)
 }
 
-/// The greatest of each run, by run.
+/// Keeps only the latest record of each run, and sorts the records by run.
 #[inline(never)]
 fn latest(mut all: Vec<Taken>) -> Vec<Taken> {
     sort_by(&mut all, |a, b| (a.start, a.last, a.total).cmp(&(b.start, b.last, b.total)));
@@ -65,8 +69,10 @@ fn find(runs: &[Taken], start: u32) -> Option<&Taken> {
     runs.binary_search_by_key(&start, |run| run.start).ok().map(|at| &runs[at])
 }
 
-/// What a delete of all that stands there takes away. Of a run whose writer has
-/// begun another, and of which nothing can still arrive, nothing need be noted.
+/// Returns the tombstone that deletes the whole share.
+///
+/// A run is omitted if its writer has started a later run and `seen` contains all writes in between, because
+/// no more of its increments can arrive.
 pub(super) fn take(entry: &[Write], seen: &Runs) -> Content {
     let mut all = taken(entry);
     all.extend(totals(entry));
@@ -77,7 +83,7 @@ pub(super) fn take(entry: &[Write], seen: &Runs) -> Content {
     Content::Taken((0..all.len()).filter(is_open).take(TAKEN_MAX).map(|n| all[n]).collect())
 }
 
-/// Does a total stand from which this delete takes something away?
+/// Returns `true` if `taken` applies to a total that is still in `entry`.
 pub(super) fn is_needed(taken: &[Taken], entry: &[Write]) -> bool {
     let taken = latest(taken.to_vec());
     totals(entry).any(|run| find(&taken, run.start).is_some())

@@ -1,7 +1,10 @@
-//! What travels between stores. A [`Rumor`] tells of one write at once, a
-//! [`Question`] tells what was seen, and a [`Page`] answers with what was missed.
-//! A delta holds rumors or a page, and a table of the writers that its dots name
-//! by their place in the table. What is done with all this is not known here.
+//! The messages that stores exchange.
+//!
+//! A [`Rumor`] broadcasts a write. A [`Question`] is a sync request, which describes the requester's causal
+//! context. A [`Page`] is a repair batch, which responds with the missing writes. A [`Delta`] carries rumors
+//! or a batch, together with a table of writers that its dots refer to by index.
+//!
+//! The `rumors` and `repair` modules create and apply these messages.
 
 use super::context::{Seen, WRITERS_MAX};
 use super::place::Place;
@@ -16,113 +19,115 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Most writes that the rumors of a delta may tell of. The engine sends a
-/// thousand at one time and leaves more to a repair; each is taken in by itself.
+/// Maximum number of writes covered by the rumors of one delta. The engine sends about a thousand at most and
+/// leaves the rest to repair. Rumors are applied one by one.
 const TOLD_MAX: usize = record::LIST_MAX;
 
-/// Most writes on one page, where a place without any counts as one. Where much was seen
-/// pages are large, so this is far above what is looked at for one.
+/// Maximum number of writes in one repair batch. An entry without writes counts as one. This is well above
+/// the default `Limits::looked_at`, because batches grow with the size of the context.
 pub(super) const ENTRIES_MAX: usize = 32_768;
 
-/// A piece of a store that merges into another.
+/// A set of changes that can be merged into another store.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Delta {
-    /// All writers that are named below.
+    /// The writer table. The dots in this delta refer to writers by their index in it.
     #[serde(deserialize_with = "record::bounded::<WRITERS_MAX, _, _>")]
     pub(super) writers: Vec<Writer>,
-    /// Single writes.
+    /// Broadcast writes.
     #[serde(serialize_with = "record::list::serialize", deserialize_with = "read::rumors")]
     pub(super) rumors: Vec<Rumor>,
-    /// An answer to a question.
+    /// The response to a sync request.
     pub(super) page: Option<Page>,
 }
 
-/// What one write did to a place, or some that became one on the way.
+/// A write to one entry, or several writes to one entry that were coalesced in a send queue.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Rumor {
-    /// Where.
+    /// The entry key.
     pub(super) place: Place,
-    /// The writes that none of these has replaced.
+    /// The writes that no other write in this rumor supersedes.
     #[serde(with = "record::list")]
     pub(super) writes: Vec<Sent>,
-    /// Those that one of these has replaced. Who lacks them need not wait for them.
+    /// Superseded writes that this rumor covers. The receiver marks them as seen and need not wait for them.
     pub(super) passed: Vec<Dot>,
-    /// Older writes whose place they took.
+    /// Older writes that this rumor supersedes. The receiver must have seen them before it applies the rumor.
     pub(super) replaced: Vec<Dot>,
-    /// Can it be told only as a whole? If not, it is one write that replaced just the
-    /// first of `passed`, which replaced just the next, and so on.
+    /// Whether the rumor is indivisible. If `false`, it is a chain that can be truncated: a single write that
+    /// replaced only `passed[0]`, which replaced only `passed[1]`, and so on.
     pub(super) only_whole: bool,
 }
 
-/// What did I miss of the keys from `start` on?
+/// A sync request, which is the store's digest. It describes the requester's causal context, so that a peer
+/// can respond with the missing writes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[doc(alias = "sync request")]
 pub struct Question {
-    /// Who asks: an answer to an earlier life of a node must not be taken.
+    /// The requester. A node uses it to ignore responses that were meant for one of its earlier generations.
     pub(super) asker: Writer,
-    /// Which of its questions this is.
+    /// The request number, which the response repeats.
     pub(super) number: u32,
-    /// From which place on; empty for the first.
+    /// The entry key at which the requested range starts. Empty for the start of the store.
     pub(super) start: Arc<str>,
-    /// What the asker has seen of these keys, by writer.
+    /// The requester's context for that range, for each writer that is listed explicitly.
     #[serde(deserialize_with = "read::seen")]
     pub(super) seen: Vec<(Writer, Seen)>,
-    /// Hashes of what it has seen of all others, in groups; 0 if a group has
-    /// none. Nothing if there are none at all.
+    /// Hashes of the context for all unlisted writers, grouped into buckets. The hash of an empty bucket is
+    /// 0. The list is empty if there are no unlisted writers.
     #[serde(deserialize_with = "record::bounded::<{ record::LIST_MAX }, _, _>")]
     pub(super) others: Vec<u64>,
-    /// The hash of the asker's contents.
+    /// The hash of the requester's contents.
     pub(super) contents: u64,
-    /// Is this about such a difference as [`Page::mends`] tells of?
+    /// Whether this request continues a repair that has [`Page::mends`] set.
     pub(super) mends: bool,
-    /// Are any writers among the others? Otherwise only past lives are, and of a later one that is not named nothing was
-    /// seen.
+    /// Whether any writer may be unlisted. If `false`, only earlier generations of a node can be unlisted, so
+    /// the requester has seen nothing from a writer that is newer than all listed generations of its node.
     #[serde(default)]
     pub(super) leaves_out: bool,
 }
 
-/// An answer to a question, or the first part of it.
+/// A repair batch: the response to a sync request, for a prefix of the requested range.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Page {
-    /// Who asked.
+    /// The requester.
     pub(super) asker: Writer,
-    /// Which of its questions is answered.
+    /// The number of the request.
     pub(super) number: u32,
-    /// Up to which place it goes; to the last one, if none.
+    /// The exclusive end of the range that the batch covers. `None` means the end of the store.
     pub(super) end: Option<Arc<str>>,
-    /// Was what stands at `end` left out because it is too large for any page?
+    /// Whether the entry at `end` was skipped because it is too large for any batch.
     pub(super) skips: bool,
-    /// Both have seen the same, and yet their contents differ: a defect, of ours
-    /// or of a memory chip. Then `others` has all that stands, and who holds more
-    /// writes it again.
+    /// Whether the two stores have equal contexts but different contents, which indicates a bug or memory
+    /// corruption. `others` then lists all live writes, and the receiver writes again any value that the
+    /// sender has lost.
     pub(super) mends: bool,
-    /// How many values the sender has.
+    /// The number of values in the sender's store.
     pub(super) len: u64,
-    /// Of whom the sender has seen something else than the asker: what it has
-    /// seen of these keys, and the last delete that it may have forgotten.
+    /// For each writer whose context differs from the requester's: the writer's index, the sender's context
+    /// for this range, and the highest sequence number of a tombstone that the sender may have purged.
     #[serde(deserialize_with = "read::context")]
     pub(super) context: Vec<(u32, Seen, u32)>,
-    /// The places where the asker lacks something.
+    /// The entries in which the requester is missing a write, each with all of its live writes.
     #[serde(deserialize_with = "read::entries")]
     pub(super) entries: Vec<(Place, Vec<PageWrite>)>,
-    /// Everything that stands under these keys and is not listed above; set
-    /// where the asker may have missed a delete that the sender has forgotten.
+    /// The dots of all live writes in the range that are not in `entries`. Present if the requester may have
+    /// missed a purged tombstone, or if `mends` is set.
     #[serde(deserialize_with = "read::others")]
     pub(super) others: Option<Vec<(u32, Runs)>>,
-    /// Does the sender itself wait to hear when its values end? Then it has only its clock for that.
+    /// Whether the sender's own expiry times are unconfirmed, and so depend on its wall clock.
     #[serde(default)]
     pub(super) doubts_ends: bool,
 }
 
-/// A write on a page.
+/// A live write in a repair batch.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) enum PageWrite {
-    /// One that the asker lacks.
+    /// A write that the requester is missing.
     Missed(#[serde(with = "record::one")] Sent),
-    /// One that it has seen.
+    /// A write that the requester has already seen.
     Known(Dot),
 }
 
-/// Lists as they come: bounded by all that is in them.
+/// Deserializers that limit the total size of each list, including nested lists.
 pub(super) mod read {
     use super::{
         ENTRIES_MAX, PageWrite, Place, Rumor, Runs, Seen, TOLD_MAX, Vec, WRITERS_MAX, Writer, record,
@@ -158,7 +163,7 @@ pub(super) mod read {
     }
 }
 
-/// Keys that begin with this are the nodes' own.
+/// The prefix of keys that are reserved for the nodes' internal use.
 pub const RESERVED_PREFIX: &str = "rumormill:";
 
 impl PageWrite {
@@ -166,12 +171,12 @@ impl PageWrite {
         if let Self::Missed(sent) = self { Some((place, sent)) } else { None }
     }
 
-    /// The write, if the asker lacks it.
+    /// Returns the write if the requester is missing it.
     pub(super) fn into_missed(self) -> Option<Sent> {
         if let Self::Missed(sent) = self { Some(sent) } else { None }
     }
 
-    /// Which.
+    /// Returns the dot of the write.
     pub(super) fn dot(&self) -> Dot {
         match self {
             Self::Missed(sent) => sent.dot,
@@ -181,17 +186,17 @@ impl PageWrite {
 }
 
 impl Rumor {
-    /// The writes that it tells of.
+    /// Returns the dots that this rumor adds to the receiver's context.
     pub(super) fn dots(&self) -> impl Iterator<Item = Dot> {
         self.writes.iter().map(|write| write.dot).chain(self.passed.iter().copied())
     }
 
-    /// The writes that do not stand any more after it.
+    /// Returns the dots that this rumor supersedes.
     pub(super) fn gone(&self) -> Vec<Dot> {
         self.passed.iter().chain(&self.replaced).copied().collect()
     }
 
-    /// Makes one of two, in whatever order they came.
+    /// Coalesces `other` into this rumor. The two may have arrived in either order.
     pub(super) fn join(&mut self, other: Self) {
         let (gone_here, gone_there) = (self.gone(), other.gone());
         let all: Vec<Dot> = self.dots().chain(other.dots()).collect();
@@ -209,14 +214,14 @@ impl Rumor {
         self.only_whole = true;
     }
 
-    /// Time has passed on the way: so much less is left of what ends.
+    /// Subtracts `span` from the remaining TTL of each write.
     pub(super) fn age(&mut self, span: Duration) {
         for left in self.writes.iter_mut().filter_map(|sent| sent.left.as_mut()) {
             *left = Duration::from_micros(left.as_micros().saturating_sub(span.as_micros()));
         }
     }
 
-    /// All dots, to give their writers other numbers.
+    /// Returns mutable references to all dots, for renumbering their writers.
     pub(super) fn dots_mut(&mut self) -> impl Iterator<Item = &mut Dot> {
         let writes = self.writes.iter_mut().map(|write| &mut write.dot);
         writes.chain(&mut self.passed).chain(&mut self.replaced)
@@ -224,12 +229,12 @@ impl Rumor {
 }
 
 impl Delta {
-    /// Is there nothing in it?
+    /// Returns `true` if the delta contains no rumors and no repair batch.
     pub fn is_empty(&self) -> bool {
         self.rumors.is_empty() && self.page.is_none()
     }
 
-    /// The writes that it carries: whose, which, where and what.
+    /// Returns the writer, sequence number, entry key and content of each write in the delta.
     pub fn writes(&self) -> impl Iterator<Item = (&Writer, u32, &Place, &Content)> {
         let rumors =
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(|sent| (&rumor.place, sent)));
@@ -240,7 +245,7 @@ impl Delta {
         })
     }
 
-    /// Does it tell of a write, or of what came in its place?
+    /// Returns `true` if the delta contains the given write, or accounts for it as seen or superseded.
     pub fn covers(&self, writer: &Writer, sequence: u32, place: &Place) -> bool {
         let Some(writer) = self.writers.iter().position(|other| other == writer) else { return false };
         let dot = Dot { writer: writer as u32, sequence };
@@ -251,12 +256,12 @@ impl Delta {
             || context.any(|(_, seen, _)| seen.at(place.as_str()).contains(sequence))
     }
 
-    /// Time has passed on the way: so much less is left of what ends.
+    /// Subtracts `span` from the remaining TTLs in all rumors.
     pub(super) fn age(&mut self, span: Duration) {
         self.rumors.iter_mut().for_each(|rumor| rumor.age(span));
     }
 
-    /// Adds rumors that also wait to be sent: those of one place become one.
+    /// Adds the rumors of `other` to this delta, and coalesces rumors for the same entry.
     pub fn join(&mut self, other: Self) {
         if self.is_empty() {
             *self = other;
@@ -284,7 +289,7 @@ impl Delta {
         }
     }
 
-    /// Drops all that names other writers than these, by their places in the table.
+    /// Removes all references to writers whose table index does not satisfy `is_kept`.
     pub(super) fn retain_writers(&mut self, is_kept: impl Fn(u32) -> bool) {
         let is_kept = |dot: &Dot| is_kept(dot.writer);
         for rumor in &mut self.rumors {
@@ -302,8 +307,10 @@ impl Delta {
         page.entries.iter_mut().for_each(|(_, told)| told.retain(|told| is_kept(told.dot().writer)));
     }
 
-    /// Leaves only what one writer wrote, to keys that are not the nodes' own. What he replaced of others he has replaced;
-    /// but that their writes were passed over, nobody need believe him.
+    /// Restricts the delta to writes that the writer `only` made to unreserved keys.
+    ///
+    /// That writer may supersede the writes of other writers, but is not trusted to mark them as seen. Such
+    /// dots therefore move from `passed` to `replaced`.
     pub(super) fn restrict(&mut self, only: u32) {
         let is_free = |place: &Place| !place.key().starts_with(RESERVED_PREFIX);
         self.rumors.retain(|rumor| {
@@ -323,7 +330,7 @@ impl Delta {
         }
     }
 
-    /// Gives all writers the numbers that the reader knows them by.
+    /// Maps each table index to the receiver's writer ID in `ids`. Fails if an index is out of range.
     pub(super) fn renumber(&mut self, ids: &[u32]) -> Result<(), InvalidDelta> {
         let renumber = |writer: &mut u32| match ids.get(*writer as usize) {
             Some(id) => {
@@ -344,7 +351,8 @@ impl Delta {
         })
     }
 
-    /// Does every write have a number that a writer can reach, and content that can stand at its place?
+    /// Checks that every sequence number is in range, and that the content of every write matches the kind of
+    /// its entry.
     pub(super) fn check(&self) -> Result<(), InvalidDelta> {
         let entries = self.page.iter().flat_map(|page| &page.entries);
         let told = entries.flat_map(|(place, told)| told.iter().filter_map(move |told| told.missed(place)));
@@ -368,7 +376,7 @@ impl Delta {
     }
 }
 
-/// Collects the writers of a delta while it is made.
+/// Builds the writer table of a delta.
 #[derive(Debug, Default)]
 pub(super) struct Table {
     pub(super) writers: Vec<Writer>,
@@ -376,7 +384,7 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// The number in the table of a writer that the store knows by another one.
+    /// Returns the table index of the writer with the local ID `id`, adding the writer if necessary.
     pub(super) fn number(&mut self, id: u32, writer: &Writer) -> u32 {
         let Self { writers, numbers } = self;
         *numbers.or_insert_with(id, || {

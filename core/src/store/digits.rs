@@ -1,5 +1,7 @@
-//! Numbers in JSON with more digits than a machine's number has: an identifier of twenty digits is one. They stay as they were
-//! written; all others are written as everybody writes them.
+//! Preserves JSON numbers that do not survive conversion to a 64-bit integer or float, such as long numeric
+//! identifiers.
+//!
+//! Such numbers keep their original text. All other numbers are normalised by `serde_json`.
 
 use alloc::borrow::ToOwned;
 use alloc::collections::BTreeMap;
@@ -7,16 +9,16 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde_json::value::RawValue;
 
-/// So many digits every number of the machine has.
+/// The number of significant decimal digits that an `f64` always preserves.
 const DIGITS: usize = 15;
 
-/// Might a number in it lose digits? Says yes too often rather than too seldom.
+/// Returns `true` if `text` may contain a number that would lose precision. False positives are possible.
 pub(super) fn may_lose_any(text: &str) -> bool {
     let is_digit = |c: char| c.is_ascii_digit() || c == '.';
     text.split(|c| !is_digit(c)).any(|digits| digits.len() > DIGITS) || text.contains(['e', 'E'])
 }
 
-/// JSON without blanks, in which no number has lost a digit.
+/// Serializes `value` without whitespace and without losing the precision of any number.
 pub(super) fn compact(value: &RawValue) -> String {
     let text = value.get();
     match text.as_bytes().first() {
@@ -42,7 +44,8 @@ pub(super) fn compact(value: &RawValue) -> String {
     }
 }
 
-/// A number as it can be compared: its sign, its digits without zeros around them, and the place of the last one.
+/// Returns a canonical form of a JSON number: its sign, its significant digits, and the exponent of the last
+/// digit.
 fn number(text: &str) -> (bool, String, i64) {
     let (text, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, part) =
@@ -53,7 +56,7 @@ fn number(text: &str) -> (bool, String, i64) {
         return (false, String::new(), 0);
     }
     let zeros = all.len() - all.trim_end_matches('0').len();
-    // One whose exponent has no room in 64 bits equals no other number.
+    // An exponent that overflows `i64` saturates, so the number differs from its normalised form.
     let exponent = exponent.parse::<i64>().unwrap_or(i64::MAX);
     (
         text.starts_with('-'),
@@ -88,7 +91,7 @@ mod tests {
             let raw = RawValue::from_string(written.to_owned()).expect("JSON");
             let value = Value::raw(&raw).expect("small");
             assert_eq!(value.to_raw().get(), expected, "{written}");
-            // Whoever can do with fewer digits reads the same as before.
+            // `to_json` gives the same result as for a value created by `Value::json`.
             let before = Value::json(&serde_json::from_str(written).expect("JSON")).expect("small");
             assert_eq!(value.to_json(), before.to_json(), "{written}");
         }

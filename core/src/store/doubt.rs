@@ -1,19 +1,34 @@
-//! Writes in doubt. A write can stand here and yet not count as seen: then the
-//! next comparison finds it, and whoever has it tells it again. There are two
-//! reasons.
+//! Unconfirmed writes: writes that are stored here but are temporarily excluded from the causal context.
 //!
-//! - **Ends.** Of a value that ends and comes from a disk, only the machine's
-//!   clock says when that is, and it may be wrong at the start. Others say what
-//!   is left of it.
-//! - **Own numbers.** A virtual machine that is set back to a copy of itself goes
-//!   on with the numbers that it had, under which others may have seen other
-//!   writes. It notices only that all its links broke. So what it wrote since it
-//!   last heard anybody is compared with what others have under these numbers;
-//!   where they have something else, theirs stays, and this store's goes on under
-//!   new ones.
+//! The store appears to be missing such a write, so the next anti-entropy repair makes a peer send its own
+//! version of it. The store then compares the two. There are two independent uses:
 //!
-//! Only the questions of this store, and its hash, leave out what is in doubt. Its
-//! answers, its disk and people are told of all.
+//! - **Expiry times.** A value with a TTL is saved with a wall-clock expiry time, and the wall clock may be
+//!   wrong at startup. The value is unconfirmed until a peer reports its remaining TTL, and does not expire
+//!   before then.
+//! - **Local sequence numbers.** A virtual machine that is restored from a snapshot resumes with an old
+//!   sequence counter, and may reuse numbers under which its peers have already seen different writes. The
+//!   only symptom is that all of its links break. When that happens, all local writes since the last contact
+//!   with a peer become unconfirmed.
+//!
+//! Both end after at most [`DOUBTED_MAX`], when the store falls back to its own data. Only the store's sync
+//! requests and its hash exclude unconfirmed writes. Reads, saved records and responses to peers include
+//! them.
+//!
+//! # Example
+//!
+//! 1. Writer `a` has made writes 1 to 5 and has since received a message from a peer. A snapshot of its
+//!    machine is taken.
+//! 2. It replicates write 6 (`x = 1`). The machine is then restored from the snapshot, and makes a different
+//!    write 6 (`y = 2`).
+//! 3. Its links break and it reconnects. Write 6 is now unconfirmed, so the sync request covers only `a:
+//!    1..=5`.
+//! 4. The peer responds with its write 6, which does not match the local fingerprint. The store becomes a new
+//!    writer `a'`, reissues `y = 2` as write 1 of `a'`, and accepts `x = 1` as write 6 of `a`. Both values
+//!    survive.
+//!
+//! After an ordinary partition, the peer either has not seen write 6 or responds with an identical one. The
+//! store then adds 6 back to its context and remains writer `a`.
 
 use super::Store;
 use super::context::Seen;
@@ -30,37 +45,41 @@ use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// How long others may take to say what they have, after which a store goes by its own. A guess: a node has met its cluster
-/// by then.
+/// Maximum time for which a write stays unconfirmed. After that, the store trusts its own data. A node
+/// normally reaches its cluster well within this time.
+#[doc(alias = "confirmation timeout")]
 pub const DOUBTED_MAX: Duration = Duration::from_secs(10);
 
-/// Of how many own writes since anybody was last heard it is remembered what they were. A guess: more than
-/// a node makes within a second, after which it has heard somebody or its links break.
+/// Maximum number of fingerprints kept for local writes since the last contact with a peer. It should exceed
+/// the number of writes in one second, after which the node has normally received a message or lost its
+/// links.
 const TRACES_MAX: usize = 4_096;
 
-/// What is in doubt, and what may come to be.
+/// Tracks the writes that are unconfirmed or could become unconfirmed.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Doubt {
-    /// The own writes since anybody was last heard: as whom, the numbers of the first and the last.
+    /// The local writes since the last contact with a peer are `first..=last` of this writer.
     writer: u32,
     first: u32,
     last: u32,
-    /// What they were, from this number on.
+    /// The entry key and fingerprint of each of those writes, starting at sequence number `traced_from`.
     traces: Vec<(Place, u64)>,
     traced_from: u32,
-    /// Until when these are in doubt, if they are.
+    /// The deadline for confirming the local writes. `None` if they need no confirmation.
     own_until: Option<Instant>,
-    /// The values of which only the machine's clock says when they end, with what it is to show then.
+    /// Values whose expiry is known only as a wall-clock time, together with that time.
     by_clock: BTreeMap<Dot, Instant>,
-    /// Until when these are in doubt, if they are.
+    /// The deadline for confirming the expiry times in `by_clock`. `None` if they need no confirmation.
     ends_until: Option<Instant>,
-    /// Those among them that were replaced here, and so count as seen from then on.
+    /// Values that were removed while their expiry was unconfirmed. `see_passed` adds them back to the
+    /// context.
     passed: Vec<Dot>,
-    /// How many had been seen, these included.
+    /// The number of writes seen, including unconfirmed ones. It keeps the version's write count from
+    /// decreasing.
     had: u64,
 }
 
-/// What tells two writes under one number apart, besides their place.
+/// Returns a fingerprint that distinguishes two writes with the same dot and entry key.
 fn trace(write: &Sent) -> u64 {
     let total = if let Content::Total { start, total } = write.content {
         chain(start.into(), total.cast_unsigned())
@@ -71,29 +90,29 @@ fn trace(write: &Sent) -> u64 {
 }
 
 impl Doubt {
-    /// Is anything in doubt?
+    /// Returns `true` if either kind of confirmation is in progress, even if it covers no writes yet.
     pub(super) fn is_open(&self) -> bool {
         self.own_until.is_some() || self.ends_until.is_some()
     }
 
-    /// The own writes up to here are known to be this life's: those that follow may come to be in doubt.
+    /// Treats all earlier local writes as confirmed, and starts tracking at sequence number `next`.
     pub(super) fn begin(&mut self, writer: u32, next: u32) {
         (self.writer, self.first, self.traced_from, self.last) = (writer, next, next, next - 1);
         self.own_until = None;
         self.traces.clear();
     }
 
-    /// A value stands here of which only the clock says when it ends.
+    /// Records a value whose expiry is known only as the wall-clock time `unix`.
     pub(super) fn note_end(&mut self, dot: Dot, unix: Instant) {
         self.by_clock.insert(dot, unix);
     }
 
-    /// What the machine's clock is to show when a value ends, if nothing else is known of that.
+    /// Returns the wall-clock expiry time of a value, if no peer has reported its remaining TTL.
     pub(super) fn end_by_clock(&self, dot: Dot) -> Option<Instant> {
         self.by_clock.get(&dot).copied()
     }
 
-    /// A write stands no more.
+    /// Stops tracking the expiry of a value that was removed from the store.
     pub(super) fn forget(&mut self, dot: Dot) {
         if !self.by_clock.is_empty() && self.by_clock.remove(&dot).is_some() && self.ends_until.is_some() {
             self.passed.push(dot);
@@ -104,17 +123,17 @@ impl Doubt {
         dot.writer == self.writer && (self.first..=self.last).contains(&dot.sequence)
     }
 
-    /// Is there any write in doubt?
+    /// Returns `true` if any local write or expiry time is unconfirmed.
     pub(super) fn is_any(&self) -> bool {
         self.has_own() || self.ends_until.is_some()
     }
 
-    /// May others know better when values end?
+    /// Returns `true` if the store is waiting for peers to confirm expiry times.
     pub(super) fn is_end_open(&self) -> bool {
         self.ends_until.is_some()
     }
 
-    /// May others have seen other writes under the numbers that this store gives now?
+    /// Returns `true` if the store is waiting for peers to confirm that its sequence numbers are unused.
     pub(super) fn is_own_open(&self) -> bool {
         self.own_until.is_some()
     }
@@ -123,21 +142,24 @@ impl Doubt {
         self.own_until.is_some() && self.first <= self.last
     }
 
-    /// Is this write in doubt?
+    /// Returns `true` if the write is unconfirmed.
     pub(super) fn contains(&self, dot: Dot) -> bool {
         (self.own_until.is_some() && self.is_own(dot))
             || (self.ends_until.is_some() && self.by_clock.contains_key(&dot))
     }
 
-    /// When it has lasted for long enough.
+    /// Returns the next time at which unconfirmed writes time out.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.ends_until.into_iter().chain(self.own_until.filter(|_| self.has_own())).min()
     }
 }
 
 impl Store {
-    /// Values that have a time to live and came from a disk do not end before others have said what is left of it, or
-    /// for ten seconds. To be called after [`load`](Self::load) where there is somebody to ask.
+    /// Defers the expiry of values loaded from disk until a peer reports their remaining TTL, for at most
+    /// [`DOUBTED_MAX`]. This protects them from a wall clock that is wrong at startup.
+    ///
+    /// Call it after [`load`](Self::load) if the node has peers to contact.
+    #[doc(alias = "defer expiry")]
     pub fn doubt_ends(&mut self, now: Instant) {
         self.tell_time(now);
         if self.doubt.by_clock.is_empty() {
@@ -149,8 +171,10 @@ impl Store {
         self.follow_clock();
     }
 
-    /// Somebody else was heard; `anew` if all that was open before has broken since. Then this may be an old copy of
-    /// itself. True if it has written something since it last heard anybody.
+    /// Records contact with a peer. `anew` means that all earlier links have broken since the previous
+    /// contact, so the node may have been restored from a snapshot.
+    ///
+    /// Returns `true` if this call made local writes unconfirmed.
     pub(super) fn hear(&mut self, anew: bool, now: Instant) -> bool {
         if !anew {
             if self.doubt.own_until.is_none() && self.doubt.first <= self.sequence {
@@ -161,7 +185,7 @@ impl Store {
         self.tell_time(now);
         self.settle_due(&mut Vec::new());
         if self.doubt.own_until.is_some() {
-            // Links may break again and again while others answer.
+            // Links can break repeatedly while a confirmation is in progress.
             return false;
         }
         self.doubt.own_until = Some(self.now + DOUBTED_MAX);
@@ -172,31 +196,33 @@ impl Store {
         self.doubt.has_own()
     }
 
-    /// What was seen is about to be less: answers to what was asked before would rely on it.
+    /// Discards outstanding sync requests and restarts the repair. The context is about to shrink, and
+    /// responses to those requests would assume the larger one.
     fn begin_doubt(&mut self) {
         self.questions.forget();
         (self.repair.cursor, self.repair.mends) = Default::default();
     }
 
-    /// Writes count no more as seen, though their number stays.
+    /// Removes `runs` from the context without reducing the version's write count.
     fn forget_seen(&mut self, writer: u32, runs: &Runs) {
         self.doubt.had = self.version_writes();
         self.context.record(writer, self.now, |seen| seen.remove(runs));
     }
 
-    /// How many writes were seen, those in doubt included.
+    /// Returns the number of writes seen, including unconfirmed ones.
     pub(super) fn version_writes(&self) -> u64 {
         let seen = self.context.count();
         if self.doubt.is_open() { seen.max(self.doubt.had) } else { seen }
     }
 
-    /// The hash of what was seen. While own writes are in doubt it is nobody else's, so that others say what they have.
+    /// Returns the hash of the context. While local writes are unconfirmed, the hash is altered so that it
+    /// matches no peer's, which forces a digest exchange.
     pub(super) fn seen_hash(&self) -> u64 {
         let (hash, own) = (self.context.hash(), self.doubt.has_own());
         if own { chain(hash, self.doubt.last.into()) } else { hash }
     }
 
-    /// What was seen of a writer, writes in doubt included.
+    /// Returns the context for writer `id`, including unconfirmed writes.
     pub(super) fn seen_of(&self, id: u32) -> Cow<'_, Seen> {
         let (seen, doubt) = (&self.context.get(id).seen, &self.doubt);
         let dot = |sequence| Dot { writer: id, sequence };
@@ -212,7 +238,7 @@ impl Store {
         Cow::Owned(seen)
     }
 
-    /// Notes a write of this store's own as seen, or in doubt.
+    /// Records a local write. It is added to the context unless local writes currently need confirmation.
     pub(super) fn note_own(&mut self, place: &Place, write: &Sent) {
         if self.doubt.own_until.is_some_and(|until| until <= self.now) && !self.doubt.has_own() {
             self.doubt.begin(self.own, self.sequence);
@@ -233,7 +259,7 @@ impl Store {
         self.see(dot);
     }
 
-    /// Writes came for a place. Of values that are in doubt here they say what is left.
+    /// Confirms expiry times in the entry `place`, using the remaining TTLs of the received writes.
     pub(super) fn weigh_ends(&mut self, place: &Place, came: &[Sent], changes: &mut Vec<Change>) {
         for sent in came {
             let is_here = self.standing.get(&sent.dot) == Some(place);
@@ -242,13 +268,14 @@ impl Store {
             }
             match sent.left {
                 _ if sent.content.is_delete() => {
-                    // It has ended there. What came takes its place.
+                    // The value has expired on the peer. Remove it, so that the received tombstone replaces
+                    // it.
                     changes.extend(self.change(place, &[sent.dot], Vec::new()));
                 }
                 Some(left) => {
                     self.doubt.by_clock.remove(&sent.dot);
                     self.set_end(sent.dot, self.now + left);
-                    // Whatever else of this page's writer is still to come: this one is here.
+                    // Mark this write as seen now, even if other writes of the same writer are still missing.
                     self.see(sent.dot);
                     self.unsaved.note_place(place);
                 }
@@ -257,8 +284,10 @@ impl Store {
         }
     }
 
-    /// Others tell of own numbers that are in doubt. Up to the last one that was the same there all are this store's own;
-    /// from the first one that was not, another life has used them.
+    /// Compares received writes with the unconfirmed local writes that have the same dots.
+    ///
+    /// Local writes up to the last match are confirmed, unless a mismatch precedes it. Writes from the first
+    /// mismatch onwards are reissued, because another instance of this node has used their numbers.
     pub(super) fn weigh_own<'a>(
         &mut self,
         came: impl Iterator<Item = (&'a Place, &'a Sent)>,
@@ -284,15 +313,15 @@ impl Store {
         }
     }
 
-    /// The own writes up to this one are no more in doubt.
+    /// Confirms the local writes up to and including `upto`.
     fn believe_own(&mut self, upto: u32) {
         let Doubt { writer, first, .. } = self.doubt;
         self.doubt.first = upto + 1;
         self.record(writer, |seen| seen.add(&Runs::from_iter([(first, upto)])));
     }
 
-    /// Another life of this node has written under its numbers from this one on. What this one wrote under them goes on
-    /// under new ones.
+    /// Reissues the live local writes numbered `from` or higher under a new writer, because another instance
+    /// of this node has used those numbers.
     fn write_anew(&mut self, from: u32, changes: &mut Vec<Change>) {
         let Doubt { writer, last, .. } = self.doubt;
         if self.own == writer {
@@ -311,10 +340,11 @@ impl Store {
         self.doubt.last = from - 1;
     }
 
-    /// A peer has said what it has seen; none, if that is the same as here. Where it has seen nothing under own numbers
-    /// that are in doubt, they are this store's.
+    /// Confirms the local writes if the peer's sync request shows that it has seen none of their sequence
+    /// numbers. `theirs` is `None` if the peer reported no difference.
     pub(super) fn confirm_own(&mut self, theirs: Option<&Question>) {
-        // While own writes are in doubt nobody has the same: then a peer has only said that it lives.
+        // No peer can match the hash while local writes are unconfirmed, so `None` then only shows that the
+        // peer is alive.
         if self.doubt.own_until.is_none() || (theirs.is_none() && self.doubt.has_own()) {
             return;
         }
@@ -329,7 +359,11 @@ impl Store {
         self.settle_own(&mut Vec::new());
     }
 
-    /// Nobody has said more of own numbers. Those that others have seen without having these writes are another's.
+    /// Ends the confirmation of local writes.
+    ///
+    /// If repair has added an unconfirmed dot to the context without delivering a matching write, another
+    /// instance has used that number. Writes from that number onwards are reissued, and the rest are
+    /// confirmed.
     fn settle_own(&mut self, changes: &mut Vec<Change>) {
         let Doubt { writer, first, last, .. } = self.doubt;
         if self.doubt.has_own() {
@@ -349,7 +383,7 @@ impl Store {
         self.doubt.begin(self.own, self.sequence + 1);
     }
 
-    /// Nobody has said more of the values in doubt: the machine's clock counts.
+    /// Ends the confirmation of expiry times. Values that no peer has confirmed expire by the wall clock.
     fn settle_ends(&mut self) {
         if self.doubt.ends_until.take().is_some() {
             for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
@@ -359,7 +393,10 @@ impl Store {
         }
     }
 
-    /// A page was taken in; perhaps the last one. Whoever is in doubt about ends as well has said nothing of them.
+    /// Updates the confirmation state after a repair batch. The last batch ends the confirmation.
+    ///
+    /// If `doubts_ends` is set, the sender's own expiry times are unconfirmed, so its batch confirms none of
+    /// ours.
     pub(super) fn settle(&mut self, doubts_ends: bool, is_last: bool, changes: &mut Vec<Change>) {
         if is_last && self.doubt.own_until.is_some() {
             self.settle_own(changes);
@@ -371,7 +408,7 @@ impl Store {
         }
     }
 
-    /// The values whose ends are in doubt do not count as seen.
+    /// Removes the values with unconfirmed expiry times from the context.
     fn forget_ends(&mut self) {
         if self.doubt.ends_until.is_some() {
             for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
@@ -380,7 +417,7 @@ impl Store {
         }
     }
 
-    /// Ends what has been in doubt for long enough.
+    /// Ends each confirmation whose deadline has passed.
     pub(super) fn settle_due(&mut self, changes: &mut Vec<Change>) {
         let is_due = |until: Option<Instant>| until.is_some_and(|until| until <= self.now);
         let (own, ends) = (is_due(self.doubt.own_until), is_due(self.doubt.ends_until));
@@ -392,7 +429,7 @@ impl Store {
         }
     }
 
-    /// What was replaced while it was in doubt counts as seen.
+    /// Adds values that were removed while unconfirmed back to the context.
     pub(super) fn see_passed(&mut self) {
         if !self.doubt.passed.is_empty() {
             for (id, runs) in by_writer(core::mem::take(&mut self.doubt.passed)) {
@@ -401,7 +438,8 @@ impl Store {
         }
     }
 
-    /// Ends values when the machine's clock says, as far as nothing else is known of their ends.
+    /// Recomputes the deadlines of values whose expiry is known only as a wall-clock time. None of them
+    /// expires before the confirmation deadline.
     pub(super) fn follow_clock(&mut self) {
         let earliest = self.doubt.ends_until.unwrap_or(self.now);
         let ends: Vec<(Dot, Instant)> = self.doubt.by_clock.iter().map(|(dot, end)| (*dot, *end)).collect();
@@ -411,7 +449,7 @@ impl Store {
         }
     }
 
-    /// A value ends at another moment than was thought.
+    /// Changes the expiry time of a value.
     fn set_end(&mut self, dot: Dot, ends: Instant) {
         let Some(place) = self.standing.get(&dot) else { return };
         let write = self.entries.get_mut(place).and_then(|entry| entry.find_mut(dot));

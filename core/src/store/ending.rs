@@ -1,12 +1,13 @@
-//! What time does to a store: values with a time to live end, and deletes are
-//! forgotten. Each node does both alone, a slice at a time. What has ended
-//! stands on as a delete, or what it replaced would come back from others.
+//! Expiry of values and garbage collection of tombstones.
 //!
-//! Deletes go after a day, or when there are more of them than values: then it is
-//! cheaper to list what stands. One number for each writer remains. A peer that may
-//! have missed such a delete gets pages that say what stands, and what it holds
-//! beyond that was deleted. So nobody counts who has seen what, and no member can be
-//! away for too long.
+//! Each node does both independently, in bounded steps. An expired value becomes a tombstone. Otherwise a
+//! peer could resurrect the value that it had replaced.
+//!
+//! A tombstone is purged after a day by default, or earlier if tombstones outnumber values, because listing
+//! the live writes is then cheaper. Only the highest purged sequence number of each writer is kept. A peer
+//! that may have missed a purged tombstone receives repair batches that list all live writes, and deletes the
+//! writes that the sender has seen but does not list. Nodes therefore need no acknowledgements to purge a
+//! tombstone, and a member can be offline for any length of time.
 
 use super::place::Place;
 use super::write::{Content, Dot, Write};
@@ -17,22 +18,24 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 impl Store {
-    /// When something next ends or may be forgotten; never, if nothing will.
+    /// Returns the next time at which a value expires, a tombstone can be purged or a confirmation times out.
     pub(super) fn ends_at(&self) -> Option<Instant> {
         let next = [self.mortal.first(), self.deletes.first(), self.taken.first()];
         let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.doubt.deadline());
         self.needless().map(|_| self.now).or_else(|| next.min())
     }
 
-    /// The oldest delete, if there are more than it pays to remember.
+    /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
     fn needless(&self) -> Option<Dot> {
         let values = self.standing.len() - self.deletes.len() - self.taken.len();
         let is_more = self.deletes.len() > values + self.limits.deletes as usize;
         self.deletes.first().filter(|_| is_more).map(|(_, dot)| *dot)
     }
 
-    /// Ends what is over and forgets old deletes. If that is much, the deadline
-    /// has passed again at once. Returns what reads differently now.
+    /// Expires values and purges tombstones that are due, and returns the visible changes.
+    ///
+    /// One call processes at most `Limits::ended_at_once` writes. If more are due, the next deadline is
+    /// already in the past.
     pub(super) fn expire_until(&mut self, now: Instant) -> Vec<Change> {
         self.tell_time(now);
         let mut changes = Vec::new();
@@ -54,8 +57,8 @@ impl Store {
         changes
     }
 
-    /// A value's time is over. Of a counter's run nothing need be noted: what may
-    /// still arrive of it ends at the same time.
+    /// Replaces an expired value with a tombstone that has the same dot. A counter needs no removed amount,
+    /// because late increments of the same run expire at the same time.
     pub(super) fn end(&mut self, dot: Dot) -> Option<Change> {
         let (place, write) = self.find(dot)?;
         let content = Content::Deleted;
@@ -66,8 +69,9 @@ impl Store {
         change
     }
 
-    /// Forgets a delete. A replica that has not seen it is told later of all
-    /// that stands, and so finds out what was deleted.
+    /// Purges a tombstone, unless it records a removed amount that still applies to a live counter total.
+    ///
+    /// A replica that has missed the tombstone later infers the delete from a listing of all live writes.
     pub(super) fn purge(&mut self, dot: Dot) {
         let Some((place, write)) = self.find(dot) else { return };
         self.change(&place, &[dot], Vec::new());

@@ -1,7 +1,8 @@
-//! Where a write stands: a key, the kind of its value, and for kinds that are
-//! made of parts which of them. Each element of a set and each writer's share
-//! of a counter has a place of its own, so nothing that stands at one place
-//! grows with the set or with the cluster. Places order as their keys do.
+//! Entry keys, which identify where in the store a write is stored.
+//!
+//! An entry key consists of the user's key, the kind of its value and, for sets and counters, a part. Each
+//! set element and each writer's share of a counter is a separate entry, so the size of an entry does not
+//! grow with the set or the cluster. Entry keys sort in the same order as user keys.
 
 use super::value::Value;
 use crate::id::de_text;
@@ -14,20 +15,23 @@ use core::borrow::Borrow;
 use core::fmt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// A place, as one text: the key, a zero byte, which no key holds, a digit for
-/// the kind, and the part.
+/// The key of one store entry.
+///
+/// It is encoded as a single string: the user's key, a zero byte (which keys cannot contain), a digit for the
+/// kind, and the part.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "entry key")]
 pub struct Place(Arc<str>);
 
 impl Place {
-    /// The place of a value that is one whole, or of a part.
+    /// Creates an entry key. `part` is empty for registers and multi-value registers.
     pub(super) fn new(key: &Key, kind: Kind, part: &str) -> Self {
         let mut text = Self::group_text(key.as_str(), kind);
         text.push_str(part);
         Self(text.into())
     }
 
-    /// The place of a set's element.
+    /// Creates the entry key of a set element.
     pub(super) fn of_element(key: &Key, element: &Value) -> Self {
         let part = match element {
             Value::Json(text) => format!("j{text}"),
@@ -38,7 +42,7 @@ impl Place {
         Self::new(key, Kind::Set, &part)
     }
 
-    /// The text that begins all places of this key and kind.
+    /// Returns the prefix that all entry keys of this key and kind share.
     pub(super) fn group_text(key: &str, kind: Kind) -> String {
         let mut text = String::with_capacity(key.len() + 2);
         text.push_str(key);
@@ -47,7 +51,7 @@ impl Place {
         text
     }
 
-    /// A place from its text.
+    /// Parses and validates an encoded entry key.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (key, rest) = text.split_once('\0').ok_or("a place without a key")?;
         Key::check(key).map_err(|invalid| invalid.to_string())?;
@@ -61,37 +65,37 @@ impl Place {
         Ok(Self(text.into()))
     }
 
-    /// The place as text.
+    /// Returns the encoded entry key.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The place as text that can be shared.
+    /// Returns the encoded entry key as a shared string.
     pub(super) fn text(&self) -> Arc<str> {
         self.0.clone()
     }
 
-    /// The key.
+    /// Returns the user's key.
     pub fn key(&self) -> &str {
         &self.0[..self.zero()]
     }
 
-    /// The text that begins all places of this key and kind.
+    /// Returns the prefix that all entry keys of the same key and kind share.
     pub(super) fn group(&self) -> &str {
         &self.0[..self.zero() + 2]
     }
 
-    /// Which part of a value it is: an element, or a writer's share.
+    /// Returns the part, which identifies a set element or the owner of a counter share.
     pub(super) fn part(&self) -> &str {
         &self.0[self.zero() + 2..]
     }
 
-    /// Which kind of value stands here.
+    /// Returns the kind of value that the entry stores.
     pub fn kind(&self) -> Kind {
         Kind::ALL[usize::from(self.0.as_bytes()[self.zero() + 1] - b'0')]
     }
 
-    /// The element whose place this is; none if it is no element's.
+    /// Returns the set element that the entry key encodes, or `None` if it does not encode one.
     pub fn element(&self) -> Option<Value> {
         let part = self.part();
         if let Some(text) = part.strip_prefix('j') {
@@ -131,5 +135,6 @@ impl<'de> Deserialize<'de> for Place {
     }
 }
 
-/// Longest part with its kind, in bytes: the longest element, as bytes in hexadecimal digits.
+/// Maximum length of the kind and the part, in bytes: the kind digit, a type tag and the largest element in
+/// hexadecimal.
 const PART_BYTES_MAX: usize = 2 + 2 * super::value::ELEMENT_BYTES_MAX;

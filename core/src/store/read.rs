@@ -1,5 +1,6 @@
-//! Reading: what stands under a key, as this node sees it now. Deleted and
-//! expired things do not show. Nothing here changes anything.
+//! Read-only queries on the store.
+//!
+//! Values are read from the local replica. Deleted and expired values are not visible.
 
 use super::context::Context;
 use super::delta::Question;
@@ -17,48 +18,48 @@ use crate::time::Instant;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-/// A key and what is read under it.
+/// A key and its current value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry<'a> {
     /// The key.
     pub key: Key,
-    /// Its value.
+    /// The current value.
     pub reading: Reading<'a>,
 }
 
-/// A value as read, by kind.
+/// The current value of a key, with one variant for each kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reading<'a> {
-    /// A register: its value, the stamp of the write, and who wrote it.
+    /// A last-writer-wins register.
     Register {
-        /// The value.
+        /// The value of the winning write.
         value: &'a Value,
-        /// When it was written, by the hybrid clock.
+        /// The hybrid logical clock timestamp of the write.
         stamp: Hlc,
-        /// Who wrote it.
+        /// The writer that made the write.
         author: &'a Writer,
-        /// When it will read as nothing, by the machine's clock; never, if none.
+        /// The wall-clock time at which the value expires, or `None` if it has no TTL.
         expires: Option<Instant>,
     },
-    /// A counter: its sum.
+    /// A counter.
     Counter {
-        /// Increments minus decrements, over all writers.
+        /// The sum of all increments and decrements by all writers.
         sum: i64,
     },
-    /// A multi-value register: more than one value is a conflict.
+    /// A multi-value register. It has several values if it was written concurrently.
     MultiValue {
-        /// The values that no later write has replaced, with their writers.
+        /// The values that have not been superseded, each with its writer.
         values: Vec<(&'a Value, &'a Writer)>,
     },
-    /// A set.
+    /// An add-wins set.
     Set {
-        /// Its elements, in order.
+        /// The elements, in ascending order.
         elements: Vec<Value>,
     },
 }
 
 impl Reading<'_> {
-    /// The kind of what was read.
+    /// Returns the kind of the value.
     pub fn kind(&self) -> Kind {
         match self {
             Self::Register { .. } => Kind::Register,
@@ -69,20 +70,20 @@ impl Reading<'_> {
     }
 }
 
-/// The values that stand at a place, with their writes.
+/// Returns the writes in `entry` that contain a register value, each with that value.
 fn values(entry: &[Write]) -> impl Iterator<Item = (&Write, &Value)> {
     entry.iter().filter_map(|write| {
         if let Content::Value(value) = &write.content { Some((write, value)) } else { None }
     })
 }
 
-/// What a register reads: the value with the latest stamp, then of the greatest
-/// dot. Both belong to the write, never to whoever carried it.
+/// Returns the winning write of a register: the one with the latest timestamp, with ties broken by the dot.
+/// The result does not depend on which peer delivered the write.
 fn latest<'a>(entry: &'a [Write], context: &Context) -> Option<(&'a Write, &'a Value)> {
     values(entry).max_by(|(a, _), (b, _)| a.stamp.cmp(&b.stamp).then_with(|| context.compare(a.dot, b.dot)))
 }
 
-/// What a place contributes to what is read.
+/// Returns the contribution of one entry to the visible value of its key.
 pub(super) fn visible_value(kind: Kind, entry: &[Write], context: &Context) -> VisibleValue {
     let one =
         |hash: Option<u64>| VisibleValue { is_visible: hash.is_some(), hash: hash.unwrap_or(0), sum: 0 };
@@ -100,20 +101,21 @@ pub(super) fn visible_value(kind: Kind, entry: &[Write], context: &Context) -> V
 }
 
 impl Store {
-    /// What stands under a key: at most one value per kind, and more than one
-    /// only where nodes created it as different kinds at once.
+    /// Returns the values of `key`, at most one of each kind.
+    ///
+    /// A key has several kinds only if nodes concurrently created it with different kinds.
     pub fn get(&self, key: &Key) -> impl Iterator<Item = Reading<'_>> {
         self.kinds(key)
             .into_iter()
             .map(|kind| self.read(key.as_str(), kind).expect("a kind that can be read"))
     }
 
-    /// The value of a register.
+    /// Returns the value of the register at `key`, if there is one.
     pub fn register(&self, key: &Key) -> Option<&Value> {
         latest(self.entry(&Place::new(key, Kind::Register, "")), &self.context).map(|(_, value)| value)
     }
 
-    /// The sum of a counter.
+    /// Returns the sum of the counter at `key`, if there is one.
     pub fn counter(&self, key: &Key) -> Option<i64> {
         match self.read(key.as_str(), Kind::Counter)? {
             Reading::Counter { sum } => Some(sum),
@@ -121,7 +123,7 @@ impl Store {
         }
     }
 
-    /// The elements of a set; none if there is no such set.
+    /// Returns the elements of the set at `key`, or an empty vector if there is no such set.
     pub fn elements(&self, key: &Key) -> Vec<Value> {
         match self.read(key.as_str(), Kind::Set) {
             Some(Reading::Set { elements }) => elements,
@@ -129,7 +131,8 @@ impl Store {
         }
     }
 
-    /// The values of a multi-value register; none if there is no such one.
+    /// Returns the values of the multi-value register at `key`, or an empty vector if there is no such
+    /// register.
     pub fn values(&self, key: &Key) -> Vec<&Value> {
         match self.read(key.as_str(), Kind::MultiValue) {
             Some(Reading::MultiValue { values }) => values.into_iter().map(|(value, _)| value).collect(),
@@ -137,13 +140,14 @@ impl Store {
         }
     }
 
-    /// All values, by key.
+    /// Returns an iterator over all values, in key order.
     pub fn iter(&self) -> impl Iterator<Item = Entry<'_>> {
         self.iter_from("")
     }
 
-    /// All values whose key is this text or sorts after it, by key. What stands
-    /// before costs nothing. The text need not be a key.
+    /// Returns an iterator over the values whose keys are greater than or equal to `text`, in key order.
+    ///
+    /// Earlier keys are not scanned. `text` does not have to be a valid key.
     pub fn iter_from(&self, text: &str) -> impl Iterator<Item = Entry<'_>> {
         let mut group = "";
         let places = self.entries.range::<str, _>((Bound::Included(text), Bound::Unbounded));
@@ -155,18 +159,19 @@ impl Store {
         })
     }
 
-    /// The number of this writer's last write; 0 before the first.
+    /// Returns the sequence number of the local writer's latest write, or 0 if it has not written.
     pub fn sequence(&self) -> u32 {
         self.sequence
     }
 
-    /// Where a write stands, if it does.
+    /// Returns the entry key of a write, or `None` if the write is not stored.
     pub fn place(&self, writer: &Writer, sequence: u32) -> Option<&Place> {
         let writer = self.context.find(writer)?;
         self.standing.get(&Dot { writer, sequence })
     }
 
-    /// Was a write of this place seen?
+    /// Returns `true` if the store has seen the given write to the entry `place`, even if the write is
+    /// unconfirmed or superseded.
     pub fn has_seen(&self, writer: &Writer, sequence: u32, place: &Place) -> bool {
         self.context.find(writer).is_some_and(|writer| {
             let dot = Dot { writer, sequence };
@@ -174,29 +179,31 @@ impl Store {
         })
     }
 
-    /// Up to which of a writer's writes all were seen here.
+    /// Returns the highest sequence number up to which the store has seen every write of `writer`.
     pub fn seen_up_to(&self, writer: &Writer) -> u32 {
         self.context.find(writer).map_or(0, |id| self.seen_of(id).up_to())
     }
 
-    /// As whom a node has written, as far as it is known here.
+    /// Returns all known writers of `node`.
     pub fn writers_of<'a>(&'a self, node: &'a NodeId) -> impl Iterator<Item = &'a Writer> {
         self.context.iter().map(|(_, known)| &known.writer).filter(move |writer| writer.node == *node)
     }
 
-    /// How many values were written again because a peer had lost them without a
-    /// reason. It should be zero: any other number is a defect, of ours or of a
-    /// memory chip.
+    /// Returns the number of values that were written again because a peer had lost them without a delete.
+    ///
+    /// A non-zero result indicates a bug or memory corruption.
+    #[doc(alias = "restored")]
     pub fn mended(&self) -> u64 {
         self.repair.mended
     }
 
-    /// Up to which write of a writer deletes may be forgotten here.
+    /// Returns the highest sequence number of `writer` whose tombstone may have been purged from this store.
     pub fn purged(&self, writer: &Writer) -> u32 {
         self.context.find(writer).map_or(0, |id| self.context.get(id).purged)
     }
 
-    /// Of how many values someone lacks a write who has seen that; without a question, how many have one.
+    /// Counts the values for which the sender of `question` is missing a write, or all values if `question`
+    /// is `None`. Tombstones count only if `with_deletes` is set.
     pub(super) fn count_lacking(&self, question: Option<&Question>, with_deletes: bool) -> u64 {
         let theirs = question.map(|question| self.theirs(question));
         let lacks = |place: &Place, write: &Write| {
@@ -209,23 +216,23 @@ impl Store {
         let start = question.map_or("", |question| &question.start);
         let places = self.entries.range::<str, _>((Bound::Included(start), Bound::Unbounded));
         let lacking = places.filter(|(place, entry)| entry.iter().any(|write| lacks(place, write)));
-        // The parts of one value stand side by side.
+        // The entries of one value are adjacent.
         let mut group = "";
         lacking.filter(|(place, _)| core::mem::replace(&mut group, place.group()) != place.group()).count()
             as u64
     }
 
-    /// How many values can be read.
+    /// Returns the number of visible values.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Can nothing be read?
+    /// Returns `true` if the store has no visible values.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The kinds of what can be read under a key.
+    /// Returns the kinds of the visible values of `key`.
     pub(super) fn kinds(&self, key: &Key) -> Vec<Kind> {
         let mut kinds = Vec::new();
         let mut next = Kind::ALL.first();
@@ -237,7 +244,7 @@ impl Store {
                 let kind = place.kind();
                 kinds.extend(self.is_visible(place, entry).then_some(kind));
                 if matches!(kind, Kind::Counter | Kind::Set) {
-                    // Its other parts need not be looked at.
+                    // Skip the remaining entries of this counter or set.
                     next = Kind::ALL.get(kind as usize + 1);
                     break;
                 }
@@ -246,7 +253,7 @@ impl Store {
         kinds
     }
 
-    /// Can the value that this place is a part of be read?
+    /// Returns `true` if the value to which this entry belongs is visible.
     fn is_visible(&self, place: &Place, entry: &[Write]) -> bool {
         match place.kind() {
             Kind::Register | Kind::MultiValue => values(entry).next().is_some(),
@@ -254,7 +261,7 @@ impl Store {
         }
     }
 
-    /// The places under a key that contribute to what is read.
+    /// Returns the entry keys that contribute to the visible values of `key`.
     pub(super) fn visible_places(&self, key: &Key) -> Vec<Place> {
         let places = self.kinds(key).into_iter().flat_map(|kind| self.parts(key.as_str(), kind));
         let visible =
@@ -262,19 +269,19 @@ impl Store {
         visible.map(|(place, _)| place.clone()).collect()
     }
 
-    /// Is an element at its place?
+    /// Returns `true` if the entry `place` contains a live set element.
     pub(super) fn is_element(&self, place: &Place) -> bool {
         self.entry(place).iter().any(|write| write.content == Content::Element)
     }
 
-    /// What was seen of the writer whose share of a counter stands at a place.
+    /// Returns the sequence numbers seen from the writer that owns the counter share at `place`.
     pub(super) fn seen_of_owner(&self, place: &Place) -> Runs {
         let total = self.entry(place).iter().find(|write| matches!(write.content, Content::Total { .. }));
         let seen = total.map(|write| self.context.get(write.dot.writer).seen.at(place.as_str()));
         seen.cloned().unwrap_or_default()
     }
 
-    /// The places of one value.
+    /// Returns the entries that make up one value.
     fn parts(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&Place, &[Write])> {
         let group = Place::group_text(key, kind);
         let places = self.entries.range::<str, _>((Bound::Included(group.as_str()), Bound::Unbounded));

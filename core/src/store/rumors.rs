@@ -1,7 +1,8 @@
-//! Rumors: one write, told at once. They come by any way and in any order, and
-//! some never come. One that comes before what it replaces waits; repair covers
-//! what has waited in vain. (Demers et al., "Epidemic Algorithms for Replicated
-//! Database Maintenance", 1987, §1.4.)
+//! Creating and applying rumors, the messages that broadcast individual writes.
+//!
+//! Rumors can be lost, duplicated or reordered. A rumor that arrives before a write that it replaces is
+//! buffered until that write has been seen. Anti-entropy repair delivers the writes whose rumors were lost.
+//! (Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", 1987, §1.4.)
 
 use super::context::{SEEN_MAX, WRITERS_MAX};
 use super::delta::{Delta, Rumor, Table};
@@ -18,38 +19,38 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-/// How long a rumor is remembered. A guess: longer than one is on its way
-/// through any cluster.
+/// How long a rumor is remembered for deduplication. It should exceed the time that a broadcast takes to
+/// reach every node.
 const HEARD_FOR: Duration = Duration::from_secs(10);
 
-/// Most work that the rumors of one message may make, in steps of some
-/// nanoseconds: a tenth of a second. What is beyond it is left to a repair. A
-/// guess: a thousand rumors in the middle of a repair of 60,000 pages.
+/// The work budget for the rumors of one message, in steps of a few nanoseconds, or about 0.1 s in total.
+/// Rumors beyond the budget are left to repair. It allows for a thousand rumors in the middle of a repair of
+/// 60,000 batches.
 const WORK_MAX: usize = 1 << 26;
 
-/// The rumors of late, without their values, and those that wait.
+/// The metadata of recent rumors, and the rumors that cannot be applied yet.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rumors {
     heard: BTreeMap<Dot, Heard>,
-    /// The same, oldest first.
+    /// The keys of `heard` with their arrival times, oldest first.
     order: VecDeque<(Instant, Dot)>,
-    /// Each with the moment at which it began to.
+    /// Rumors that are waiting for a write that they replace, each with the time at which it was buffered.
     waiting: Map<Place, Vec<(Instant, Rumor)>>,
     waiting_len: u32,
-    /// How much work those of the last message have made.
+    /// The work spent on the rumors of the current message; see `WORK_MAX`.
     work: usize,
 }
 
 #[derive(Debug, Clone)]
 struct Heard {
-    /// Did it come as a rumor? What a repair brought may still come as one, and
-    /// is news then to those further on.
+    /// Whether the write arrived in a rumor. If only repair has delivered it, its rumor must still be
+    /// forwarded when it arrives.
     told: bool,
-    /// What was written there before, if the rumor was a chain.
+    /// The history of the write, if its rumor was a chain.
     before: Option<Arc<Chain>>,
 }
 
-/// What one write replaced, and that one before it, and so on. See [`Rumor::only_whole`].
+/// The predecessors of a write, newest first. See [`Rumor::only_whole`].
 #[derive(Debug)]
 struct Chain {
     passed: Vec<Dot>,
@@ -57,7 +58,7 @@ struct Chain {
 }
 
 impl Rumors {
-    /// Notes a write that came as a rumor, or by a repair.
+    /// Records a write that arrived in a rumor or a repair batch, and evicts old records.
     fn note(&mut self, dot: Dot, heard: Heard, limits: &Limits, now: Instant) {
         if self.heard.insert(dot, heard).is_none() {
             self.order.push_back((now, dot));
@@ -88,8 +89,8 @@ impl Rumors {
         }
     }
 
-    /// Lets a rumor of one write tell of those before it as well. On a busy key
-    /// one lost rumor would otherwise hold up all that follow.
+    /// Extends the rumor of a single write to cover up to `Limits::told_again` of its predecessors. Otherwise
+    /// one lost rumor for a frequently written key would block all later ones.
     fn tell_again(&self, rumor: &mut Rumor, limits: &Limits) {
         let [last] = rumor.replaced[..] else { return };
         let Some(chain) = self.heard.get(&last).and_then(|heard| heard.before.as_ref()) else { return };
@@ -116,14 +117,14 @@ impl Rumors {
         waiting.into_iter().map(|(_, rumor)| rumor).collect()
     }
 
-    /// The places where rumors wait, from `start` on.
+    /// Returns the entry keys from `start` onwards that have buffered rumors.
     pub(super) fn waiting_from(&self, start: &str) -> Vec<Place> {
         self.waiting.keys().filter(|place| place.as_str() >= start).cloned().collect()
     }
 }
 
 impl Store {
-    /// Takes in a delta from another node, whenever and however often it comes.
+    /// Merges a delta from another node. Deltas may be delayed, reordered or duplicated.
     pub(super) fn merge_delta(
         &mut self,
         mut delta: Delta,
@@ -132,7 +133,8 @@ impl Store {
     ) -> Result<Merged, InvalidDelta> {
         delta.check()?;
         self.tell_time(now);
-        // That somebody else exists is not taken from him, either. Nothing of a writer who is unknown here can stand here.
+        // A restricted sender must not introduce other writers. Dropping unknown writers is safe, because the
+        // store contains none of their writes.
         let is_taken =
             |writer: &Writer| only.is_none_or(|only| writer == only) || self.context.find(writer).is_some();
         let taken: Vec<bool> = delta.writers.iter().map(is_taken).collect();
@@ -140,14 +142,15 @@ impl Store {
             delta.retain_writers(|writer| taken.get(writer as usize) != Some(&false));
         }
         let context = &mut *self.context;
-        // The others are not named any more.
+        // The delta no longer refers to the dropped writers, so their placeholder ID is never used.
         let id = |(writer, taken): (&Writer, bool)| if taken { context.id(writer) } else { u32::MAX };
         let ids: Vec<u32> = delta.writers.iter().zip(taken).map(id).collect();
         delta.renumber(&ids)?;
         let context = delta.page.iter().flat_map(|page| &page.context);
         let mut pairs = context.map(|(id, seen, _)| (&self.context.get(*id).seen, seen));
         let runs = pairs.clone().map(|(ours, theirs)| ours.len_with(theirs)).sum::<u64>();
-        // What this store has seen must be readable for others, and for itself at its next start.
+        // The merged context must stay within the limits for decoding, both for peers and for this node after
+        // a restart.
         if runs > SEEN_MAX || pairs.any(|(ours, theirs)| ours.parts() + theirs.parts() > WRITERS_MAX) {
             return Err(InvalidDelta("what was seen differs from key to key"));
         }
@@ -172,8 +175,10 @@ impl Store {
         Ok(merged)
     }
 
-    /// Is it passed on? It is when it first comes as a rumor, whether it can be
-    /// applied or not, and also when a repair was faster: others wait for it.
+    /// Returns `true` if the rumor should be forwarded, which is the case the first time that it arrives.
+    ///
+    /// This does not depend on whether it can be applied yet. It also holds if repair has just delivered the
+    /// write, because downstream nodes still need the rumor.
     fn is_news(&self, rumor: &Rumor) -> bool {
         rumor.writes.iter().any(|write| match self.rumors.heard.get(&write.dot) {
             Some(heard) => !heard.told,
@@ -181,7 +186,7 @@ impl Store {
         })
     }
 
-    /// Rumors as they travel, if there are any.
+    /// Packs `rumors` into a delta with a writer table. Returns `None` if there are no rumors.
     pub(super) fn news(&self, mut rumors: Vec<Rumor>) -> Option<Part<Delta>> {
         let ids = rumors.iter().flat_map(Rumor::dots).map(|dot| self.write_id(dot)).collect();
         let mut table = Table::default();
@@ -198,7 +203,7 @@ impl Store {
         WriteId(self.context.hash_dot(dot))
     }
 
-    /// Makes the rumor of a local write, and remembers it.
+    /// Creates and records the rumor for a local write.
     pub(super) fn rumor(&mut self, place: &Place, write: &Write, replaced: &[Dot]) -> Rumor {
         let mut rumor = Rumor {
             place: place.clone(),
@@ -212,7 +217,7 @@ impl Store {
         rumor
     }
 
-    /// Applies a rumor and those that waited for it.
+    /// Applies a rumor, followed by any buffered rumors that it unblocks.
     fn apply(&mut self, rumor: Rumor, merged: &mut Merged) {
         let place = rumor.place.clone();
         if self.apply_one(rumor, merged) {
@@ -220,7 +225,7 @@ impl Store {
         }
     }
 
-    /// Applies what waited at a place and need not any more.
+    /// Applies the buffered rumors for `place` until none of the remaining ones can be applied.
     pub(super) fn retry(&mut self, place: &Place, merged: &mut Merged) {
         loop {
             let waiting = self.rumors.take_waiting(place, self.now);
@@ -231,7 +236,8 @@ impl Store {
         }
     }
 
-    /// Applies a rumor, or lets it wait. True if it was applied.
+    /// Applies a rumor, or buffers it if a write that it replaces has not been seen. Returns `true` if it was
+    /// applied.
     fn apply_one(&mut self, rumor: Rumor, merged: &mut Merged) -> bool {
         let place = rumor.place.clone();
         if self.doubt.is_open() {
@@ -241,7 +247,8 @@ impl Store {
         let is_elsewhere = |store: &Self, dot: Dot| store.standing.get(&dot).is_some_and(|at| place < *at);
         let is_known = rumor.dots().all(|dot| is_seen(self, dot));
         if is_known && !rumor.writes.iter().any(|write| is_elsewhere(self, write.dot)) {
-            // A page speaks for its own keys only. The rumor says that these numbers belong to no other.
+            // A repair batch marks a dot as seen only within its key range. The rumor identifies the dot's
+            // entry, so the dot can now be marked as seen for all keys.
             for dot in rumor.dots() {
                 if self.context.get(dot.writer).seen.parts() > 1 {
                     self.see(dot);
@@ -271,7 +278,7 @@ impl Store {
         true
     }
 
-    /// A write that came in, as it stands here.
+    /// Converts a received write to its stored form, and advances the hybrid logical clock.
     pub(super) fn receive(&mut self, place: &Place, sent: Sent, merged: &mut Merged) -> Write {
         let Sent { dot, stamp, left, content } = sent;
         if !self.clock.observe(stamp, self.unix(self.now)) {
@@ -290,7 +297,7 @@ impl Store {
         Write { dot, stamp, ends, content }
     }
 
-    /// When a delete of now may be forgotten.
+    /// Returns the time at which a tombstone that is created now may be purged.
     pub(super) fn forgotten_at(&self, delete: &Content) -> Instant {
         let is_taken = matches!(delete, Content::Taken(_));
         self.now + if is_taken { self.limits.counters_us } else { self.limits.deletes_us }

@@ -1,71 +1,71 @@
-//! A set of one writer's sequence numbers, kept as runs without a gap. Mostly
-//! that is one run, from 1 to the last one seen. Whose numbers they are, and
-//! for which keys they were seen, is not known here.
+//! A set of one writer's sequence numbers, stored as runs of consecutive numbers.
+//!
+//! The set is usually a single run from 1 to the latest write. Gaps appear when writes are lost or arrive out
+//! of order.
 
 use crate::hash::chain;
 use crate::sort::sort;
 use alloc::vec::Vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// The greatest sequence number of a write. A writer that has come this far
-/// goes on as a new one.
+/// The highest sequence number of a write. A store that reaches it continues as a new writer.
 pub const SEQUENCE_MAX: u32 = u32::MAX - 1;
 
-/// Sequence numbers of one writer.
+/// A set of sequence numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Runs {
-    /// First and last number of each run, ascending, with a gap between any two.
+    /// The first and last number of each run, in ascending order. Runs neither overlap nor touch.
     runs: Vec<(u32, u32)>,
-    /// The exclusive-or of the hashes of all runs.
+    /// The XOR of the hashes of all runs.
     hash: u64,
 }
 
 impl Runs {
-    /// No numbers.
+    /// The empty set.
     pub(super) const EMPTY: Self = Self { runs: Vec::new(), hash: 0 };
 
-    /// Is the number among them?
+    /// Returns `true` if the set contains `sequence`.
     pub(super) fn contains(&self, sequence: u32) -> bool {
         let at = self.runs.partition_point(|(_, last)| *last < sequence);
         self.runs.get(at).is_some_and(|(first, _)| *first <= sequence)
     }
 
-    /// Are there none?
+    /// Returns `true` if the set is empty.
     pub(super) fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }
 
-    /// How many runs there are.
+    /// Returns the number of runs. See `count` for the number of elements.
     pub(super) fn len(&self) -> usize {
         self.runs.len()
     }
 
-    /// The least number.
+    /// Returns the smallest number.
     pub(super) fn first(&self) -> Option<u32> {
         self.runs.first().map(|(first, _)| *first)
     }
 
-    /// The greatest number.
+    /// Returns the largest number.
     pub(super) fn last(&self) -> Option<u32> {
         self.runs.last().map(|(_, last)| *last)
     }
 
-    /// How many there are.
+    /// Returns the number of elements.
     pub(super) fn count(&self) -> u64 {
         self.runs.iter().map(|(first, last)| u64::from(last - first) + 1).sum()
     }
 
-    /// The first and the last number of each run, ascending.
+    /// Returns the first and last number of each run, in ascending order.
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (u32, u32)> {
         self.runs.iter().copied()
     }
 
-    /// A hash that only equal sets share.
+    /// Returns a hash of the set. Equal sets have equal hashes.
     pub(super) fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// Adds all numbers from `first` to `last`.
+    /// Adds the numbers `first..=last`.
     pub(super) fn insert(&mut self, first: u32, last: u32) {
         let from = self.runs.partition_point(|run| run.1 < first.saturating_sub(1));
         let upto = self.runs.partition_point(|run| run.0 <= last.saturating_add(1));
@@ -80,7 +80,7 @@ impl Runs {
         }
     }
 
-    /// Adds all numbers of another set.
+    /// Adds all numbers in `other`.
     pub(super) fn join(&mut self, other: &Self) {
         match other.runs[..] {
             [] => return,
@@ -90,7 +90,7 @@ impl Runs {
         self.join_all(&other.runs);
     }
 
-    /// Adds all numbers of these runs, which may come in any order.
+    /// Adds the given runs, which may be in any order.
     #[inline(never)]
     pub(super) fn join_all(&mut self, others: &[(u32, u32)]) {
         let mut runs = core::mem::take(&mut self.runs);
@@ -99,7 +99,7 @@ impl Runs {
         *self = runs.into_iter().collect();
     }
 
-    /// These numbers without those of another set.
+    /// Returns the numbers that are in `self` but not in `other`.
     pub(super) fn without(&self, other: &Self) -> Self {
         let mut rest = Self::default();
         for &(first, last) in &self.runs {
@@ -131,7 +131,7 @@ fn hash_run((first, last): (u32, u32)) -> u64 {
     chain(u64::from(first), u64::from(last))
 }
 
-/// Travels as pairs: how far a run begins behind the one before, and how many numbers follow its first.
+/// Encodes each run as a pair: its distance from the end of the previous run, and its length minus one.
 impl Serialize for Runs {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         let mut before = 0;
@@ -148,7 +148,7 @@ impl<'de> Deserialize<'de> for Runs {
         let (mut runs, mut before) = (Vec::<(u32, u32)>::deserialize(d)?, 0_u32);
         for run in &mut runs {
             let (gap, more) = *run;
-            // The next number behind a run would be a part of it.
+            // Runs must be separated by a gap, or they would be a single run.
             let first = before.checked_add(gap).filter(|first| *first > before + u32::from(before > 0));
             let last = first.and_then(|first| first.checked_add(more)).filter(|last| *last <= SEQUENCE_MAX);
             let (Some(first), Some(last)) = (first, last) else {
@@ -168,7 +168,7 @@ mod tests {
     use crate::rng::Rng;
     use alloc::collections::BTreeSet;
 
-    /// Against a plain set, with few numbers so that runs meet and part often.
+    /// Compares with a `BTreeSet`. The numbers are small, so that runs often merge and split.
     #[test]
     fn runs_are_the_set_that_they_stand_for() {
         let mut rng = Rng::new(1);

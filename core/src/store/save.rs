@@ -1,7 +1,8 @@
-//! A store as small records for a disk that finds values by keys. Saving gives
-//! what has changed since the last time, the first time all; the newest record
-//! of each key, in the order of the keys, is the saved store. What was given at
-//! one time is to be kept whole or not at all.
+//! Incremental persistence of a store as key-value records.
+//!
+//! The first call to [`Store::save`] returns the whole store, and later calls return only the changed
+//! records. The saved store consists of the latest record for each key, and must be loaded in key order. The
+//! records from one call must be committed atomically.
 
 use super::Store;
 use super::context::{Context, Seen};
@@ -19,23 +20,23 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// What stands under a key of the disk from now on.
+/// A record to write to, or delete from, persistent storage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Saved {
-    /// The key: at most 128 KiB, as long as the longest element of a set.
+    /// The storage key. It can be about 128 KiB long, because it may contain a set element.
     pub key: Vec<u8>,
-    /// The value; none if nothing stands there any more.
+    /// The new value, or `None` if the record must be deleted.
     pub value: Option<Vec<u8>>,
 }
 
-/// What was not saved yet.
+/// The changes since the last save.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Unsaved {
-    /// Has anything been saved? Until then nothing is noted.
+    /// Whether the store has been saved or loaded. Changes are not tracked before that.
     is_saved: bool,
     places: BTreeSet<Place>,
     writers: Set<u32>,
-    /// How many writers were known then.
+    /// The number of known writers at the last save.
     known: u32,
 }
 
@@ -46,7 +47,7 @@ impl Unsaved {
         }
     }
 
-    /// Also while a disk is read.
+    /// Marks an entry as changed, even while the store is being loaded.
     pub(super) fn note_always(&mut self, place: &Place) {
         self.places.insert(place.clone());
     }
@@ -58,7 +59,7 @@ impl Unsaved {
     }
 }
 
-/// What a key begins with. A writer's number follows, or the text of a place.
+/// The first byte of a storage key. `WRITER` is followed by a writer ID, and `PLACE` by an entry key.
 const CLOCK: u8 = 0;
 const WRITER: u8 = 1;
 const PLACE: u8 = 2;
@@ -73,8 +74,9 @@ fn read<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, DecodeError> {
 }
 
 impl Store {
-    /// What has changed since this was called last; the first time, the whole
-    /// store. A store that was [loaded](Self::load) is saved already.
+    /// Returns the records that have changed since the previous call.
+    ///
+    /// The first call returns the whole store, unless the store was created by [`load`](Self::load).
     pub fn save(&mut self) -> Vec<Saved> {
         if !self.unsaved.is_saved {
             self.unsaved = Unsaved { is_saved: true, known: self.context.len(), ..Unsaved::default() };
@@ -97,31 +99,35 @@ impl Store {
             .collect()
     }
 
-    /// How many places have changed since the last [`save`](Self::save); all of them, if there was none. Cheap.
+    /// Returns the number of entries that have changed since the last [`save`](Self::save), or the total
+    /// number of entries if the store has not been saved. Takes constant time.
     pub fn unsaved(&self) -> usize {
         if self.unsaved.is_saved { self.unsaved.places.len() } else { self.entries.len() }
     }
 
-    /// What was saved is lost: the next time the whole store is given again.
+    /// Makes the next [`save`](Self::save) return the whole store. Call it if the saved records were lost.
     pub fn forget_saved(&mut self) {
         self.unsaved = Unsaved::default();
     }
 
-    /// A store from its records, by key. It goes on as a new writer: see [`Store::new`].
+    /// Restores a store from its saved records, which must be in key order.
+    ///
+    /// The store continues as `writer`; see [`Store::new`]. If the records contain the same or a later
+    /// generation of that node, the store chooses a newer generation instead. Fails if a record is malformed.
     pub fn load<K: AsRef<[u8]>, V: AsRef<[u8]>>(
         records: impl IntoIterator<Item = (K, V)>,
         writer: Writer,
         limits: Limits,
     ) -> Result<Self, DecodeError> {
         let mut store = Self::with_limits(writer.clone(), limits);
-        // Writers keep the numbers that they have in the records.
+        // Start with an empty context, so that writers get the IDs that the records use.
         store.context = Shared::new(Context::default());
         for (key, value) in records {
             let (kind, key) = key.as_ref().split_first().ok_or(DecodeError)?;
             store.take_record(*kind, key, value.as_ref())?;
         }
         let known = store.context.len();
-        // An earlier life may have begun under a later clock.
+        // A previous generation can have a higher number if the wall clock has moved backwards.
         let is_last = store.context.last_life(&writer.node).is_none_or(|last| last < writer.generation);
         let writer = if is_last { writer } else { store.next_writer(&writer) };
         store.own = store.context.id(&writer);
@@ -130,13 +136,14 @@ impl Store {
         Ok(store)
     }
 
-    /// The whole store as one piece.
+    /// Serializes the whole store into one buffer.
     pub fn encode(&self) -> Vec<u8> {
         let records: Vec<Saved> = self.records().collect();
         postcard::to_allocvec(&records).expect("encoding to memory does not fail")
     }
 
-    /// A store from that piece; see [`Store::load`].
+    /// Restores a store from the output of [`encode`](Self::encode). See [`Store::load`] for the meaning of
+    /// `writer`.
     pub fn decode(bytes: &[u8], writer: Writer, limits: Limits) -> Result<Self, DecodeError> {
         let records: Vec<Saved> = read(bytes)?;
         let standing = records.into_iter().filter_map(|Saved { key, value }| Some((key, value?)));
@@ -164,7 +171,7 @@ impl Store {
     }
 
     fn place_record(&self, place: &Place, entry: &[Write]) -> Saved {
-        // Times stand by the machine's clock, since the next life's begin with that.
+        // Save wall-clock times, because the engine's clock starts from the wall clock after a restart.
         let by_clock = |write: &Write| match self.doubt.end_by_clock(write.dot) {
             Some(end) => end,
             None if write.ends == NEVER => NEVER,

@@ -1,4 +1,4 @@
-//! Values: parsed once, within their limits for ever after. What a write does to a value of some kind is not known here.
+//! The values of registers and sets. Their size and depth are validated on construction.
 
 use super::digits;
 use alloc::borrow::ToOwned;
@@ -9,42 +9,42 @@ use core::fmt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::value::{RawValue, to_raw_value};
 
-/// Largest value, in bytes of JSON text or raw bytes. A guess that fits the
-/// small, hot state this is for; Consul's limit is 512 KiB.
+/// Maximum size of a value, in bytes of JSON text or raw data. The store is designed for small, frequently
+/// updated values. For comparison, Consul's limit is 512 KiB.
 pub const VALUE_BYTES_MAX: usize = 64 * 1024;
 
-/// Largest element of a set, in bytes.
+/// Maximum size of a set element, in bytes.
 pub(crate) const ELEMENT_BYTES_MAX: usize = VALUE_BYTES_MAX;
 
-/// Most lists and objects inside each other. JSON readers stop at 128, and whoever
-/// lists values or tells of them puts them into a few more.
+/// Maximum nesting depth of JSON arrays and objects. JSON parsers commonly stop at 128 levels, and listings
+/// and events wrap a value in a few more.
 pub const VALUE_DEPTH_MAX: usize = 100;
 
-/// A register's value.
+/// A register value or set element.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Value {
-    /// JSON, as compact text.
+    /// Compact JSON text.
     Json(Arc<str>),
-    /// Bytes that mean nothing to Rumormill.
+    /// Opaque bytes.
     Bytes(Arc<[u8]>),
 }
 
-/// Why a value was refused.
+/// The reason why a value is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidValue {
-    /// It was larger than [`VALUE_BYTES_MAX`].
+    /// The value is larger than [`VALUE_BYTES_MAX`].
     #[error("a value may be {VALUE_BYTES_MAX} bytes at most")]
     TooLong,
-    /// It was deeper than [`VALUE_DEPTH_MAX`].
+    /// The value is nested more deeply than [`VALUE_DEPTH_MAX`].
     #[error("a value may have {VALUE_DEPTH_MAX} lists and objects inside each other at most")]
     TooDeep,
-    /// It holds a number that is larger than any that programs know.
+    /// The value contains a number outside the range of an `f64`.
     #[error("a number in it is too large; write it as text, in quotes")]
     TooLarge,
 }
 
 impl Value {
-    /// A JSON value.
+    /// Creates a JSON value. Fails if it is too large or too deeply nested.
     pub fn json(value: &serde_json::Value) -> Result<Self, InvalidValue> {
         if !is_within(value, VALUE_DEPTH_MAX) {
             return Err(InvalidValue::TooDeep);
@@ -53,9 +53,10 @@ impl Value {
         if text.len() > VALUE_BYTES_MAX { Err(InvalidValue::TooLong) } else { Ok(Self::Json(text.into())) }
     }
 
-    /// A JSON value as somebody wrote it. It reads as by [`json`](Self::json), but numbers that would lose digits keep them.
+    /// Creates a JSON value from unparsed text. Unlike [`json`](Self::json), this preserves all digits of
+    /// numbers that would otherwise lose precision.
     pub fn raw(value: &RawValue) -> Result<Self, InvalidValue> {
-        // What is raw is JSON, but a number may be none that anybody counts with.
+        // A `RawValue` is syntactically valid, but can contain a number that is out of range.
         let Ok(parsed) = serde_json::from_str(value.get()) else { return Err(InvalidValue::TooLarge) };
         let plain = Self::json(&parsed)?;
         if !digits::may_lose_any(value.get()) {
@@ -65,20 +66,21 @@ impl Value {
         if text.len() > VALUE_BYTES_MAX { Err(InvalidValue::TooLong) } else { Ok(Self::Json(text.into())) }
     }
 
-    /// A JSON string.
+    /// Creates a JSON string value. Fails if it is too large.
     pub fn text(text: &str) -> Result<Self, InvalidValue> {
         Self::json(&serde_json::Value::String(text.to_owned()))
     }
 
-    /// Raw bytes.
+    /// Creates a value from raw bytes. Fails if it is too large.
     pub fn bytes(bytes: &[u8]) -> Result<Self, InvalidValue> {
         if bytes.len() > VALUE_BYTES_MAX { Err(InvalidValue::TooLong) } else { Ok(Self::Bytes(bytes.into())) }
     }
 
-    /// The value as JSON; bytes as a list of numbers.
+    /// Converts the value to JSON. Raw bytes become an array of numbers.
     pub fn to_json(&self) -> serde_json::Value {
         match self {
-            // Text that came over the wire was never parsed; what is no value reads as a string.
+            // Text received in the binary format has not been validated. If it is invalid, return it as a
+            // string.
             Self::Json(text) => match serde_json::from_str(text) {
                 Ok(value) if is_within(&value, VALUE_DEPTH_MAX) => value,
                 _ => serde_json::Value::String(text.to_string()),
@@ -87,7 +89,7 @@ impl Value {
         }
     }
 
-    /// The same as text, with every digit.
+    /// Like [`to_json`](Self::to_json), but returns JSON text in which numbers keep all of their digits.
     pub fn to_raw(&self) -> Box<RawValue> {
         let kept = match self {
             Self::Json(text) => serde_json::from_str::<serde_json::Value>(text)
@@ -99,7 +101,7 @@ impl Value {
         kept.unwrap_or_else(|| to_raw_value(&self.to_json()).expect("JSON encodes"))
     }
 
-    /// Its size in bytes.
+    /// Returns the size of the value in bytes.
     pub fn len(&self) -> usize {
         match self {
             Self::Json(text) => text.len(),
@@ -107,13 +109,13 @@ impl Value {
         }
     }
 
-    /// Is it zero bytes long?
+    /// Returns `true` if the size of the value is zero.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
-/// Are there no more than so many lists and objects inside each other?
+/// Returns `true` if arrays and objects are nested at most `depth` levels deep.
 fn is_within(value: &serde_json::Value, depth: usize) -> bool {
     let within = |value: &serde_json::Value| is_within(value, depth - 1);
     match value {
@@ -132,8 +134,8 @@ impl fmt::Debug for Value {
     }
 }
 
-/// In binary formats the text or the bytes as they are; in JSON the value
-/// itself, so that people can read the frames.
+/// The encoding of a value in binary formats, which stores the text or bytes verbatim. JSON frames use
+/// `Readable` instead, which embeds the value itself.
 #[derive(Serialize, Deserialize)]
 enum Compact {
     Json(Arc<str>),
@@ -143,7 +145,8 @@ enum Compact {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Readable {
-    /// Not parsed before its length is known: parsed, a list of zeros takes sixteen times as much memory.
+    /// Kept unparsed until its length has been checked, because a parsed array of zeros takes sixteen times
+    /// as much memory as its text.
     Json(Box<RawValue>),
     Bytes(Arc<[u8]>),
 }

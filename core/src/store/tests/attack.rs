@@ -1,10 +1,12 @@
-//! An attack on the store. Rumors are lost, joined, passed on and overtaken;
-//! questions and pages are under way for long, come twice, in any order, from
-//! several peers and after a crash; deletes are forgotten at will; values end;
-//! nodes crash without data, disks come back from an old copy, and what stands is
-//! in doubt for a while. After every step each replica must read exactly what
-//! follows from the writes that it has seen, and count no fewer of them than
-//! before; in the end all must agree. Every limit is drawn small.
+//! A randomised, model-based test of the store.
+//!
+//! Rumors are lost, coalesced, forwarded and reordered. Sync requests and repair batches are delayed,
+//! duplicated and reordered, come from several peers, and arrive after crashes. Tombstones are purged at
+//! arbitrary times and values expire. Nodes restart with no data or an old disk, and writes become
+//! unconfirmed. The limits are chosen at random, mostly from small values.
+//!
+//! After every step, each replica must read exactly the values implied by the writes that it has seen, and
+//! its write count must not decrease. At the end, all replicas must converge.
 
 extern crate std;
 
@@ -24,18 +26,19 @@ use alloc::format;
 use alloc::vec::Vec;
 use std::env;
 
-/// A write's identity in the whole cluster.
+/// A cluster-wide write identifier: the writer and the sequence number.
 type Name = (Writer, u32);
 
-/// What one write did, as its writer knows it.
+/// The model's record of one write.
 struct Wrote {
     place: Place,
     name: Name,
-    /// None is a delete.
+    /// `None` for a delete.
     value: Option<Content>,
     replaced: Vec<Name>,
     is_mortal: bool,
-    /// For counters: what was added, and what had counted there for the writer.
+    /// For counters, the increment. `past` contains the writes to the share that were in effect on the
+    /// writer's replica.
     by: i64,
     past: BTreeSet<Name>,
 }
@@ -49,20 +52,20 @@ enum Letter {
 struct Attack {
     rng: Rng,
     now: Instant,
-    /// No step takes longer. What is in doubt is so for ten seconds.
+    /// Maximum duration of a step. Runs differ in how many steps fit in the ten-second confirmation timeout.
     step_ms: u64,
     limits: Limits,
     stores: Vec<Store>,
-    /// How many writes each has counted in this life.
+    /// The last write count of each store since its restart.
     counted: Vec<u64>,
-    /// What was saved of each, piece by piece; a copy is some of the first pieces.
+    /// The batches of records that each store has saved. An old disk is a prefix of these.
     disks: Vec<Vec<Vec<Saved>>>,
     lives: u64,
     keys: Vec<Key>,
-    /// Half of all runs have one kind only, so that more happens to each key.
+    /// Half of the runs use a single kind, which produces more operations per key.
     only: Option<Kind>,
     is_slow: bool,
-    /// Do questions leave out quiet writers?
+    /// Whether sync requests omit idle writers.
     leaves_out: bool,
     written: Vec<Wrote>,
     mail: Vec<(usize, usize, Letter)>,
@@ -137,7 +140,7 @@ impl Attack {
             if self.rng.chance(loss) {
                 continue;
             }
-            // On a slow link rumors wait, and become one.
+            // On a slow link, queued rumors are coalesced.
             let waits = |letter: &&mut (usize, usize, Letter)| (letter.0, letter.1) == (from, to);
             let waiting = self.mail.iter_mut().rev().find(waits);
             match waiting {
@@ -203,13 +206,15 @@ impl Attack {
         }
     }
 
-    /// Where the delete of a counter is forgotten early, a later write of it may come before the delete does. The
-    /// counter is exact again when nothing is missing any more.
+    /// Returns `true` if counters must be exact after every step.
+    ///
+    /// If a counter's tombstone is purged early, a later write can arrive before the delete does. The counter
+    /// is then exact only after convergence.
     fn are_counters_exact(&self) -> bool {
         self.limits.deletes > 1_000
     }
 
-    /// Every replica must read what follows from the writes that it has seen.
+    /// Checks each replica's values against the writes that it has seen.
     fn check(&mut self, is_settled: bool) {
         for (node, (store, counted)) in self.stores.iter().zip(&mut self.counted).enumerate() {
             assert_sound(store);
@@ -267,7 +272,7 @@ impl Attack {
         let other = self.other(node);
         self.now = self.now + Duration::from_millis(self.rng.below(self.step_ms));
         if self.rng.chance(crashes) {
-            // Whatever the disk has, however old: always a new writer.
+            // Restart from an arbitrarily old disk, always as a new writer.
             self.lives += 1;
             let pieces = self.pick(self.disks[node].len() + 1);
             self.disks[node].truncate(pieces);
@@ -281,7 +286,7 @@ impl Attack {
             return;
         }
         if self.rng.chance(crashes) {
-            // All its links broke, and somebody is heard again.
+            // The node reconnects after all of its links have broken.
             self.stores[node].on_heard(true, self.now);
         }
         match self.rng.below(100) {
@@ -308,7 +313,7 @@ impl Attack {
                 self.disks[node].push(piece);
             }
             88..92 => {
-                // There may be more deletes than it pays to remember.
+                // Purges excess tombstones, if there are any.
                 self.stores[node].expire(self.now);
             }
             _ if self.rng.chance(purging) => {
@@ -361,7 +366,7 @@ impl Attack {
                     let answer = self.stores[to].ask_with(Some(&question), self.leaves_out);
                     self.mail.push((to, from, Letter::Question(answer)));
                 }
-                // None if the question tells too little.
+                // There is no response if the request is ambiguous.
                 if let Some(page) = self.stores[to].delta(&question, self.now) {
                     self.mail.push((to, from, Letter::Page(page.delta)));
                 }
@@ -372,9 +377,10 @@ impl Attack {
         }
     }
 
-    /// Everyone repairs from everyone until nothing is new. More than once,
-    /// because the first time may only finish what was begun, and because a
-    /// repair can free a rumor that waited.
+    /// Repairs every store from every other store, and checks that they converge.
+    ///
+    /// Several passes are needed, because the first may only finish a repair in progress, and because a
+    /// repair can unblock a buffered rumor.
     fn settle(&mut self) {
         for _ in 0..4 {
             for node in 0..self.stores.len() {
@@ -412,7 +418,7 @@ impl Attack {
     }
 }
 
-/// Through the wire: what is not in the bytes is not there.
+/// Encodes and decodes a delta, so that only serialized data reaches the receiver.
 fn travelled(delta: &Delta) -> Delta {
     let bytes = postcard::to_allocvec(delta).expect("encoding to memory does not fail");
     postcard::from_bytes(&bytes).expect("what was encoded")
@@ -429,7 +435,8 @@ fn attack(seed: u64) {
     attack.settle();
 }
 
-/// `ATTACKS=200000 cargo test --release -p rumormill-core attack` tries more, `ATTACK=n` one of them.
+/// Set `ATTACK=n` to run one seed. To run more seeds, use `ATTACKS=200000 cargo test --release -p
+/// rumormill-core attack`.
 #[test]
 fn no_run_breaks_a_rule() {
     let number = |name: &str| env::var(name).ok().and_then(|text| text.parse::<u64>().ok());

@@ -1,5 +1,4 @@
-//! What others know better than a store that comes from a disk, or from an old
-//! copy of its machine.
+//! Tests of unconfirmed writes and expiry times, after loading from disk or losing all links.
 
 use super::{answer, assert_sound, key, newest, number, repair, store, tell, writer};
 use crate::state::State;
@@ -10,7 +9,8 @@ use alloc::format;
 const HOUR: Duration = Duration::from_secs(3_600);
 const START: Instant = Instant::from_micros(1_000_000_000_000);
 
-/// A store that was saved at the start with a lock for half an hour, and the node "a", which has it as well.
+/// Returns node `a`, and node `b` after a restart from disk. Both have the key `lock`, which expires half an
+/// hour after `START`.
 fn with_lock() -> (Store, Store) {
     let (mut a, mut b) = (store("a"), store("b"));
     tell(&a.set(&key("lock"), number(1), Some(HOUR / 2), START).expect("free"), &mut b, START);
@@ -19,7 +19,8 @@ fn with_lock() -> (Store, Store) {
     (a, back)
 }
 
-/// Both have seen and hold the same; each has a clock of its own.
+/// Asserts that the stores have the same version and size. Expiry times are not compared, because the clocks
+/// differ.
 #[track_caller]
 fn assert_agree(a: &Store, b: &Store) {
     [a, b].into_iter().for_each(assert_sound);
@@ -30,7 +31,7 @@ fn holds(store: &Store) -> bool {
     store.register(&key("lock")).is_some()
 }
 
-/// An hour ahead the lock would be over at once, an hour behind it would last too long.
+/// By the wall clock alone, the lock would expire immediately (one hour ahead) or too late (one hour behind).
 #[test]
 fn others_say_what_is_left_whatever_the_clock_says_at_the_start() {
     for now in [START + HOUR, START - HOUR] {
@@ -49,7 +50,7 @@ fn others_say_what_is_left_whatever_the_clock_says_at_the_start() {
     }
 }
 
-/// It ended there, or was written again, while this store was away.
+/// The value expired on the peer, or was overwritten there, while this node was down.
 #[test]
 fn what_is_over_for_others_is_over_here() {
     for is_written in [false, true] {
@@ -80,8 +81,8 @@ fn where_nobody_has_a_value_the_clock_says_when_it_ends() {
     assert_sound(&b);
 }
 
-/// A small computer begins in the past, and its clock is set a minute later. What it wrote before that is right after
-/// the next start as well.
+/// A machine without a real-time clock starts in the past, and its clock is corrected later. Values written
+/// before the correction must also have the right expiry time after the next restart.
 #[test]
 fn ends_that_only_the_clock_says_follow_it_when_it_is_set() {
     let (_, mut b) = with_lock();
@@ -99,7 +100,7 @@ fn ends_that_only_the_clock_says_follow_it_when_it_is_set() {
     assert_eq!(b.deadline(), Some(now + HOUR));
 }
 
-/// A new life writes under a number that is greater than all that its disk has, whatever the clock says.
+/// A restarted node must use a higher generation than any on its disk, regardless of the wall clock.
 #[test]
 fn a_life_that_begins_under_an_earlier_clock_is_a_later_writer() {
     let mut a = Store::with_limits(writer("a", 7), Limits::default());
@@ -112,7 +113,7 @@ fn a_life_that_begins_under_an_earlier_clock_is_a_later_writer() {
     }
 }
 
-/// Every second of many writes has an end, so that what was seen falls to pieces.
+/// Every second write has a TTL, which fragments the context while those writes are unconfirmed.
 #[test]
 fn many_values_in_doubt_are_settled_page_by_page() {
     let (mut a, mut b) = (store("a"), store("b"));
@@ -130,13 +131,13 @@ fn many_values_in_doubt_are_settled_page_by_page() {
     assert_eq!(b.deadline(), Some(START + HOUR * 3));
 }
 
-/// The links broke, and what was written meanwhile is this store's own: one question, and no new number.
+/// After an ordinary partition, the peer confirms the local writes, and the store keeps its writer.
 #[test]
 fn after_a_cut_a_store_goes_on_under_its_number() {
     let (mut a, mut b) = (store("a"), store("b"));
     tell(&a.set(&key("k"), number(1), None, START).expect("free"), &mut b, START);
     a.on_heard(false, START);
-    // The first still arrives.
+    // Only the first of these writes reaches the peer.
     tell(&a.set(&key("k"), number(2), None, START).expect("a register"), &mut b, START);
     a.set(&key("k"), number(3), None, START).expect("a register");
     a.set(&key("l"), number(4), None, START).expect("free");
@@ -152,7 +153,8 @@ fn after_a_cut_a_store_goes_on_under_its_number() {
     assert_eq!((a.writer(), b.register(&key("k"))), (&writer("a", 1), Some(&number(3))));
 }
 
-/// All nodes were started again at once, and the clock of one is ahead. It says nothing of what it does not know itself.
+/// All nodes restart together, and the clock of one is ahead. That node must not confirm expiry times for
+/// others.
 #[test]
 fn who_is_in_doubt_as_well_says_nothing_of_ends() {
     let (mut a, mut ahead) = with_lock();
@@ -170,7 +172,8 @@ fn who_is_in_doubt_as_well_says_nothing_of_ends() {
     assert!(holds(&ahead) && ahead.deadline() > Some(START + HOUR + HOUR / 3));
 }
 
-/// One page tells of new writes and not yet of the lock; the next comes from somebody who knows nothing of ends.
+/// The first batch contains new writes but does not reach the lock. The second comes from a peer whose own
+/// expiry times are unconfirmed.
 #[test]
 fn the_number_of_writes_never_goes_back_while_ends_are_in_doubt() {
     let (mut a, mut b) = with_lock();

@@ -1,5 +1,4 @@
-//! Times to live: they end everywhere, whatever the clocks say, and a later
-//! write outlives them.
+//! Tests of TTLs: values expire on all replicas regardless of clock skew, unless they are written again.
 
 use super::{assert_same, key, number, repair, second, store, tell, writer};
 use crate::state::State;
@@ -24,8 +23,8 @@ fn a_time_to_live_ends_everywhere_and_a_later_write_outlives_it() {
     assert_same(&a, &b);
 }
 
-/// What is left of a time to live travels as a span, so a clock that is a day
-/// off, either way, at the writer or at whoever passes it on, changes nothing.
+/// The remaining TTL is sent as a duration, so it is unaffected if the clock of the writer or a relay is
+/// wrong by a day.
 #[test]
 fn a_wrong_clock_neither_shortens_nor_lengthens_a_time_to_live() {
     let (day, start) = (Duration::from_secs(86_400), second(1_000_000));
@@ -43,7 +42,7 @@ fn a_wrong_clock_neither_shortens_nor_lengthens_a_time_to_live() {
     }
 }
 
-/// News that waits for a link, or is kept for who asks for it, grows older.
+/// Time spent in a send queue or in the Plumtree cache counts against the TTL.
 #[test]
 fn a_value_lives_no_longer_for_having_waited_to_be_sent() {
     let (mut a, mut b) = (store("a"), store("b"));
@@ -56,7 +55,7 @@ fn a_value_lives_no_longer_for_having_waited_to_be_sent() {
     assert_eq!((b.len(), b.deadline()), (1, Some(second(8))));
 }
 
-/// Nor if it waits at the receiver for what it replaces.
+/// Time for which the receiver buffers a rumor counts against the TTL.
 #[test]
 fn a_value_lives_no_longer_for_having_come_too_early() {
     let limits = Limits { told_again: 0, ..Limits::default() };
@@ -79,7 +78,7 @@ fn what_has_ended_hides_nothing_that_was_written_beside_it() {
     assert_eq!(b.register(&k), Some(&number(2)));
 }
 
-/// What a value replaced does not come back from someone who has not heard of it.
+/// A peer that has missed the expired write must not resurrect the value that it replaced.
 #[test]
 fn what_has_ended_stands_on_as_a_delete() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
@@ -92,7 +91,8 @@ fn what_has_ended_stands_on_as_a_delete() {
     assert_eq!(b.register(&k), None);
 }
 
-/// Nor where it ended for one store long before it did for the next, and that one has forgotten it.
+/// The replaced value must also stay deleted if one store expires the write and purges its tombstone long
+/// before the others.
 #[test]
 fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
     let limits = Limits { deletes_us: Duration::from_secs(2), ..Limits::default() };
@@ -106,7 +106,7 @@ fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
         ahead.expire(second(at));
     }
     assert_eq!(ahead.deletes(), 0);
-    // What is written then says nothing of what was there before.
+    // This write does not refer to the earlier values of the key.
     tell(&ahead.set(&k, number(3), None, second(200)).expect("free"), &mut late, second(1));
     repair(&mut a, &mut ahead, second(1));
     tell(&a.delete(&k, second(1)).1, &mut late, second(1));
@@ -122,7 +122,7 @@ fn elements_and_counters_end_as_well() {
     a.add(&s, &number(1), Some(TTL), second(1)).expect("free");
     a.add(&s, &number(2), None, second(1)).expect("a set");
     a.increment(&c, 1, Some(TTL), second(1)).expect("free");
-    // A window counts from its first increment.
+    // The TTL of a counter starts at its first increment.
     assert_eq!(a.increment(&c, 1, Some(TTL), second(5)).expect("a counter").0, 2);
     assert_eq!(a.expire(second(6)).len(), 2);
     assert_eq!((a.elements(&s), a.counter(&c)), ([number(2)].into(), None));

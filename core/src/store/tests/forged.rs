@@ -1,4 +1,5 @@
-//! Deltas that nobody honest would send: a typed refusal, or no harm done.
+//! Tests of malformed and malicious deltas. Each must be rejected with an error or leave the store
+//! consistent.
 
 use super::{answer, assert_sound, key, newest, number, readings, repair, second, store, writer};
 use crate::state::State;
@@ -24,7 +25,7 @@ fn value(n: i64) -> Content {
     Content::Value(number(n))
 }
 
-/// A store does everything that it can still do.
+/// Runs all kinds of operations on `store` and checks its invariants.
 fn exercise(store: &mut Store) {
     assert_sound(store);
     for name in ["k", "other"] {
@@ -61,8 +62,8 @@ fn what_cannot_be_is_refused_and_changes_nothing() {
     assert!(store.is_empty() && store.version() == super::store("b").version());
 }
 
-/// Someone claims that this node has written all there is to write. It goes on
-/// as a new writer.
+/// A forged write uses this node's own writer and the highest sequence number. The node continues as a new
+/// writer.
 #[test]
 fn a_write_in_a_nodes_own_name_does_not_end_its_writing() {
     let mut a = store("a");
@@ -85,14 +86,14 @@ fn one_number_for_two_writes_breaks_nothing() {
     exercise(&mut a);
 }
 
-/// A register of writer "m" that ends after so many seconds, under one number whatever the key is.
+/// Returns a register write that expires after `seconds`. It has the same dot for every key.
 fn short(name: &str, seconds: u64) -> (Place, Sent) {
     let (stamp, left) = (Hlc::default(), Some(Duration::from_secs(seconds)));
     let sent = Sent { dot: Dot { writer: 0, sequence: 1 }, stamp, left, content: value(1) };
     (Place::new(&key(name), Kind::Register, ""), sent)
 }
 
-/// Answers the store's next question with these writes.
+/// Merges a forged repair batch that contains `writes` as writes of node `m`.
 fn take_page(store: &mut Store, writes: &[(Place, Sent)]) {
     let mut delta = answer(&super::store("b"), &store.ask(None));
     let m = delta.writers.len() as u32;
@@ -117,7 +118,7 @@ fn take_rumor(store: &mut Store, (place, sent): (Place, Sent)) {
     assert_sound(store);
 }
 
-/// Only the lesser key has the write, and its time ends.
+/// Asserts that only the smaller key has the write, and that the write expires.
 fn assert_at_lesser(mut store: Store) {
     assert_eq!(store.iter().map(|item| item.key).collect::<Vec<_>>(), [key("a")]);
     (0..10).for_each(|_| drop(store.expire(second(5))));
@@ -143,7 +144,8 @@ fn of_two_places_with_one_number_the_lesser_keeps_it_whatever_brings_them() {
     }
 }
 
-/// The other place is struck from the disk as well, or it would come back when the lesser one is written again.
+/// The duplicate must also be removed from disk. Otherwise it would reappear after the smaller key is
+/// overwritten.
 #[test]
 fn a_data_folder_that_has_one_number_at_two_places_opens() {
     let mut x = store("x");
@@ -163,8 +165,8 @@ fn a_data_folder_that_has_one_number_at_two_places_opens() {
     assert_at_lesser(open(&both, 3).expect("it can be read"));
 }
 
-/// Two full sets merge into one that is over the limit: refusing that would
-/// make replicas differ. What the limit bounds is each node's own additions.
+/// Two full sets merge into one that exceeds the limit, because rejecting the merge would make replicas
+/// diverge. The limit applies only to local additions.
 #[test]
 fn a_set_may_pass_its_limit_by_merging_and_takes_no_more() {
     let limits = Limits { elements: 100, ..Limits::default() };
@@ -183,7 +185,7 @@ fn a_set_may_pass_its_limit_by_merging_and_takes_no_more() {
 }
 
 proptest! {
-    /// No bytes make a store panic, and what decodes merges or is refused.
+    /// A corrupted delta must fail to decode, be rejected or merge, but never cause a panic.
     #[test]
     fn any_bytes_are_refused_or_harmless(flips in proptest::collection::vec((any::<u16>(), any::<u8>()), 1..4)) {
         let mut a = store("a");
@@ -219,8 +221,7 @@ fn a_context_of_made_up_ranges_is_kept_in_order() {
     assert!(postcard::from_bytes::<Seen>(&bytes.expect("encoding to memory does not fail")).is_err());
 }
 
-/// Each run of numbers that this store has seen would have to stand at each of
-/// the places at which the other one claims to have seen something else.
+/// Merging would copy every local run into every key range of the forged context.
 #[test]
 fn a_context_that_differs_from_key_to_key_is_refused_before_it_takes_all_memory() {
     let mut a = store("a");
@@ -237,7 +238,8 @@ fn a_context_that_differs_from_key_to_key_is_refused_before_it_takes_all_memory(
     assert!(take(100_000, 0) && take(0, 100) && !take(0, 100_000));
 }
 
-/// Whoever lacks a write up to the last forgotten delete is told of all that stands.
+/// A forged purge mark must be clamped, because a peer that is missing any write below the mark receives a
+/// listing of all live writes.
 #[test]
 fn no_more_deletes_can_be_forgotten_than_there_were_writes() {
     let (mut a, mut b) = (store("a"), store("b"));

@@ -1,4 +1,4 @@
-//! What each kind does with concurrent writes and deletes, case by case.
+//! Tests of how each kind of value merges concurrent writes and deletes.
 
 use super::{assert_same, key, number, repair, second, store};
 use crate::state::State;
@@ -51,7 +51,7 @@ fn a_conflict_is_kept_until_a_write_that_has_seen_it() {
     assert_eq!(both.values(&k), [&number(1), &number(2)]);
     both.put(&k, number(3), None, NOW).expect("the same kind");
     assert_eq!(merged(&merged(&b, &both), &a).values(&k), [&number(3)]);
-    // A write that had not seen the resolution stands beside it.
+    // A write that is concurrent with the resolution creates a new conflict.
     b.put(&k, number(4), None, NOW).expect("the same kind");
     assert_eq!(merged(&both, &b).values(&k).len(), 2);
 }
@@ -63,7 +63,7 @@ fn a_register_reads_the_latest_write_whoever_carried_it() {
     b.set(&k, number(2), None, second(8)).expect("free");
     assert_eq!(merged(&a, &b).register(&k), Some(&number(1)));
     assert_eq!(merged(&b, &a).register(&k), Some(&number(1)));
-    // A write counts by what it had seen, and not by its clock.
+    // A causally later write wins even if its wall clock is behind.
     let mut late = merged(&store("c"), &a);
     late.set(&k, number(3), None, second(1)).expect("a register");
     assert_eq!(merged(&a, &late).register(&k), Some(&number(3)));
@@ -107,7 +107,7 @@ fn increments_that_a_delete_had_not_seen_survive_it_exactly() {
     assert_eq!(merged(&a, &b).counter(&c), Some(7));
 }
 
-/// Two deletes that had seen different parts of a run that went up and down.
+/// Two deletes see different prefixes of a run that contains both increments and decrements.
 #[test]
 fn of_two_deletes_the_one_that_had_seen_more_counts() {
     let (mut a, c) = (store("a"), key("c"));
@@ -122,7 +122,7 @@ fn of_two_deletes_the_one_that_had_seen_more_counts() {
     assert_eq!(merged(&merged(&b, &d), &a).counter(&c), Some(7));
 }
 
-/// What it took away is still missing from the total that stands.
+/// The tombstone must outlive its retention time while its removed amount still applies to a live total.
 #[test]
 fn a_counters_delete_is_remembered_for_as_long_as_it_counts() {
     let (mut a, c) = (store("a"), key("c"));

@@ -1,7 +1,11 @@
-//! Tests of the whole store: `attack` draws random runs and holds every replica
-//! against what the writes alone say; `size` has what must hold at any size and
-//! after any number of restarts; `kinds` what each kind reads; `ends` times to
-//! live; `doubt` what others know better; `forged` deltas that nobody honest would send.
+//! Tests of the store as a whole, and their shared helpers.
+//!
+//! - `attack`: randomised runs that check every replica against a reference model.
+//! - `doubt`: unconfirmed writes and expiry times.
+//! - `ends`: TTLs.
+//! - `forged`: malformed and malicious deltas.
+//! - `kinds`: the merge semantics of each kind of value.
+//! - `size`: large stores, many restarts and long-running clusters.
 
 mod attack;
 mod doubt;
@@ -41,7 +45,7 @@ fn second(n: u64) -> Instant {
     Instant::from_micros(n * 1_000_000)
 }
 
-/// The bytes of a delta, and the delta that they are.
+/// Encodes and decodes a delta. Returns its encoded size and the decoded copy.
 fn travel(delta: &Delta) -> (usize, Delta) {
     let bytes = postcard::to_allocvec(delta).expect("encoding to memory does not fail");
     (bytes.len(), postcard::from_bytes(&bytes).expect("what was encoded"))
@@ -53,7 +57,7 @@ fn tell(merged: &Merged, to: &mut Store, now: Instant) -> usize {
     bytes
 }
 
-/// Repairs a store from another. Returns the sizes of the pages.
+/// Runs a complete repair of `to` from `from`. Returns the encoded size of each batch.
 fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
     let (mut sizes, mut theirs) = (vec![], from.ask(None));
     loop {
@@ -71,7 +75,7 @@ fn answer(store: &Store, question: &Question) -> Delta {
     store.delta(question, store.now).expect("the question tells enough").delta
 }
 
-/// What a disk holds on which these records were put, one after another.
+/// Returns the contents of a disk after `records` have been applied in order.
 fn newest(records: &[Saved]) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let mut disk = BTreeMap::new();
     for Saved { key, value } in records {
@@ -87,7 +91,7 @@ fn readings(store: &Store) -> Vec<(Key, String)> {
     store.iter().map(|item| (item.key, format!("{:?}", item.reading))).collect()
 }
 
-/// Do the store's invariants hold? They are numbered at the head of its first file.
+/// Asserts the store's invariants. The numbers refer to the list in the `store` module documentation.
 #[track_caller]
 fn assert_sound(store: &Store) {
     let writes = || store.entries.iter().flat_map(|(place, entry)| entry.iter().map(move |it| (place, it)));

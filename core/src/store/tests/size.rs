@@ -1,5 +1,5 @@
-//! What must hold at any size, after any number of restarts, and for as long as
-//! a cluster lives. Limits are small, so that few writes meet them.
+//! Tests of properties that must hold for large stores, after many restarts and in long-running clusters.
+//! Many use small limits, so that a few writes reach them.
 
 extern crate std;
 
@@ -35,7 +35,8 @@ fn a_newcomer_gets_everything_however_much_was_overwritten_by_others() {
     assert_same(&a, &c);
 }
 
-/// What was seen meanwhile makes the answer useless: whoever takes that for the end of the repair lacks nearly everything.
+/// The local write invalidates the outstanding request. Treating the discarded response as the end of the
+/// repair would leave the store almost empty.
 #[test]
 fn a_write_during_a_repair_does_not_end_it() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
@@ -74,7 +75,7 @@ fn a_repair_ends_although_what_it_has_to_bring_is_overwritten_meanwhile() {
     assert_same(&a, &b);
 }
 
-/// The last page may be lost, or the peer: another one goes on from there.
+/// If a batch is lost or the peer fails, the repair resumes from the same position with another peer.
 #[test]
 fn a_repair_goes_on_with_another_peer() {
     let (mut a, mut b, mut c) = (small_pages("a"), small_pages("b"), small_pages("c"));
@@ -149,8 +150,8 @@ fn a_delete_leaves_nothing_behind_although_the_writer_died() {
     }
 }
 
-/// Ever new names that are deleted again, all day: by the one who wrote, by
-/// another, or by their time to live. What is left costs a newcomer next to nothing.
+/// Unique keys are created continuously, and are deleted by their writer, by another node or by a TTL. The
+/// remaining metadata must add very little to the sync of a joining node.
 #[test]
 fn names_that_were_used_once_leave_nothing_behind() {
     let limits = Limits { deletes: 10, ..Limits::default() };
@@ -170,7 +171,7 @@ fn names_that_were_used_once_leave_nothing_behind() {
         if ttl.is_none() {
             let (is_deleted, merged) = one.delete(&name, NOW);
             assert!(is_deleted);
-            // The writer confirms what another has deleted.
+            // The owner of a counter share confirms a delete by another node.
             let confirmed = other.merge(merged.news.expect("news").delta, None, NOW).expect("a valid delta");
             if n % 8 < 4 && n % 2 == 1 {
                 tell(&confirmed, one, NOW);
@@ -188,8 +189,8 @@ fn names_that_were_used_once_leave_nothing_behind() {
     }
 }
 
-/// What another deletes of a life that is over nobody can confirm. An increment
-/// that he had not seen may still arrive, until no partition can last any more.
+/// A writer that no longer exists cannot confirm a delete of its share. The removed amount must be kept for
+/// longer than any partition, because a concurrent increment may still arrive.
 #[test]
 fn the_share_of_a_writer_who_is_gone_is_noted_for_long() {
     let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
@@ -209,8 +210,8 @@ fn the_share_of_a_writer_who_is_gone_is_noted_for_long() {
     assert_eq!((b.deletes(), b.standing.len()), (0, 0));
 }
 
-/// What was deleted and forgotten while a node was away goes there as well, and
-/// finding that out costs next to nothing.
+/// Keys that were deleted and purged while a node was offline are also removed from that node, with little
+/// traffic.
 #[test]
 fn who_was_away_for_long_hears_of_deletes_that_are_forgotten() {
     let (mut a, mut b) = (store("a"), store("b"));
@@ -229,8 +230,8 @@ fn who_was_away_for_long_hears_of_deletes_that_are_forgotten() {
     assert!(pages.iter().sum::<usize>() < 1_000, "{pages:?}");
 }
 
-/// A repair that was cut off near its end begins anew with the next peer, who
-/// may have nothing new from there on.
+/// A repair that was interrupted near its end must wrap around to the first keys, even if the peer has
+/// nothing new after the cursor.
 #[test]
 fn a_repair_that_was_cut_off_reaches_the_first_keys_again() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
@@ -251,8 +252,8 @@ fn a_repair_that_was_cut_off_reaches_the_first_keys_again() {
     assert_same(&a, &b);
 }
 
-/// The question said of a past life only that both had seen the same. When more
-/// of it has come since, the answer cannot know, and what came is no delete.
+/// The request covers an earlier generation only by a hash. A write from that generation that arrives after
+/// the request is not in the response, and must not be treated as deleted.
 #[test]
 fn a_late_answer_takes_away_nothing_that_came_since_the_question() {
     let limits = Limits { named: 0, ..Limits::default() };
@@ -266,7 +267,7 @@ fn a_late_answer_takes_away_nothing_that_came_since_the_question() {
         tell(&first, store, NOW);
         tell(&new_life, store, NOW);
     }
-    // A delete that is forgotten: then a page lists all that stands.
+    // A purged tombstone makes the batch list all live writes.
     a.set(&key("gone"), number(3), None, NOW).expect("free");
     a.delete(&key("gone"), NOW);
     a.expire(NOW + limits.deletes_us);
@@ -276,8 +277,8 @@ fn a_late_answer_takes_away_nothing_that_came_since_the_question() {
     assert_eq!(b.register(&key("late")), Some(&number(4)));
 }
 
-/// Two rumors that became one on the way do not say in which order the writes
-/// were: so none that follows may tell a part of them.
+/// A coalesced rumor does not record the order of its writes, so a later rumor must not cover only some of
+/// them.
 #[test]
 fn what_follows_joined_rumors_lets_no_older_write_come_back() {
     let limits = Limits { told_again: 2, ..Limits::default() };
@@ -294,8 +295,8 @@ fn what_follows_joined_rumors_lets_no_older_write_come_back() {
     assert_eq!(c.values(&key("m")), [&number(5)]);
 }
 
-/// It is left out and not claimed: the repair goes on behind it, and brings it
-/// when it has become small enough.
+/// An oversized entry is skipped and is not marked as seen. The repair continues after it, and delivers it
+/// once it is small enough.
 #[test]
 fn a_key_too_large_for_any_page_holds_up_nothing() {
     let limits = Limits { page_bytes: 500, entry_bytes: 1_000, ..Limits::default() };
@@ -313,8 +314,8 @@ fn a_key_too_large_for_any_page_holds_up_nothing() {
     assert_same(&a, &b);
 }
 
-/// Two stores that have seen the same and hold something else: nobody deletes
-/// anything for that, and whoever holds more writes it again.
+/// The stores have equal contexts but different contents. Neither deletes anything, and the store that still
+/// has a value writes it again.
 #[test]
 fn a_value_that_was_lost_without_a_reason_is_written_again() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
@@ -336,7 +337,8 @@ fn a_value_that_was_lost_without_a_reason_is_written_again() {
     assert_eq!((a.len(), a.mended(), b.mended()), (200, 1, 1));
 }
 
-/// Whoever has never heard of a writer has not seen the same as the one who asks: nothing was lost.
+/// A responder that does not know one of the requester's writers has a different context, so different
+/// contents do not indicate data loss.
 #[test]
 fn what_has_ended_elsewhere_is_not_taken_for_lost() {
     let limits = Limits { deletes_us: Duration::from_secs(1), ..Limits::default() };
@@ -392,8 +394,7 @@ fn the_newest_of_saved_records_are_the_store() {
     assert_eq!(newest(&whole), newest(&disk), "records that nothing replaces would stay for ever");
 }
 
-/// Questions are asked more often than slow answers come, and each peer is told
-/// as much as it needs.
+/// Requests are sent more often than slow responses arrive, and their level of detail differs between peers.
 #[test]
 fn an_answer_is_taken_although_others_were_asked_meanwhile() {
     let limits = Limits { questions: 2, named: 0, ..Limits::default() };
@@ -412,9 +413,8 @@ fn an_answer_is_taken_although_others_were_asked_meanwhile() {
     assert_same(&a, &b);
 }
 
-/// Each was cut off in the middle of a repair, and what differs lies before that.
-/// If the question of the one seemed to say that all is the same, then nodes that
-/// only pull would never go on.
+/// A repair is interrupted, and the stores may differ before its cursor. If the resulting request compared as
+/// equal, nodes that only pull would never finish the repair.
 #[test]
 fn a_question_from_the_middle_of_a_repair_never_says_that_all_is_seen() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
@@ -432,8 +432,8 @@ fn a_question_from_the_middle_of_a_repair_never_says_that_all_is_seen() {
     assert_eq!(a.compare(&question), Comparison::Conflict);
 }
 
-/// Whoever has forgotten a delete sends pages that do not list it. That is no
-/// reason to forget it as well: a third node may still need to hear of it.
+/// A peer that has purged a tombstone sends batches that do not list it. The delete must still propagate from
+/// the receiver to a third node.
 #[test]
 fn a_delete_that_the_one_has_forgotten_still_reaches_a_third() {
     let (mut a, mut b, mut c, mut d) = (store("a"), store("b"), store("c"), store("d"));
@@ -445,7 +445,7 @@ fn a_delete_that_the_one_has_forgotten_still_reaches_a_third() {
     for store in [&mut a, &mut b] {
         tell(&delete, store, NOW);
     }
-    // Something that the second has missed, so that it is told of all that stands.
+    // `b` misses these writes, so that it receives a listing of all live writes.
     tell(&a.set(&key("own"), number(1), None, NOW).expect("free"), &mut c, NOW);
     tell(&a.delete(&key("own"), NOW).1, &mut c, NOW);
     a.expire(NOW + Limits::default().deletes_us);
@@ -454,8 +454,7 @@ fn a_delete_that_the_one_has_forgotten_still_reaches_a_third() {
     assert_eq!(c.register(&key("gone")), None);
 }
 
-/// Questions that may still be answered take no more memory for having been
-/// asked in a cluster where very many have written.
+/// The memory for outstanding requests stays bounded in a cluster with many writers.
 #[test]
 fn questions_of_many_writers_are_few() {
     let limits = Limits { asked_of: 500, ..Limits::default() };
@@ -469,7 +468,7 @@ fn questions_of_many_writers_are_few() {
     assert_eq!(asked(&a), 5, "of the last 100 writers each");
 }
 
-/// Names that wrote once and never came back: tabs, and containers without a name of their own.
+/// Models nodes that write once and never return, such as browser tabs and containers with generated names.
 #[test]
 fn names_that_were_used_once_cost_a_question_next_to_nothing() {
     for (names, most) in [(300, 150), (10_000, 700)] {
