@@ -74,6 +74,6 @@ mod tests {
         assert_eq!(clock.tick(Instant::from_micros(9_100)), Hlc(9_100));
         let later = Instant::from_micros(9_100) + AHEAD_MAX * 2;
         clock.tick(later);
-        assert_eq!(clock.tick(Instant::from_micros(9_200)), Hlc(9_200), "the machine's clock was set back");
+        assert_eq!(clock.tick(Instant::from_micros(9_200)), Hlc(9_200), "the wall clock was set back");
     }
 }

@@ -53,14 +53,14 @@ pub enum InvalidKey {
     #[error("a key must not be empty")]
     Empty,
     /// The key is longer than [`KEY_BYTES_MAX`].
-    #[error("a key may be {KEY_BYTES_MAX} bytes at most")]
+    #[error("a key must be at most {KEY_BYTES_MAX} bytes long")]
     TooLong,
     /// The key contains a control character.
-    #[error("a key must not hold control characters")]
+    #[error("a key must not contain control characters")]
     Control,
     /// URL path normalisation would turn the key into a different key.
     #[error(
-        "a key must not begin with a slash, nor hold '//' or the parts '.' and '..': paths lose them on their way"
+        "a key must not start with '/' or contain '//' or a '.' or '..' segment, because URLs normalise them"
     )]
     Path,
 }

@@ -167,7 +167,7 @@ mod tests {
     }
 
     fn exchange(from: &Text, to: &mut Text) -> bool {
-        let part = from.delta(&to.digest(None), at(0)).expect("a digest tells enough");
+        let part = from.delta(&to.digest(None), at(0)).expect("a version vector always yields a delta");
         to.merge(part.delta, None, at(0)).expect("a valid delta").news.is_some()
     }
 
@@ -183,8 +183,8 @@ mod tests {
         exchange(&c, &mut b);
         assert_eq!((a.value(), b.value(), c.value()), ("from b", "from b", "from b"));
         assert_eq!(a.version(), c.version());
-        assert_eq!(a.version().writes, 2, "merging made no version of its own");
-        assert!(!exchange(&a, &mut c), "nothing new is left");
+        assert_eq!(a.version().writes, 2, "merging does not count as a write");
+        assert!(!exchange(&a, &mut c), "a repeated merge has no effect");
     }
 
     #[test]

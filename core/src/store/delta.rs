@@ -337,7 +337,7 @@ impl Delta {
                 *writer = *id;
                 Ok(())
             }
-            None => Err(InvalidDelta("a write names a writer that is not in the table")),
+            None => Err(InvalidDelta("writer index is not in the table")),
         };
         for rumor in &mut self.rumors {
             rumor.dots_mut().try_for_each(|dot| renumber(&mut dot.writer))?;
@@ -360,7 +360,7 @@ impl Delta {
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(move |sent| (&rumor.place, sent)));
         for (place, sent) in rumors.chain(told) {
             if !place.holds(&sent.content) {
-                return Err(InvalidDelta("a write does not fit the kind of its place"));
+                return Err(InvalidDelta("write does not match the kind of its entry"));
             }
         }
         let dots = self.rumors.iter().flat_map(|rumor| rumor.dots().chain(rumor.replaced.iter().copied()));
@@ -370,7 +370,7 @@ impl Delta {
             .flat_map(|page| &page.entries)
             .flat_map(|(_, told)| told.iter().map(PageWrite::dot));
         if dots.chain(listed).any(|dot| dot.sequence == 0 || dot.sequence > SEQUENCE_MAX) {
-            return Err(InvalidDelta("a sequence number that no writer has"));
+            return Err(InvalidDelta("sequence number out of range"));
         }
         Ok(())
     }

@@ -53,14 +53,14 @@ impl Place {
 
     /// Parses and validates an encoded entry key.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let (key, rest) = text.split_once('\0').ok_or("a place without a key")?;
+        let (key, rest) = text.split_once('\0').ok_or("entry key has no separator")?;
         Key::check(key).map_err(|invalid| invalid.to_string())?;
         let mut kinds = Kind::ALL.iter().map(|kind| b'0' + *kind as u8);
         let (Some(digit), true) = (rest.as_bytes().first(), rest.len() <= PART_BYTES_MAX) else {
-            return Err("a place without a kind, or too long".into());
+            return Err("entry key has no kind or is too long".into());
         };
         if !kinds.any(|kind| kind == *digit) {
-            return Err("a place of an unknown kind".into());
+            return Err("entry key has an unknown kind".into());
         }
         Ok(Self(text.into()))
     }
@@ -107,7 +107,7 @@ impl Place {
     }
 
     fn zero(&self) -> usize {
-        self.0.find('\0').expect("a place has a zero byte behind its key")
+        self.0.find('\0').expect("entry key has a separator")
     }
 }
 

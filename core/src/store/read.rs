@@ -107,7 +107,7 @@ impl Store {
     pub fn get(&self, key: &Key) -> impl Iterator<Item = Reading<'_>> {
         self.kinds(key)
             .into_iter()
-            .map(|kind| self.read(key.as_str(), kind).expect("a kind that can be read"))
+            .map(|kind| self.read(key.as_str(), kind).expect("`kinds` returns visible kinds"))
     }
 
     /// Returns the value of the register at `key`, if there is one.

@@ -152,7 +152,7 @@ impl Store {
         // The merged context must stay within the limits for decoding, both for peers and for this node after
         // a restart.
         if runs > SEEN_MAX || pairs.any(|(ours, theirs)| ours.parts() + theirs.parts() > WRITERS_MAX) {
-            return Err(InvalidDelta("what was seen differs from key to key"));
+            return Err(InvalidDelta("causal context is too fragmented"));
         }
         let only = only.map(|only| self.context.id(only));
         if let Some(only) = only {

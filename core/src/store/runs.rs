@@ -152,7 +152,7 @@ impl<'de> Deserialize<'de> for Runs {
             let first = before.checked_add(gap).filter(|first| *first > before + u32::from(before > 0));
             let last = first.and_then(|first| first.checked_add(more)).filter(|last| *last <= SEQUENCE_MAX);
             let (Some(first), Some(last)) = (first, last) else {
-                return Err(de::Error::custom("runs of sequence numbers must ascend and be below the limit"));
+                return Err(de::Error::custom("sequence numbers must be ascending and in range"));
             };
             *run = (first, last);
             before = last;
@@ -192,7 +192,7 @@ mod tests {
             joined.join(&b);
             assert_eq!(numbers(&joined), &in_a | &in_b);
             let again: Runs = (&in_a | &in_b).into_iter().rev().map(|n| (n, n)).collect();
-            assert_eq!(joined, again, "the same set is the same value, hash included");
+            assert_eq!(joined, again, "equal sets have equal runs and hashes");
             let bytes = postcard::to_allocvec(&joined).expect("encoding to memory does not fail");
             assert_eq!(postcard::from_bytes::<Runs>(&bytes), Ok(joined));
         }

@@ -33,13 +33,13 @@ pub enum Value {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidValue {
     /// The value is larger than [`VALUE_BYTES_MAX`].
-    #[error("a value may be {VALUE_BYTES_MAX} bytes at most")]
+    #[error("a value must be at most {VALUE_BYTES_MAX} bytes long")]
     TooLong,
     /// The value is nested more deeply than [`VALUE_DEPTH_MAX`].
-    #[error("a value may have {VALUE_DEPTH_MAX} lists and objects inside each other at most")]
+    #[error("a value must be nested at most {VALUE_DEPTH_MAX} levels deep")]
     TooDeep,
     /// The value contains a number outside the range of an `f64`.
-    #[error("a number in it is too large; write it as text, in quotes")]
+    #[error("a number in the value is too large; write it as a string")]
     TooLarge,
 }
 

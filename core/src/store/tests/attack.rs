@@ -182,7 +182,9 @@ impl Attack {
         };
         let rumors = merged.news.iter().flat_map(|news| &news.delta.rumors).cloned().collect::<Vec<Rumor>>();
         for Rumor { place, writes, .. } in rumors {
-            let [Sent { dot, content, .. }] = &writes[..] else { panic!("a local write is one write") };
+            let [Sent { dot, content, .. }] = &writes[..] else {
+                panic!("a local rumor has exactly one write")
+            };
             let replaced = before.remove(&place).unwrap_or_default();
             let seen = |wrote: &&Wrote| wrote.place == place && has_seen(store, &wrote.name, &place);
             let seen: Vec<&Wrote> = self.written.iter().filter(seen).collect();
@@ -245,7 +247,7 @@ impl Attack {
                         }
                         std::eprintln!("{:?}", store.entry(place));
                     }
-                    assert_eq!(read, expected, "what n{node} counts at {place:?}");
+                    assert_eq!(read, expected, "counter of n{node} at {place:?}");
                     continue;
                 }
                 let replaced: BTreeSet<&Name> = seen.iter().flat_map(|wrote| &wrote.replaced).collect();
@@ -262,7 +264,7 @@ impl Attack {
                     expected.remove(&over.name);
                 }
                 let read: BTreeMap<&Name, &Content> = read.iter().collect();
-                assert_eq!(read, expected, "what n{node} reads at {place:?}");
+                assert_eq!(read, expected, "values of n{node} at {place:?}");
             }
         }
     }
@@ -279,7 +281,7 @@ impl Attack {
             let writer = writer(node, self.lives);
             self.counted[node] = 0;
             self.stores[node] = Store::load(newest(&self.disks[node].concat()), writer, self.limits)
-                .expect("what was saved can be read");
+                .expect("saved records load");
             if self.rng.chance(500_000) {
                 self.stores[node].doubt_ends(self.now);
             }
@@ -389,14 +391,16 @@ impl Attack {
                     loop {
                         let theirs = self.stores[peer].ask_with(None, self.leaves_out);
                         let question = self.stores[node].ask_with(Some(&theirs), self.leaves_out);
-                        let page =
-                            self.stores[peer].delta(&question, self.now).expect("it tells enough").delta;
+                        let page = self.stores[peer]
+                            .delta(&question, self.now)
+                            .expect("the request is unambiguous")
+                            .delta;
                         let merged = self.stores[node].merge(travelled(&page), None, self.now);
                         if merged.expect("a valid delta").more.is_none() {
                             break;
                         }
                         pages += 1;
-                        assert!(pages < 1_000, "a repair has no end");
+                        assert!(pages < 1_000, "repair does not terminate");
                     }
                 }
             }
@@ -411,9 +415,9 @@ impl Attack {
             store.iter().map(|item| (item.key.clone(), format!("{:?}", item.reading))).collect()
         };
         for (node, store) in self.stores.iter().enumerate() {
-            assert_eq!(store.context.hash(), first.context.hash(), "n{node} has seen something else than n0");
-            assert_eq!(store.contents, first.contents, "n{node} and n0 differ in hash only");
-            assert_eq!(read(store), read(first), "n{node} reads something else than n0");
+            assert_eq!(store.context.hash(), first.context.hash(), "n{node} and n0 have different contexts");
+            assert_eq!(store.contents, first.contents, "n{node} and n0 have different content hashes");
+            assert_eq!(read(store), read(first), "n{node} and n0 have different values");
         }
     }
 }
@@ -421,7 +425,7 @@ impl Attack {
 /// Encodes and decodes a delta, so that only serialized data reaches the receiver.
 fn travelled(delta: &Delta) -> Delta {
     let bytes = postcard::to_allocvec(delta).expect("encoding to memory does not fail");
-    postcard::from_bytes(&bytes).expect("what was encoded")
+    postcard::from_bytes(&bytes).expect("the encoded delta decodes")
 }
 
 fn attack(seed: u64) {
@@ -446,7 +450,7 @@ fn no_run_breaks_a_rule() {
     };
     for seed in seeds {
         if let Err(broken) = std::panic::catch_unwind(|| attack(seed)) {
-            std::eprintln!("ATTACK={seed} breaks a rule");
+            std::eprintln!("failed; reproduce with ATTACK={seed}");
             std::panic::resume_unwind(broken);
         }
     }

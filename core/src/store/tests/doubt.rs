@@ -13,9 +13,9 @@ const START: Instant = Instant::from_micros(1_000_000_000_000);
 /// hour after `START`.
 fn with_lock() -> (Store, Store) {
     let (mut a, mut b) = (store("a"), store("b"));
-    tell(&a.set(&key("lock"), number(1), Some(HOUR / 2), START).expect("free"), &mut b, START);
-    tell(&b.set(&key("k"), number(1), None, START).expect("free"), &mut a, START);
-    let back = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("its own records");
+    tell(&a.set(&key("lock"), number(1), Some(HOUR / 2), START).expect("unused key"), &mut b, START);
+    tell(&b.set(&key("k"), number(1), None, START).expect("unused key"), &mut a, START);
+    let back = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("the records load");
     (a, back)
 }
 
@@ -39,14 +39,18 @@ fn others_say_what_is_left_whatever_the_clock_says_at_the_start() {
         b.doubt_ends(now);
         assert_sound(&b);
         b.expire(now + Duration::from_secs(9));
-        assert!(holds(&b) && b.version() != a.version(), "the next comparison finds it");
+        assert!(holds(&b) && b.version() != a.version(), "the version differs until the expiry is confirmed");
         assert_eq!(b.version().writes, a.version().writes);
         a.expire(START + Duration::from_secs(60));
         repair(&mut b, &mut a, now + Duration::from_secs(9));
         assert_agree(&a, &b);
         assert_eq!(b.deadline(), Some(now + Duration::from_secs(9 + 1_800 - 60)));
         b.set_unix(START, now + Duration::from_secs(9));
-        assert_eq!(b.deadline(), Some(now + Duration::from_secs(9 + 1_800 - 60)), "a span needs no clock");
+        assert_eq!(
+            b.deadline(),
+            Some(now + Duration::from_secs(9 + 1_800 - 60)),
+            "a confirmed TTL ignores the wall clock"
+        );
     }
 }
 
@@ -88,13 +92,13 @@ fn ends_that_only_the_clock_says_follow_it_when_it_is_set() {
     let (_, mut b) = with_lock();
     let now = START - HOUR;
     assert_eq!(b.deadline(), Some(START + HOUR / 2));
-    b.set(&key("new"), number(1), Some(HOUR), now).expect("free");
+    b.set(&key("new"), number(1), Some(HOUR), now).expect("unused key");
     b.forget_saved();
     let mut disk = b.save();
     b.set_unix(START, now);
     assert_eq!(b.deadline(), Some(now + HOUR / 2));
     disk.extend(b.save());
-    let back = Store::load(newest(&disk), writer("b", 3), Limits::default()).expect("its own records");
+    let back = Store::load(newest(&disk), writer("b", 3), Limits::default()).expect("the records load");
     assert_eq!(back.deadline(), Some(START + HOUR / 2));
     assert_eq!(b.expire(now + HOUR / 2).len(), 1);
     assert_eq!(b.deadline(), Some(now + HOUR));
@@ -104,10 +108,10 @@ fn ends_that_only_the_clock_says_follow_it_when_it_is_set() {
 #[test]
 fn a_life_that_begins_under_an_earlier_clock_is_a_later_writer() {
     let mut a = Store::with_limits(writer("a", 7), Limits::default());
-    a.set(&key("k"), number(1), None, START).expect("free");
+    a.set(&key("k"), number(1), None, START).expect("unused key");
     for generation in [6, 7] {
-        let back =
-            Store::decode(&a.encode(), writer("a", generation), Limits::default()).expect("its own bytes");
+        let back = Store::decode(&a.encode(), writer("a", generation), Limits::default())
+            .expect("the store decodes");
         assert!(*back.writer() > writer("a", 7));
         assert_eq!(back.seen_up_to(&writer("a", 7)), 1);
     }
@@ -120,10 +124,10 @@ fn many_values_in_doubt_are_settled_page_by_page() {
     for n in 0..20_000 {
         let ttl = (n % 2 == 0).then_some(HOUR);
         a.set(&key(&format!("{:05}", n * 7_919 % 20_000)), Value::bytes(&[7]).expect("short"), ttl, START)
-            .expect("free");
+            .expect("unused key");
     }
     repair(&mut b, &mut a, START);
-    b = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("its own records");
+    b = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("the records load");
     b.doubt_ends(START + HOUR * 2);
     assert_eq!(b.seen_up_to(&writer("a", 1)), 20_000);
     assert!(repair(&mut b, &mut a, START + HOUR * 2).len() > 3);
@@ -135,17 +139,17 @@ fn many_values_in_doubt_are_settled_page_by_page() {
 #[test]
 fn after_a_cut_a_store_goes_on_under_its_number() {
     let (mut a, mut b) = (store("a"), store("b"));
-    tell(&a.set(&key("k"), number(1), None, START).expect("free"), &mut b, START);
+    tell(&a.set(&key("k"), number(1), None, START).expect("unused key"), &mut b, START);
     a.on_heard(false, START);
     // Only the first of these writes reaches the peer.
     tell(&a.set(&key("k"), number(2), None, START).expect("a register"), &mut b, START);
     a.set(&key("k"), number(3), None, START).expect("a register");
-    a.set(&key("l"), number(4), None, START).expect("free");
+    a.set(&key("l"), number(4), None, START).expect("unused key");
     assert!(a.on_heard(true, START) && !a.may_tell());
     assert_sound(&a);
     assert_eq!((a.version().writes, a.seen_up_to(&writer("a", 1))), (4, 4));
     a.on_compared(Some(&b.ask(None)));
-    a.set(&key("m"), number(5), None, START).expect("free");
+    a.set(&key("m"), number(5), None, START).expect("unused key");
     repair(&mut a, &mut b, START);
     assert!(a.may_tell());
     repair(&mut b, &mut a, START);
@@ -158,10 +162,10 @@ fn after_a_cut_a_store_goes_on_under_its_number() {
 #[test]
 fn who_is_in_doubt_as_well_says_nothing_of_ends() {
     let (mut a, mut ahead) = with_lock();
-    let mut b = Store::load(newest(&a.save()), writer("a", 2), Limits::default()).expect("its own records");
+    let mut b = Store::load(newest(&a.save()), writer("a", 2), Limits::default()).expect("the records load");
     ahead.doubt_ends(START + HOUR);
     b.doubt_ends(START);
-    ahead.set(&key("new"), number(1), None, START + HOUR).expect("free");
+    ahead.set(&key("new"), number(1), None, START + HOUR).expect("unused key");
     repair(&mut b, &mut ahead, START);
     assert!(b.register(&key("new")).is_some());
     assert_sound(&b);
@@ -180,11 +184,11 @@ fn the_number_of_writes_never_goes_back_while_ends_are_in_doubt() {
     let limits = Limits { looked_at: 1, ..Limits::default() };
     let mut back = |name| {
         a.forget_saved();
-        Store::load(newest(&a.save()), writer(name, 2), limits).expect("its own records")
+        Store::load(newest(&a.save()), writer(name, 2), limits).expect("the records load")
     };
     let (mut a, mut other) = (back("a"), back("c"));
     for early in ["a", "b"] {
-        a.set(&key(early), number(1), None, START).expect("free");
+        a.set(&key(early), number(1), None, START).expect("unused key");
     }
     b.doubt_ends(START);
     other.doubt_ends(START);

@@ -12,7 +12,7 @@ fn a_time_to_live_ends_everywhere_and_a_later_write_outlives_it() {
     let (mut a, mut b) = (store("a"), store("b"));
     let (short, renewed) = (key("short"), key("renewed"));
     for key in [&short, &renewed] {
-        tell(&a.set(key, number(1), Some(TTL), second(1)).expect("free"), &mut b, second(1));
+        tell(&a.set(key, number(1), Some(TTL), second(1)).expect("unused key"), &mut b, second(1));
     }
     a.set(&renewed, number(2), Some(TTL), second(4)).expect("a register");
     assert_eq!((a.deadline(), b.deadline()), (Some(second(6)), Some(second(6))));
@@ -32,8 +32,8 @@ fn a_wrong_clock_neither_shortens_nor_lengthens_a_time_to_live() {
         [(start + day, start), (start - day, start), (start, start + day), (start, start - day)]
     {
         let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
-        let written = a.put(&key("m"), number(1), Some(TTL), writer).expect("free");
-        let passed_on = b.merge(written.news.expect("news").delta, None, relay).expect("a valid delta");
+        let written = a.put(&key("m"), number(1), Some(TTL), writer).expect("unused key");
+        let passed_on = b.merge(written.news.expect("an update").delta, None, relay).expect("a valid delta");
         tell(&passed_on, &mut c, start);
         assert_eq!(a.deadline(), Some(writer + TTL));
         assert_eq!(b.deadline(), Some(relay + TTL));
@@ -46,8 +46,10 @@ fn a_wrong_clock_neither_shortens_nor_lengthens_a_time_to_live() {
 #[test]
 fn a_value_lives_no_longer_for_having_waited_to_be_sent() {
     let (mut a, mut b) = (store("a"), store("b"));
-    let mut news = a.set(&key("k"), number(1), Some(TTL), second(1)).expect("free").news.expect("news").delta;
-    let more = a.set(&key("l"), number(1), Some(TTL), second(3)).expect("free").news.expect("news").delta;
+    let mut news =
+        a.set(&key("k"), number(1), Some(TTL), second(1)).expect("unused key").news.expect("an update").delta;
+    let more =
+        a.set(&key("l"), number(1), Some(TTL), second(3)).expect("unused key").news.expect("an update").delta;
     Store::join(&mut news, Duration::from_secs(2), Some(more));
     Store::join(&mut news, Duration::from_secs(1), None);
     b.merge(news, None, second(4)).expect("a valid delta");
@@ -60,10 +62,10 @@ fn a_value_lives_no_longer_for_having_waited_to_be_sent() {
 fn a_value_lives_no_longer_for_having_come_too_early() {
     let limits = Limits { told_again: 0, ..Limits::default() };
     let (mut a, mut b) = (Store::with_limits(writer("a", 1), limits), store("b"));
-    let first = a.set(&key("k"), number(1), None, second(1)).expect("free");
+    let first = a.set(&key("k"), number(1), None, second(1)).expect("unused key");
     let second_one = a.set(&key("k"), number(2), Some(TTL), second(1)).expect("a register");
     tell(&second_one, &mut b, second(1));
-    assert!(b.is_empty(), "it waits");
+    assert!(b.is_empty(), "the rumor is buffered");
     tell(&first, &mut b, second(4));
     assert_eq!((b.register(&key("k")), b.deadline()), (Some(&number(2)), Some(second(6))));
 }
@@ -71,8 +73,8 @@ fn a_value_lives_no_longer_for_having_come_too_early() {
 #[test]
 fn what_has_ended_hides_nothing_that_was_written_beside_it() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
-    b.set(&k, number(2), None, second(1)).expect("free");
-    tell(&a.set(&k, number(1), Some(TTL), second(2)).expect("free"), &mut b, second(2));
+    b.set(&k, number(2), None, second(1)).expect("unused key");
+    tell(&a.set(&k, number(1), Some(TTL), second(2)).expect("unused key"), &mut b, second(2));
     assert_eq!(b.register(&k), Some(&number(1)));
     assert_eq!(b.expire(second(7)).len(), 1);
     assert_eq!(b.register(&k), Some(&number(2)));
@@ -82,7 +84,7 @@ fn what_has_ended_hides_nothing_that_was_written_beside_it() {
 #[test]
 fn what_has_ended_stands_on_as_a_delete() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
-    tell(&a.set(&k, number(1), None, second(1)).expect("free"), &mut b, second(1));
+    tell(&a.set(&k, number(1), None, second(1)).expect("unused key"), &mut b, second(1));
     a.set(&k, number(2), Some(TTL), second(1)).expect("a register");
     a.expire(second(6));
     repair(&mut a, &mut b, second(6));
@@ -98,7 +100,7 @@ fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
     let limits = Limits { deletes_us: Duration::from_secs(2), ..Limits::default() };
     let with = |name| Store::with_limits(writer(name, 1), limits);
     let (mut a, mut ahead, mut late, k) = (with("a"), with("ahead"), with("late"), key("k"));
-    let first = a.set(&k, number(1), None, second(1)).expect("free");
+    let first = a.set(&k, number(1), None, second(1)).expect("unused key");
     tell(&first, &mut late, second(1));
     a.set(&k, number(2), Some(TTL), second(1)).expect("a register");
     repair(&mut ahead, &mut a, second(1));
@@ -107,10 +109,10 @@ fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
     }
     assert_eq!(ahead.deletes(), 0);
     // This write does not refer to the earlier values of the key.
-    tell(&ahead.set(&k, number(3), None, second(200)).expect("free"), &mut late, second(1));
+    tell(&ahead.set(&k, number(3), None, second(200)).expect("unused key"), &mut late, second(1));
     repair(&mut a, &mut ahead, second(1));
     tell(&a.delete(&k, second(1)).1, &mut late, second(1));
-    assert_eq!(late.register(&k), Some(&number(1)), "nobody has told it yet");
+    assert_eq!(late.register(&k), Some(&number(1)), "the old value remains until repair");
     repair(&mut late, &mut a, second(1));
     assert_eq!(late.register(&k), None);
     assert_same(&late, &a);
@@ -119,9 +121,9 @@ fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
 #[test]
 fn elements_and_counters_end_as_well() {
     let (mut a, s, c) = (store("a"), key("s"), key("c"));
-    a.add(&s, &number(1), Some(TTL), second(1)).expect("free");
+    a.add(&s, &number(1), Some(TTL), second(1)).expect("unused key");
     a.add(&s, &number(2), None, second(1)).expect("a set");
-    a.increment(&c, 1, Some(TTL), second(1)).expect("free");
+    a.increment(&c, 1, Some(TTL), second(1)).expect("unused key");
     // The TTL of a counter starts at its first increment.
     assert_eq!(a.increment(&c, 1, Some(TTL), second(5)).expect("a counter").0, 2);
     assert_eq!(a.expire(second(6)).len(), 2);
@@ -135,8 +137,8 @@ fn elements_and_counters_end_as_well() {
 #[test]
 fn a_saved_store_ends_its_values_when_it_would_have() {
     let mut a = store("a");
-    a.set(&key("k"), number(1), Some(TTL), second(1)).expect("free");
-    let mut back = Store::decode(&a.encode(), writer("a", 2), Limits::default()).expect("its own bytes");
+    a.set(&key("k"), number(1), Some(TTL), second(1)).expect("unused key");
+    let mut back = Store::decode(&a.encode(), writer("a", 2), Limits::default()).expect("the store decodes");
     assert_eq!(back.deadline(), Some(second(6)));
     assert_eq!(back.expire(second(100)).len(), 1);
 }

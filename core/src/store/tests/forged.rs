@@ -41,7 +41,8 @@ fn exercise(store: &mut Store) {
     let mut other = super::store("other");
     repair(&mut other, store, second(5));
     assert_eq!(readings(&other), readings(store));
-    let back = Store::decode(&store.encode(), writer("back", 1), Limits::default()).expect("its own bytes");
+    let back =
+        Store::decode(&store.encode(), writer("back", 1), Limits::default()).expect("the store decodes");
     assert_eq!(readings(&back), readings(store));
 }
 
@@ -67,7 +68,7 @@ fn what_cannot_be_is_refused_and_changes_nothing() {
 #[test]
 fn a_write_in_a_nodes_own_name_does_not_end_its_writing() {
     let mut a = store("a");
-    a.increment(&key("c"), 5, None, second(1)).expect("free");
+    a.increment(&key("c"), 5, None, second(1)).expect("unused key");
     let last = Dot { writer: 0, sequence: SEQUENCE_MAX };
     a.merge(forged(Place::new(&key("x"), Kind::Register, ""), last, value(1)), None, second(1))
         .expect("well-formed");
@@ -82,7 +83,7 @@ fn one_number_for_two_writes_breaks_nothing() {
     let mut twice = forged(Place::new(&key("k"), Kind::Register, ""), dot, value(1));
     twice.rumors.push(forged(Place::new(&key("other"), Kind::Register, ""), dot, value(2)).rumors.remove(0));
     a.merge(twice, None, second(1)).expect("well-formed");
-    assert_eq!(a.len(), 1, "it was seen");
+    assert_eq!(a.len(), 1, "the second write is ignored");
     exercise(&mut a);
 }
 
@@ -98,7 +99,7 @@ fn take_page(store: &mut Store, writes: &[(Place, Sent)]) {
     let mut delta = answer(&super::store("b"), &store.ask(None));
     let m = delta.writers.len() as u32;
     delta.writers.push(writer("m", 1));
-    let page = delta.page.as_mut().expect("an answer is a page");
+    let page = delta.page.as_mut().expect("the response has a batch");
     let mut seen = Seen::default();
     seen.add_one(1);
     page.context.push((m, seen, 0));
@@ -152,17 +153,17 @@ fn a_data_folder_that_has_one_number_at_two_places_opens() {
     take_rumor(&mut x, short("a", 1));
     let mut disk = x.save();
     let twin = Place::new(&key("b"), Kind::Register, "");
-    let of_a = disk.last().cloned().expect("a record of its only place");
+    let of_a = disk.last().cloned().expect("the record of the only entry");
     disk.push(Saved { key: [&of_a.key[..1], twin.as_str().as_bytes()].concat(), ..of_a });
     let both = disk.clone();
     let open = |disk: &[Saved], life| Store::load(newest(disk), writer("x", life), Limits::default());
-    let mut back = open(&disk, 2).expect("it can be read");
+    let mut back = open(&disk, 2).expect("the records load");
     assert_sound(&back);
     disk.extend(back.save());
     back.delete(&key("a"), second(1));
     disk.extend(back.save());
-    assert!(open(&disk, 3).expect("it can be read").is_empty());
-    assert_at_lesser(open(&both, 3).expect("it can be read"));
+    assert!(open(&disk, 3).expect("the records load").is_empty());
+    assert_at_lesser(open(&both, 3).expect("the records load"));
 }
 
 /// Two full sets merge into one that exceeds the limit, because rejecting the merge would make replicas
@@ -173,15 +174,15 @@ fn a_set_may_pass_its_limit_by_merging_and_takes_no_more() {
     let (mut a, mut b, s) =
         (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits), key("s"));
     for n in 0..100 {
-        a.add(&s, &number(n), None, second(1)).expect("room");
-        b.add(&s, &number(n + 50), None, second(1)).expect("room");
+        a.add(&s, &number(n), None, second(1)).expect("below the limit");
+        b.add(&s, &number(n + 50), None, second(1)).expect("below the limit");
     }
-    assert!(!a.add(&s, &number(0), None, second(1)).expect("what is in may be added again").0);
+    assert!(!a.add(&s, &number(0), None, second(1)).expect("an existing element can be added again").0);
     assert_eq!(a.add(&s, &number(-1), None, second(1)).err(), Some(WriteError::SetFull(s.clone(), 100)));
     repair(&mut a, &mut b, second(1));
     assert_eq!(a.elements(&s).len(), 150);
     assert!(a.add(&s, &number(-1), None, second(1)).is_err());
-    assert!(a.remove(&s, &number(0), second(1)).expect("a set").0, "but it gives");
+    assert!(a.remove(&s, &number(0), second(1)).expect("a set").0, "removal still works");
 }
 
 proptest! {
@@ -190,8 +191,8 @@ proptest! {
     fn any_bytes_are_refused_or_harmless(flips in proptest::collection::vec((any::<u16>(), any::<u8>()), 1..4)) {
         let mut a = store("a");
         for n in 0..5 {
-            a.set(&key(&format!("k{n}")), number(n), None, second(1)).expect("free");
-            a.increment(&key(&format!("c{n}")), n, None, second(1)).expect("free");
+            a.set(&key(&format!("k{n}")), number(n), None, second(1)).expect("unused key");
+            a.increment(&key(&format!("c{n}")), n, None, second(1)).expect("unused key");
             a.add(&key("s"), &Value::bytes(&[n as u8]).expect("short"), None, second(1)).expect("a set");
         }
         a.delete(&key("k1"), second(1));
@@ -231,7 +232,7 @@ fn a_context_that_differs_from_key_to_key_is_refused_before_it_takes_all_memory(
         let question = a.ask(None);
         let mut delta = answer(&store("b"), &question);
         delta.writers.push(writer("x", 1));
-        let context = &mut delta.page.as_mut().expect("an answer is a page").context;
+        let context = &mut delta.page.as_mut().expect("the response has a batch").context;
         context.push((delta.writers.len() as u32 - 1, postcard::from_bytes(&seen).expect("in order"), 0));
         a.merge(delta, None, second(1)).is_ok()
     };
@@ -243,9 +244,9 @@ fn a_context_that_differs_from_key_to_key_is_refused_before_it_takes_all_memory(
 #[test]
 fn no_more_deletes_can_be_forgotten_than_there_were_writes() {
     let (mut a, mut b) = (store("a"), store("b"));
-    b.set(&key("k"), number(1), None, second(1)).expect("free");
+    b.set(&key("k"), number(1), None, second(1)).expect("unused key");
     let mut delta = answer(&b, &a.ask(None));
-    for (.., purged) in &mut delta.page.as_mut().expect("an answer is a page").context {
+    for (.., purged) in &mut delta.page.as_mut().expect("the response has a batch").context {
         *purged = u32::MAX;
     }
     a.merge(delta, None, second(1)).expect("well-formed");

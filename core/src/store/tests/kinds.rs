@@ -16,7 +16,7 @@ fn merged(to: &Store, from: &Store) -> Store {
 #[test]
 fn operations_on_the_wrong_kind_change_nothing() {
     let (mut store, visits) = (store("a"), key("visits"));
-    store.increment(&visits, 1, None, NOW).expect("free");
+    store.increment(&visits, 1, None, NOW).expect("unused key");
     let before = store.version();
     let wrong = WriteError::WrongKind { key: visits.clone(), existing: Kind::Counter };
     assert_eq!(store.set(&visits, number(1), None, NOW).err(), Some(wrong.clone()));
@@ -27,16 +27,16 @@ fn operations_on_the_wrong_kind_change_nothing() {
     assert_eq!(store.version(), before);
     assert_eq!(store.counter(&visits), Some(1));
     assert!(store.delete(&visits, NOW).0);
-    assert!(!store.delete(&visits, NOW).0, "it is gone");
-    store.add(&visits, &number(1), None, NOW).expect("free again");
+    assert!(!store.delete(&visits, NOW).0, "already removed");
+    store.add(&visits, &number(1), None, NOW).expect("the key was deleted");
     assert_eq!(store.elements(&visits), [number(1)]);
 }
 
 #[test]
 fn one_key_created_as_two_kinds_at_once_keeps_both() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
-    a.increment(&k, 3, None, NOW).expect("free");
-    b.set(&k, number(1), None, NOW).expect("free");
+    a.increment(&k, 3, None, NOW).expect("unused key");
+    b.set(&k, number(1), None, NOW).expect("unused key");
     let both = merged(&a, &b);
     assert_same(&both, &merged(&b, &a));
     assert_eq!((both.counter(&k), both.register(&k), both.len()), (Some(3), Some(&number(1)), 2));
@@ -45,8 +45,8 @@ fn one_key_created_as_two_kinds_at_once_keeps_both() {
 #[test]
 fn a_conflict_is_kept_until_a_write_that_has_seen_it() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
-    a.put(&k, number(1), None, NOW).expect("free");
-    b.put(&k, number(2), None, NOW).expect("free");
+    a.put(&k, number(1), None, NOW).expect("unused key");
+    b.put(&k, number(2), None, NOW).expect("unused key");
     let mut both = merged(&a, &b);
     assert_eq!(both.values(&k), [&number(1), &number(2)]);
     both.put(&k, number(3), None, NOW).expect("the same kind");
@@ -59,8 +59,8 @@ fn a_conflict_is_kept_until_a_write_that_has_seen_it() {
 #[test]
 fn a_register_reads_the_latest_write_whoever_carried_it() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
-    a.set(&k, number(1), None, second(9)).expect("free");
-    b.set(&k, number(2), None, second(8)).expect("free");
+    a.set(&k, number(1), None, second(9)).expect("unused key");
+    b.set(&k, number(2), None, second(8)).expect("unused key");
     assert_eq!(merged(&a, &b).register(&k), Some(&number(1)));
     assert_eq!(merged(&b, &a).register(&k), Some(&number(1)));
     // A causally later write wins even if its wall clock is behind.
@@ -72,8 +72,8 @@ fn a_register_reads_the_latest_write_whoever_carried_it() {
 #[test]
 fn a_stamp_from_the_far_future_poisons_no_clock_and_no_key() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
-    let set = a.set(&k, number(1), None, second(86_400)).expect("free");
-    assert_eq!(b.merge(set.news.expect("news").delta, None, second(5)).expect("a valid delta").ahead, 1);
+    let set = a.set(&k, number(1), None, second(86_400)).expect("unused key");
+    assert_eq!(b.merge(set.news.expect("an update").delta, None, second(5)).expect("a valid delta").ahead, 1);
     b.set(&k, number(2), None, second(6)).expect("a register");
     let is_own_time = |reading| matches!(reading, Reading::Register { stamp, .. } if stamp.0 < 10_000_000);
     assert!(b.get(&k).all(is_own_time), "stamped by its own clock");
@@ -83,12 +83,12 @@ fn a_stamp_from_the_far_future_poisons_no_clock_and_no_key() {
 #[test]
 fn an_add_wins_over_a_remove_that_had_not_seen_it() {
     let (mut a, s) = (store("a"), key("s"));
-    a.add(&s, &number(1), None, NOW).expect("free");
+    a.add(&s, &number(1), None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     assert!(b.remove(&s, &number(1), NOW).expect("a set").0);
-    assert!(!b.remove(&s, &number(1), NOW).expect("a set").0, "it is gone");
+    assert!(!b.remove(&s, &number(1), NOW).expect("a set").0, "already removed");
     assert!(merged(&a, &b).elements(&s).is_empty());
-    assert!(!a.add(&s, &number(1), None, NOW).expect("a set").0, "it was there");
+    assert!(!a.add(&s, &number(1), None, NOW).expect("a set").0, "already present");
     assert_eq!(merged(&a, &b).elements(&s), [number(1)]);
     assert_eq!(merged(&b, &a).elements(&s), [number(1)]);
 }
@@ -96,7 +96,7 @@ fn an_add_wins_over_a_remove_that_had_not_seen_it() {
 #[test]
 fn increments_that_a_delete_had_not_seen_survive_it_exactly() {
     let (mut a, c) = (store("a"), key("c"));
-    a.increment(&c, 10, None, NOW).expect("free");
+    a.increment(&c, 10, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     assert!(b.delete(&c, NOW).0);
     assert_eq!(b.counter(&c), None);
@@ -111,7 +111,7 @@ fn increments_that_a_delete_had_not_seen_survive_it_exactly() {
 #[test]
 fn of_two_deletes_the_one_that_had_seen_more_counts() {
     let (mut a, c) = (store("a"), key("c"));
-    a.increment(&c, 5, None, NOW).expect("free");
+    a.increment(&c, 5, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     b.delete(&c, NOW);
     a.increment(&c, -3, None, NOW).expect("a counter");
@@ -126,7 +126,7 @@ fn of_two_deletes_the_one_that_had_seen_more_counts() {
 #[test]
 fn a_counters_delete_is_remembered_for_as_long_as_it_counts() {
     let (mut a, c) = (store("a"), key("c"));
-    a.increment(&c, 10, None, NOW).expect("free");
+    a.increment(&c, 10, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     b.delete(&c, NOW);
     a.increment(&c, 2, None, NOW).expect("a counter");

@@ -48,11 +48,11 @@ fn second(n: u64) -> Instant {
 /// Encodes and decodes a delta. Returns its encoded size and the decoded copy.
 fn travel(delta: &Delta) -> (usize, Delta) {
     let bytes = postcard::to_allocvec(delta).expect("encoding to memory does not fail");
-    (bytes.len(), postcard::from_bytes(&bytes).expect("what was encoded"))
+    (bytes.len(), postcard::from_bytes(&bytes).expect("the encoded delta decodes"))
 }
 
 fn tell(merged: &Merged, to: &mut Store, now: Instant) -> usize {
-    let (bytes, delta) = travel(&merged.news.as_ref().expect("news").delta);
+    let (bytes, delta) = travel(&merged.news.as_ref().expect("an update").delta);
     to.merge(delta, None, now).expect("a valid delta");
     bytes
 }
@@ -72,7 +72,7 @@ fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
 }
 
 fn answer(store: &Store, question: &Question) -> Delta {
-    store.delta(question, store.now).expect("the question tells enough").delta
+    store.delta(question, store.now).expect("the request is unambiguous").delta
 }
 
 /// Returns the contents of a disk after `records` have been applied in order.
@@ -96,26 +96,26 @@ fn readings(store: &Store) -> Vec<(Key, String)> {
 fn assert_sound(store: &Store) {
     let writes = || store.entries.iter().flat_map(|(place, entry)| entry.iter().map(move |it| (place, it)));
     let standing: BTreeMap<Dot, &Place> = writes().map(|(place, write)| (write.dot, place)).collect();
-    assert_eq!(standing.len(), writes().count(), "1: a write stands at one place, and once");
+    assert_eq!(standing.len(), writes().count(), "1: each write is stored exactly once");
     assert!(
         store.standing.iter().map(|(dot, place)| (*dot, place)).eq(standing),
-        "2: where each write stands"
+        "2: index of stored writes"
     );
     let ending = |is_listed: fn(&Write) -> bool| -> BTreeSet<(Instant, Dot)> {
         let listed = writes().filter(|(_, write)| is_listed(write));
         listed.map(|(_, write)| (write.ends, write.dot)).collect()
     };
     let is_taken = |write: &Write| matches!(write.content, Content::Taken(_));
-    assert_eq!(*store.mortal, ending(|it| !it.content.is_delete() && it.ends != NEVER), "3: values that end");
-    assert_eq!(*store.deletes, ending(|it| it.content == Content::Deleted), "3: deletes");
-    assert_eq!(*store.taken, ending(is_taken), "3: what was taken of counters");
+    assert_eq!(*store.mortal, ending(|it| !it.content.is_delete() && it.ends != NEVER), "3: expiry index");
+    assert_eq!(*store.deletes, ending(|it| it.content == Content::Deleted), "3: tombstone index");
+    assert_eq!(*store.taken, ending(is_taken), "3: counter tombstone index");
     let is_seen = |(place, write): (&Place, &Write)| {
         store.context.contains(write.dot, place) || store.doubt.contains(write.dot)
     };
-    assert_eq!(writes().find(|write| !is_seen(*write)), None, "4: what stands was seen, or is in doubt");
+    assert_eq!(writes().find(|write| !is_seen(*write)), None, "4: each stored write is seen or unconfirmed");
     let (mut len, mut groups) = (0, BTreeMap::<&str, (u32, i128)>::new());
     for (place, entry) in store.entries.iter() {
-        assert!(!entry.is_empty(), "5: nothing is kept of an empty place");
+        assert!(!entry.is_empty(), "5: no entry is empty");
         let read = read::visible_value(place.kind(), entry, &store.context);
         if matches!(place.kind(), Kind::Register | Kind::MultiValue) {
             len += usize::from(read.is_visible);
@@ -125,17 +125,17 @@ fn assert_sound(store: &Store) {
         }
     }
     let kept = store.groups.iter().map(|(group, Group { parts, sum })| (&**group, (*parts, *sum)));
-    assert!(kept.eq(groups.iter().map(|(group, read)| (*group, *read))), "5: sets and counters as a whole");
-    assert_eq!(store.len(), len + groups.len(), "5: how many values there are");
+    assert!(kept.eq(groups.iter().map(|(group, read)| (*group, *read))), "5: set and counter aggregates");
+    assert_eq!(store.len(), len + groups.len(), "5: number of values");
     let values = || writes().filter(|(_, write)| !write.content.is_delete());
     let bytes = values().map(|(place, write)| place.as_str().len() + write.content.len()).sum::<usize>();
-    assert_eq!(store.bytes(), bytes, "5: their size");
+    assert_eq!(store.bytes(), bytes, "5: size of values");
     let lasting = values().filter(|(_, write)| write.ends == NEVER);
     let hash = |(place, write): (&Place, &Write)| part(place.as_str(), &[store.context.hash_dot(write.dot)]);
-    assert_eq!(store.contents.0, lasting.map(hash).fold(0, |all, one| all ^ one), "5: their hash");
+    assert_eq!(store.contents.0, lasting.map(hash).fold(0, |all, one| all ^ one), "5: hash of values");
     let seen = store.context.iter().map(|(_, known)| (known.hash(), known.seen.count()));
     let seen = seen.fold((0, 0), |(hash, count), (more, writes)| (hash ^ more, count + writes));
-    assert_eq!((store.context.hash(), store.context.count()), seen, "6: hash and number of what was seen");
+    assert_eq!((store.context.hash(), store.context.count()), seen, "6: context hash and count");
 }
 
 #[track_caller]

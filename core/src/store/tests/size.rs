@@ -22,7 +22,7 @@ fn small_pages(name: &str) -> Store {
 fn a_newcomer_gets_everything_however_much_was_overwritten_by_others() {
     let (mut a, mut b, mut c) = (small_pages("a"), small_pages("b"), small_pages("c"));
     for n in 0..2_000 {
-        a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
     }
     repair(&mut b, &mut a, NOW);
     for n in (0..2_000).step_by(2) {
@@ -30,7 +30,7 @@ fn a_newcomer_gets_everything_however_much_was_overwritten_by_others() {
     }
     let pages = repair(&mut c, &mut b, NOW);
     assert_same(&b, &c);
-    assert!(pages.iter().all(|bytes| *bytes < 700), "no page is larger than it may be");
+    assert!(pages.iter().all(|bytes| *bytes < 700), "batches respect the size limit");
     repair(&mut a, &mut c, NOW);
     assert_same(&a, &c);
 }
@@ -41,10 +41,10 @@ fn a_newcomer_gets_everything_however_much_was_overwritten_by_others() {
 fn a_write_during_a_repair_does_not_end_it() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..100 {
-        a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
     }
     let page = answer(&a, &b.ask(None));
-    b.set(&key("own"), number(1), None, NOW).expect("free");
+    b.set(&key("own"), number(1), None, NOW).expect("unused key");
     assert!(b.merge(page, None, NOW).expect("a valid delta").more.is_some());
     repair(&mut b, &mut a, NOW);
     assert_eq!(b.len(), 101);
@@ -54,7 +54,7 @@ fn a_write_during_a_repair_does_not_end_it() {
 fn a_repair_ends_although_what_it_has_to_bring_is_overwritten_meanwhile() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..1_000 {
-        a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
     }
     let mut pages = 0;
     loop {
@@ -70,7 +70,7 @@ fn a_repair_ends_although_what_it_has_to_bring_is_overwritten_meanwhile() {
         }
     }
     assert_eq!(b.len(), 1_000);
-    assert!(pages < 200, "{pages} pages for what fits a hundred");
+    assert!(pages < 200, "{pages} batches for data that fits in 100");
     repair(&mut b, &mut a, NOW);
     assert_same(&a, &b);
 }
@@ -80,7 +80,7 @@ fn a_repair_ends_although_what_it_has_to_bring_is_overwritten_meanwhile() {
 fn a_repair_goes_on_with_another_peer() {
     let (mut a, mut b, mut c) = (small_pages("a"), small_pages("b"), small_pages("c"));
     for n in 0..1_000 {
-        a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
     repair(&mut b, &mut a, NOW);
     for _ in 0..20 {
@@ -90,19 +90,19 @@ fn a_repair_goes_on_with_another_peer() {
     let had = c.len();
     assert!(had > 100 && had < 900);
     let rest = repair(&mut c, &mut b, NOW).len();
-    assert!(rest < 100, "{rest} pages: nothing that it has comes again");
+    assert!(rest < 100, "{rest} batches: received entries were sent again");
     assert_same(&b, &c);
 }
 
 #[test]
 fn a_store_restored_from_an_older_copy_loses_nothing_and_hides_nothing() {
     let (mut a, mut b) = (store("a"), store("b"));
-    tell(&a.set(&key("k"), number(1), None, NOW).expect("free"), &mut b, NOW);
+    tell(&a.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut b, NOW);
     let copy = a.encode();
-    tell(&a.set(&key("lost here"), number(2), None, NOW).expect("free"), &mut b, NOW);
-    let mut a = Store::decode(&copy, writer("a", 2), Limits::default()).expect("its own bytes");
-    tell(&a.set(&key("new"), number(3), None, NOW).expect("free"), &mut b, NOW);
-    assert_ne!(a.version(), b.version(), "they have not seen the same");
+    tell(&a.set(&key("lost here"), number(2), None, NOW).expect("unused key"), &mut b, NOW);
+    let mut a = Store::decode(&copy, writer("a", 2), Limits::default()).expect("the store decodes");
+    tell(&a.set(&key("new"), number(3), None, NOW).expect("unused key"), &mut b, NOW);
+    assert_ne!(a.version(), b.version(), "the contexts differ");
     repair(&mut a, &mut b, NOW);
     repair(&mut b, &mut a, NOW);
     assert_same(&a, &b);
@@ -115,7 +115,7 @@ fn a_write_costs_the_same_after_a_thousand_lives_of_its_writer() {
     let mut bytes = 0;
     for life in 2..1_002 {
         bytes = tell(&a.set(&key("k"), number(1), None, NOW).expect("a register"), &mut other, NOW);
-        a = Store::decode(&a.encode(), writer("a", life), Limits::default()).expect("its own bytes");
+        a = Store::decode(&a.encode(), writer("a", life), Limits::default()).expect("the store decodes");
     }
     assert!(bytes < 60, "{bytes} bytes");
     assert_same(&a, &other);
@@ -126,15 +126,15 @@ fn past_lives_cost_nothing_where_two_stores_differ_in_something_else() {
     let (mut a, mut b) = (store("a"), store("b"));
     for life in 2..3_000 {
         let mut past = Store::with_limits(writer(&format!("n{}", life % 20), life), Limits::default());
-        let written = past.set(&key(&format!("k{}", life % 20)), number(1), None, NOW).expect("free");
+        let written = past.set(&key(&format!("k{}", life % 20)), number(1), None, NOW).expect("unused key");
         tell(&written, &mut a, NOW);
         tell(&written, &mut b, NOW);
     }
-    a.set(&key("new"), number(1), None, NOW).expect("free");
+    a.set(&key("new"), number(1), None, NOW).expect("unused key");
     let question = b.ask(None);
     let bytes = postcard::to_allocvec(&question).expect("encoding to memory does not fail").len();
     let (answer, page) = travel(&answer(&a, &question));
-    assert!(bytes < 3_000 && answer < 200, "{bytes} bytes to ask and {answer} to answer");
+    assert!(bytes < 3_000 && answer < 200, "request: {bytes} bytes, response: {answer} bytes");
     b.merge(page, None, NOW).expect("a valid delta");
     assert_same(&a, &b);
 }
@@ -142,7 +142,7 @@ fn past_lives_cost_nothing_where_two_stores_differ_in_something_else() {
 #[test]
 fn a_delete_leaves_nothing_behind_although_the_writer_died() {
     let (mut a, mut b, mut dead) = (store("a"), store("b"), store("dead"));
-    tell(&dead.set(&key("k"), number(1), None, NOW).expect("free"), &mut a, NOW);
+    tell(&dead.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
     tell(&a.delete(&key("k"), NOW).1, &mut b, NOW);
     for store in [&mut a, &mut b] {
         assert!(store.expire(NOW + Limits::default().deletes_us).is_empty());
@@ -163,8 +163,8 @@ fn names_that_were_used_once_leave_nothing_behind() {
         let name = key(&format!("c{n}"));
         let ttl = (n % 4 == 0).then_some(Duration::from_secs(1));
         let written = match n % 8 {
-            0..4 => a.increment(&name, 5, ttl, NOW).expect("free").1,
-            _ => a.set(&name, number(5), ttl, NOW).expect("free"),
+            0..4 => a.increment(&name, 5, ttl, NOW).expect("unused key").1,
+            _ => a.set(&name, number(5), ttl, NOW).expect("unused key"),
         };
         tell(&written, &mut b, NOW);
         let (one, other) = if n % 2 == 0 { (&mut a, &mut b) } else { (&mut b, &mut a) };
@@ -172,7 +172,8 @@ fn names_that_were_used_once_leave_nothing_behind() {
             let (is_deleted, merged) = one.delete(&name, NOW);
             assert!(is_deleted);
             // The owner of a counter share confirms a delete by another node.
-            let confirmed = other.merge(merged.news.expect("news").delta, None, NOW).expect("a valid delta");
+            let confirmed =
+                other.merge(merged.news.expect("an update").delta, None, NOW).expect("a valid delta");
             if n % 8 < 4 && n % 2 == 1 {
                 tell(&confirmed, one, NOW);
             }
@@ -184,7 +185,7 @@ fn names_that_were_used_once_leave_nothing_behind() {
             store.expire(soon);
         }
         assert_eq!((store.len(), store.deletes(), store.groups.len(), store.standing.len()), (0, 10, 0, 10));
-        assert_eq!(store.bytes(), 0, "whoever has deleted everything has room");
+        assert_eq!(store.bytes(), 0, "tombstones do not count towards the size");
         assert!(told(store) < little + 400, "{} and {little}", told(store));
     }
 }
@@ -195,7 +196,7 @@ fn names_that_were_used_once_leave_nothing_behind() {
 fn the_share_of_a_writer_who_is_gone_is_noted_for_long() {
     let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
     let counter = key("c");
-    let first = a.increment(&counter, 5, None, NOW).expect("free").1;
+    let first = a.increment(&counter, 5, None, NOW).expect("unused key").1;
     tell(&first, &mut b, NOW);
     tell(&first, &mut c, NOW);
     tell(&a.increment(&counter, 2, None, NOW).expect("a counter").1, &mut c, NOW);
@@ -216,7 +217,7 @@ fn the_share_of_a_writer_who_is_gone_is_noted_for_long() {
 fn who_was_away_for_long_hears_of_deletes_that_are_forgotten() {
     let (mut a, mut b) = (store("a"), store("b"));
     for n in 0..10_000 {
-        a.set(&key(&format!("k{n:05}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n:05}")), number(n), None, NOW).expect("unused key");
     }
     repair(&mut b, &mut a, NOW);
     for n in (0..10_000).step_by(100) {
@@ -224,7 +225,7 @@ fn who_was_away_for_long_hears_of_deletes_that_are_forgotten() {
     }
     a.expire(second(1_000_000));
     assert_eq!(a.deletes(), 0);
-    b.set(&key("written while away"), number(1), None, NOW).expect("free");
+    b.set(&key("written while away"), number(1), None, NOW).expect("unused key");
     let pages = repair(&mut b, &mut a, NOW);
     assert_eq!(b.len(), 9_901);
     assert!(pages.iter().sum::<usize>() < 1_000, "{pages:?}");
@@ -236,7 +237,7 @@ fn who_was_away_for_long_hears_of_deletes_that_are_forgotten() {
 fn a_repair_that_was_cut_off_reaches_the_first_keys_again() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..100 {
-        a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("unused key");
     }
     while b.repair.cursor.is_empty() || b.len() < 80 {
         let question = b.ask(None);
@@ -260,19 +261,19 @@ fn a_late_answer_takes_away_nothing_that_came_since_the_question() {
     let (mut a, mut b) =
         (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits));
     let mut past = store("past");
-    let first = past.set(&key("k1"), number(1), None, NOW).expect("free");
+    let first = past.set(&key("k1"), number(1), None, NOW).expect("unused key");
     let new_life = Store::with_limits(writer("past", 2), limits).set(&key("k2"), number(2), None, NOW);
-    let new_life = new_life.expect("free");
+    let new_life = new_life.expect("unused key");
     for store in [&mut a, &mut b] {
         tell(&first, store, NOW);
         tell(&new_life, store, NOW);
     }
     // A purged tombstone makes the batch list all live writes.
-    a.set(&key("gone"), number(3), None, NOW).expect("free");
+    a.set(&key("gone"), number(3), None, NOW).expect("unused key");
     a.delete(&key("gone"), NOW);
     a.expire(NOW + limits.deletes_us);
     let page = answer(&a, &b.ask(None));
-    tell(&past.set(&key("late"), number(4), None, NOW).expect("free"), &mut b, NOW);
+    tell(&past.set(&key("late"), number(4), None, NOW).expect("unused key"), &mut b, NOW);
     b.merge(page, None, NOW).expect("a valid delta");
     assert_eq!(b.register(&key("late")), Some(&number(4)));
 }
@@ -285,8 +286,8 @@ fn what_follows_joined_rumors_lets_no_older_write_come_back() {
     let (mut a, mut b, mut c) = (store("a"), Store::with_limits(writer("b", 1), limits), store("c"));
     let written: Vec<_> =
         (1..=4).map(|n| a.put(&key("m"), number(n), None, NOW).expect("a multi-value register")).collect();
-    let mut joined = written[0].news.clone().expect("news").delta;
-    written[1..].iter().for_each(|more| joined.join(more.news.clone().expect("news").delta));
+    let mut joined = written[0].news.clone().expect("an update").delta;
+    written[1..].iter().for_each(|more| joined.join(more.news.clone().expect("an update").delta));
     b.merge(joined, None, NOW).expect("a valid delta");
     tell(&written[1], &mut c, NOW);
     tell(&b.put(&key("m"), number(5), None, NOW).expect("a multi-value register"), &mut c, NOW);
@@ -302,7 +303,7 @@ fn a_key_too_large_for_any_page_holds_up_nothing() {
     let limits = Limits { page_bytes: 500, entry_bytes: 1_000, ..Limits::default() };
     let (mut a, mut b) = (Store::with_limits(writer("a", 1), limits), store("b"));
     for n in 0..100 {
-        a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("unused key");
     }
     let large = Value::bytes(&[7; 2_000]).expect("short");
     a.set(&key("k50"), large, None, NOW).expect("a register");
@@ -320,7 +321,7 @@ fn a_key_too_large_for_any_page_holds_up_nothing() {
 fn a_value_that_was_lost_without_a_reason_is_written_again() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..200 {
-        a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
     repair(&mut b, &mut a, NOW);
     for (store, name) in [(&mut b, "k150"), (&mut a, "k007")] {
@@ -343,13 +344,13 @@ fn a_value_that_was_lost_without_a_reason_is_written_again() {
 fn what_has_ended_elsewhere_is_not_taken_for_lost() {
     let limits = Limits { deletes_us: Duration::from_secs(1), ..Limits::default() };
     let [mut a, mut b, mut c] = ["a", "b", "c"].map(|name| Store::with_limits(writer(name, 1), limits));
-    a.set(&key("short"), number(1), Some(Duration::from_secs(60)), NOW).expect("free");
+    a.set(&key("short"), number(1), Some(Duration::from_secs(60)), NOW).expect("unused key");
     repair(&mut b, &mut a, NOW);
     for at in [100, 200] {
         b.expire(second(at));
     }
     assert_eq!((b.len(), b.deletes()), (0, 0), "its clock is ahead");
-    c.set(&key("other"), number(2), None, NOW).expect("free");
+    c.set(&key("other"), number(2), None, NOW).expect("unused key");
     repair(&mut a, &mut c, NOW);
     repair(&mut a, &mut b, NOW);
     assert_eq!((a.mended(), a.sequence(), a.len()), (0, 1, 2));
@@ -359,7 +360,7 @@ fn what_has_ended_elsewhere_is_not_taken_for_lost() {
 fn no_call_ends_more_than_it_may() {
     let mut a = Store::with_limits(writer("a", 1), Limits { ended_at_once: 10, ..Limits::default() });
     for n in 0..95 {
-        a.set(&key(&format!("k{n}")), number(n), Some(Duration::from_secs(1)), NOW).expect("free");
+        a.set(&key(&format!("k{n}")), number(n), Some(Duration::from_secs(1)), NOW).expect("unused key");
     }
     let mut slices = 0;
     while !a.is_empty() {
@@ -380,18 +381,18 @@ fn the_newest_of_saved_records_are_the_store() {
             a.delete(&key("k3"), NOW);
         }
         let piece = a.save();
-        assert!(piece.len() < 5, "only what changed");
+        assert!(piece.len() < 5, "only changed records are saved");
         disk.extend(piece);
         assert_eq!(a.save(), [], "nothing has changed since");
         if n == 50 {
-            a = Store::load(newest(&disk), writer("a", 2), Limits::default()).expect("its own records");
+            a = Store::load(newest(&disk), writer("a", 2), Limits::default()).expect("the records load");
         }
     }
-    let back = Store::load(newest(&disk), writer("a", 3), Limits::default()).expect("its own records");
+    let back = Store::load(newest(&disk), writer("a", 3), Limits::default()).expect("the records load");
     assert_same(&back, &a);
     a.forget_saved();
     let whole = a.save();
-    assert_eq!(newest(&whole), newest(&disk), "records that nothing replaces would stay for ever");
+    assert_eq!(newest(&whole), newest(&disk), "no stale records remain on disk");
 }
 
 /// Requests are sent more often than slow responses arrive, and their level of detail differs between peers.
@@ -399,10 +400,10 @@ fn the_newest_of_saved_records_are_the_store() {
 fn an_answer_is_taken_although_others_were_asked_meanwhile() {
     let limits = Limits { questions: 2, named: 0, ..Limits::default() };
     let (mut a, mut b) = (store("a"), Store::with_limits(writer("b", 1), limits));
-    tell(&b.set(&key("k"), number(1), None, NOW).expect("free"), &mut a, NOW);
-    let mut b = Store::decode(&b.encode(), writer("b", 2), limits).expect("its own bytes");
-    tell(&b.set(&key("k2"), number(1), None, NOW).expect("free"), &mut a, NOW);
-    a.set(&key("new"), number(2), None, NOW).expect("free");
+    tell(&b.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
+    let mut b = Store::decode(&b.encode(), writer("b", 2), limits).expect("the store decodes");
+    tell(&b.set(&key("k2"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
+    a.set(&key("new"), number(2), None, NOW).expect("unused key");
     let theirs = a.ask(None);
     let page = answer(&a, &b.ask(Some(&theirs)));
     for _ in 0..3 {
@@ -419,7 +420,7 @@ fn an_answer_is_taken_although_others_were_asked_meanwhile() {
 fn a_question_from_the_middle_of_a_repair_never_says_that_all_is_seen() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..200 {
-        a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("free");
+        a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
     while b.repair.cursor.is_empty() {
         let question = b.ask(None);
@@ -437,7 +438,7 @@ fn a_question_from_the_middle_of_a_repair_never_says_that_all_is_seen() {
 #[test]
 fn a_delete_that_the_one_has_forgotten_still_reaches_a_third() {
     let (mut a, mut b, mut c, mut d) = (store("a"), store("b"), store("c"), store("d"));
-    let gone = d.set(&key("gone"), number(1), None, NOW).expect("free");
+    let gone = d.set(&key("gone"), number(1), None, NOW).expect("unused key");
     let delete = d.delete(&key("gone"), NOW).1;
     for store in [&mut a, &mut b, &mut c] {
         tell(&gone, store, NOW);
@@ -446,7 +447,7 @@ fn a_delete_that_the_one_has_forgotten_still_reaches_a_third() {
         tell(&delete, store, NOW);
     }
     // `b` misses these writes, so that it receives a listing of all live writes.
-    tell(&a.set(&key("own"), number(1), None, NOW).expect("free"), &mut c, NOW);
+    tell(&a.set(&key("own"), number(1), None, NOW).expect("unused key"), &mut c, NOW);
     tell(&a.delete(&key("own"), NOW).1, &mut c, NOW);
     a.expire(NOW + Limits::default().deletes_us);
     repair(&mut b, &mut a, NOW);
@@ -462,10 +463,10 @@ fn questions_of_many_writers_are_few() {
     let asked = |a: &Store| a.questions.len();
     for n in 0..100 {
         a.ask(None);
-        tell(&store(&format!("n{n}")).set(&key("k"), number(n), None, NOW).expect("free"), &mut a, NOW);
+        tell(&store(&format!("n{n}")).set(&key("k"), number(n), None, NOW).expect("unused key"), &mut a, NOW);
         assert!(n < 30 || asked(&a) >= 4);
     }
-    assert_eq!(asked(&a), 5, "of the last 100 writers each");
+    assert_eq!(asked(&a), 5, "each request lists about 100 writers");
 }
 
 /// Models nodes that write once and never return, such as browser tabs and containers with generated names.
@@ -474,20 +475,21 @@ fn names_that_were_used_once_cost_a_question_next_to_nothing() {
     for (names, most) in [(300, 150), (10_000, 700)] {
         let (mut a, mut b) = (store("a"), store("b"));
         for n in 0..names {
-            let written = store(&format!("job-{n}")).set(&key("k"), number(n), None, NOW).expect("free");
+            let written =
+                store(&format!("job-{n}")).set(&key("k"), number(n), None, NOW).expect("unused key");
             tell(&written, &mut a, NOW);
         }
         repair(&mut b, &mut a, NOW);
         let now = NOW + Duration::from_secs(60);
         [&mut a, &mut b].into_iter().for_each(|store| drop(store.expire(now)));
         let mut again = Store::with_limits(writer("job-8", 2), Limits::default());
-        tell(&again.set(&key("again"), number(8), None, now).expect("free"), &mut a, now);
+        tell(&again.set(&key("again"), number(8), None, now).expect("unused key"), &mut a, now);
         let size = |question: &Question| postcard::to_allocvec(question).expect("it encodes").len();
         let (brief, long) = (b.brief_digest(None), b.digest(None));
         std::eprintln!("{names} names: {} bytes, and {} with all of them", size(&brief), size(&long));
         assert!(size(&brief) < most && size(&long) > 10 * names as usize);
         let (bytes, page) = travel(&answer(&a, &brief));
-        assert!(bytes < 300, "{bytes} bytes to answer");
+        assert!(bytes < 300, "response: {bytes} bytes");
         b.merge(page, None, now).expect("a valid delta");
         assert_same(&a, &b);
     }
@@ -501,7 +503,7 @@ fn a_rumor_that_a_page_overtook_counts_for_all_keys() {
         .map(|n| from.set(&key(&format!("{n:050}")), number(n), None, second(1)).expect("valid"));
     let question = to.ask(Some(&from.ask(None)));
     let page = answer(&from, &question);
-    assert!(to.merge(page, None, second(1)).expect("valid").more.is_some(), "the first of several pages");
+    assert!(to.merge(page, None, second(1)).expect("valid").more.is_some(), "the first of several batches");
     for rumor in &rumors {
         tell(rumor, &mut to, second(1));
     }
