@@ -133,18 +133,18 @@ const CHECKED_TARGETS_MAX: usize = 16;
 pub(crate) fn children(of: &NodeId, members: &Members, tree: Tree) -> Vec<NodeId> {
     let Some(position) = members.tree_position(of) else { return Vec::new() };
     let count = members.tree_count();
-    let mut told = tree.targets(position, count);
+    let mut receivers = tree.targets(position, count);
     let mut seen = 0;
-    while seen < told.len().min(CHECKED_TARGETS_MAX) {
-        let child = told[seen];
+    while seen < receivers.len().min(CHECKED_TARGETS_MAX) {
+        let child = receivers[seen];
         seen += 1;
         if members.tree_at(child).is_some_and(|member| member.status == Status::Suspect) {
             let further = tree.targets(child, count).into_iter();
-            let further = further.filter(|at| *at != position && !told.contains(at));
-            told.extend(further.collect::<Vec<u32>>());
+            let further = further.filter(|at| *at != position && !receivers.contains(at));
+            receivers.extend(further.collect::<Vec<u32>>());
         }
     }
-    told.into_iter().filter_map(|at| members.tree_at(at)).map(|member| member.id.clone()).collect()
+    receivers.into_iter().filter_map(|at| members.tree_at(at)).map(|member| member.id.clone()).collect()
 }
 
 /// Returns `true` if either member forwards to the other along the tree.

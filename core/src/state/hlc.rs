@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stamps_grow_even_when_time_stands_still_or_a_peer_is_ahead() {
+    fn timestamps_increase_when_time_stalls_or_a_peer_is_ahead() {
         let mut clock = Hlc::default();
         let now = Instant::from_micros(100);
         assert_eq!(clock.tick(now), Hlc(100));

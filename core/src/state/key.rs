@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_the_same_after_any_path_that_it_was_part_of() {
+    fn validation_rejects_malformed_keys_and_unnormalised_paths() {
         for good in ["a", "a/b", "a/", ".a", "a..b", "a/...", "rumormill:x", "é ?#%"] {
             assert!(Key::new(good).is_ok(), "{good}");
         }

@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn concurrent_strings_end_equal_whoever_merges_first() {
+    fn concurrent_writes_converge_in_any_merge_order() {
         let (mut a, mut b, mut c) = (text("a"), text("b"), text("c"));
         a.set("from a", at(5)).expect("short");
         b.set("from b", at(5)).expect("short");
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_write_wins_by_what_it_had_seen_not_by_its_clock() {
+    fn causally_later_write_wins_despite_clock_skew() {
         let (mut a, mut b) = (text("a"), text("b"));
         a.set("early, with a clock far ahead", at(1_000_000)).expect("short");
         exchange(&a, &mut b);
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_bring_a_text_back() {
+    fn marshalled_text_round_trips() {
         let mut a = text("a");
         a.set("kept", at(1)).expect("short");
         assert_eq!(Text::unmarshal(&a.marshal(), a.writer.clone()), Ok(a));

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum number of writes covered by the rumors of one delta. The engine sends about a thousand at most and
 /// leaves the rest to repair. Rumors are applied one by one.
-const TOLD_MAX: usize = record::LIST_MAX;
+const RUMOR_WRITES_MAX: usize = record::LIST_MAX;
 
 /// Maximum number of writes in one repair batch. An entry without writes counts as one. This is well above
 /// the default `Limits::looked_at`, because batches grow with the size of the context.
@@ -130,12 +130,12 @@ pub(super) enum PageWrite {
 /// Deserializers that limit the total size of each list, including nested lists.
 pub(super) mod read {
     use super::{
-        ENTRIES_MAX, PageWrite, Place, Rumor, Runs, Seen, TOLD_MAX, Vec, WRITERS_MAX, Writer, record,
+        ENTRIES_MAX, PageWrite, Place, RUMOR_WRITES_MAX, Rumor, Runs, Seen, Vec, WRITERS_MAX, Writer, record,
     };
     use serde::{Deserialize, Deserializer};
 
     pub(super) fn rumors<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Rumor>, D::Error> {
-        record::list::deserialize_upto(d, TOLD_MAX, |rumor: &Rumor| rumor.dots().count())
+        record::list::deserialize_upto(d, RUMOR_WRITES_MAX, |rumor: &Rumor| rumor.dots().count())
     }
 
     pub(in crate::store) fn seen<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<(Writer, Seen)>, D::Error> {
@@ -152,8 +152,8 @@ pub(super) mod read {
             Place,
             #[serde(deserialize_with = "record::bounded::<ENTRIES_MAX, _, _>")] Vec<PageWrite>,
         );
-        let entries = record::upto(d, ENTRIES_MAX, |Entry(_, told)| told.len())?;
-        Ok(entries.into_iter().map(|Entry(place, told)| (place, told)).collect())
+        let entries = record::upto(d, ENTRIES_MAX, |Entry(_, item)| item.len())?;
+        Ok(entries.into_iter().map(|Entry(place, item)| (place, item)).collect())
     }
 
     pub(super) fn others<'de, D: Deserializer<'de>>(d: D) -> Result<Option<Vec<(u32, Runs)>>, D::Error> {
@@ -239,7 +239,7 @@ impl Delta {
         let rumors =
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(|sent| (&rumor.place, sent)));
         let entries = self.page.iter().flat_map(|page| &page.entries);
-        let listed = entries.flat_map(|(place, told)| told.iter().filter_map(move |told| told.missed(place)));
+        let listed = entries.flat_map(|(place, item)| item.iter().filter_map(move |item| item.missed(place)));
         rumors.chain(listed).filter_map(|(place, Sent { dot, content, .. })| {
             Some((self.writers.get(dot.writer as usize)?, dot.sequence, place, content))
         })
@@ -252,7 +252,7 @@ impl Delta {
         let at_place = self.rumors.iter().filter(|rumor| rumor.place == *place);
         let context = self.page.iter().flat_map(|page| &page.context);
         let mut context = context.filter(|(id, ..)| *id == dot.writer);
-        at_place.flat_map(Rumor::dots).any(|told| told == dot)
+        at_place.flat_map(Rumor::dots).any(|item| item == dot)
             || context.any(|(_, seen, _)| seen.at(place.as_str()).contains(sequence))
     }
 
@@ -304,7 +304,7 @@ impl Delta {
         let is_kept = |writer: u32| is_kept(&Dot { writer, sequence: 0 });
         page.context.retain(|(writer, ..)| is_kept(*writer));
         page.others.iter_mut().for_each(|others| others.retain(|(writer, _)| is_kept(*writer)));
-        page.entries.iter_mut().for_each(|(_, told)| told.retain(|told| is_kept(told.dot().writer)));
+        page.entries.iter_mut().for_each(|(_, item)| item.retain(|item| is_kept(item.dot().writer)));
     }
 
     /// Restricts the delta to writes that the writer `only` made to unreserved keys.
@@ -325,8 +325,8 @@ impl Delta {
         if let Some(page) = &mut self.page {
             (page.others, page.mends) = (None, false);
             let is_own =
-                |told: &PageWrite| matches!(told, PageWrite::Missed(sent) if sent.dot.writer == only);
-            page.entries.retain(|(place, told)| is_free(place) && told.iter().any(is_own));
+                |item: &PageWrite| matches!(item, PageWrite::Missed(sent) if sent.dot.writer == only);
+            page.entries.retain(|(place, item)| is_free(place) && item.iter().any(is_own));
         }
     }
 
@@ -345,7 +345,7 @@ impl Delta {
         let Some(page) = &mut self.page else { return Ok(()) };
         page.context.iter_mut().try_for_each(|(writer, ..)| renumber(writer))?;
         page.others.iter_mut().flatten().try_for_each(|(writer, _)| renumber(writer))?;
-        page.entries.iter_mut().flat_map(|(_, told)| told).try_for_each(|told| match told {
+        page.entries.iter_mut().flat_map(|(_, item)| item).try_for_each(|item| match item {
             PageWrite::Missed(sent) => renumber(&mut sent.dot.writer),
             PageWrite::Known(dot) => renumber(&mut dot.writer),
         })
@@ -355,10 +355,10 @@ impl Delta {
     /// its entry.
     pub(super) fn check(&self) -> Result<(), InvalidDelta> {
         let entries = self.page.iter().flat_map(|page| &page.entries);
-        let told = entries.flat_map(|(place, told)| told.iter().filter_map(move |told| told.missed(place)));
+        let item = entries.flat_map(|(place, item)| item.iter().filter_map(move |item| item.missed(place)));
         let rumors =
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(move |sent| (&rumor.place, sent)));
-        for (place, sent) in rumors.chain(told) {
+        for (place, sent) in rumors.chain(item) {
             if !place.holds(&sent.content) {
                 return Err(InvalidDelta("write does not match the kind of its entry"));
             }
@@ -368,7 +368,7 @@ impl Delta {
             .page
             .iter()
             .flat_map(|page| &page.entries)
-            .flat_map(|(_, told)| told.iter().map(PageWrite::dot));
+            .flat_map(|(_, item)| item.iter().map(PageWrite::dot));
         if dots.chain(listed).any(|dot| dot.sequence == 0 || dot.sequence > SEQUENCE_MAX) {
             return Err(InvalidDelta("sequence number out of range"));
         }

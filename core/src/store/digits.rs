@@ -72,7 +72,7 @@ mod tests {
     use serde_json::value::RawValue;
 
     #[test]
-    fn a_number_keeps_every_digit_and_is_else_written_as_ever() {
+    fn long_numbers_keep_their_digits_and_others_are_normalised() {
         for (written, expected) in [
             ("12345678901234567890123", "12345678901234567890123"),
             ("18446744073709551615", "18446744073709551615"),

@@ -53,7 +53,7 @@ pub const DOUBTED_MAX: Duration = Duration::from_secs(10);
 /// Maximum number of fingerprints kept for local writes since the last contact with a peer. It should exceed
 /// the number of writes in one second, after which the node has normally received a message or lost its
 /// links.
-const TRACES_MAX: usize = 4_096;
+const FINGERPRINTS_MAX: usize = 4_096;
 
 /// Tracks the writes that are unconfirmed or could become unconfirmed.
 #[derive(Debug, Clone, Default)]
@@ -62,9 +62,9 @@ pub(super) struct Doubt {
     writer: u32,
     first: u32,
     last: u32,
-    /// The entry key and fingerprint of each of those writes, starting at sequence number `traced_from`.
-    traces: Vec<(Place, u64)>,
-    traced_from: u32,
+    /// The entry key and fingerprint of each of those writes, starting at sequence number `fingerprints_from`.
+    fingerprints: Vec<(Place, u64)>,
+    fingerprints_from: u32,
     /// The deadline for confirming the local writes. `None` if they need no confirmation.
     own_until: Option<Instant>,
     /// Values whose expiry is known only as a wall-clock time, together with that time.
@@ -80,7 +80,7 @@ pub(super) struct Doubt {
 }
 
 /// Returns a fingerprint that distinguishes two writes with the same dot and entry key.
-fn trace(write: &Sent) -> u64 {
+fn fingerprint(write: &Sent) -> u64 {
     let total = if let Content::Total { start, total } = write.content {
         chain(start.into(), total.cast_unsigned())
     } else {
@@ -97,9 +97,9 @@ impl Doubt {
 
     /// Treats all earlier local writes as confirmed, and starts tracking at sequence number `next`.
     pub(super) fn begin(&mut self, writer: u32, next: u32) {
-        (self.writer, self.first, self.traced_from, self.last) = (writer, next, next, next - 1);
+        (self.writer, self.first, self.fingerprints_from, self.last) = (writer, next, next, next - 1);
         self.own_until = None;
-        self.traces.clear();
+        self.fingerprints.clear();
     }
 
     /// Records a value whose expiry is known only as the wall-clock time `unix`.
@@ -247,8 +247,8 @@ impl Store {
         let doubt = &mut self.doubt;
         if dot.writer == doubt.writer {
             doubt.last = dot.sequence;
-            if doubt.traces.len() < TRACES_MAX {
-                doubt.traces.push((place.clone(), trace(write)));
+            if doubt.fingerprints.len() < FINGERPRINTS_MAX {
+                doubt.fingerprints.push((place.clone(), fingerprint(write)));
             }
             if doubt.own_until.is_some() {
                 doubt.had = had + 1;
@@ -299,22 +299,24 @@ impl Store {
         let (mut same, mut other) = (None, None::<u32>);
         for (place, sent) in came.filter(|(_, sent)| self.doubt.is_own(sent.dot)) {
             let number = sent.dot.sequence;
-            match self.doubt.traces.get((number - self.doubt.traced_from) as usize) {
-                Some(ours) if ours.0 == *place && ours.1 == trace(sent) => same = same.max(Some(number)),
+            match self.doubt.fingerprints.get((number - self.doubt.fingerprints_from) as usize) {
+                Some(ours) if ours.0 == *place && ours.1 == fingerprint(sent) => {
+                    same = same.max(Some(number))
+                }
                 Some(_) => other = Some(other.map_or(number, |other| other.min(number))),
                 None => {}
             }
         }
         if let Some(same) = same.filter(|same| other.is_none_or(|other| *same < other)) {
-            self.believe_own(same);
+            self.confirm_own_up_to(same);
         }
         if let Some(other) = other {
-            self.write_anew(other, changes);
+            self.reissue(other, changes);
         }
     }
 
     /// Confirms the local writes up to and including `upto`.
-    fn believe_own(&mut self, upto: u32) {
+    fn confirm_own_up_to(&mut self, upto: u32) {
         let Doubt { writer, first, .. } = self.doubt;
         self.doubt.first = upto + 1;
         self.record(writer, |seen| seen.add(&Runs::from_iter([(first, upto)])));
@@ -322,7 +324,7 @@ impl Store {
 
     /// Reissues the live local writes numbered `from` or higher under a new writer, because another instance
     /// of this node has used those numbers.
-    fn write_anew(&mut self, from: u32, changes: &mut Vec<Change>) {
+    fn reissue(&mut self, from: u32, changes: &mut Vec<Change>) {
         let Doubt { writer, last, .. } = self.doubt;
         if self.own == writer {
             self.begin_anew();
@@ -372,7 +374,7 @@ impl Store {
                 let mut standing = self.standing.range(dots);
                 let other = standing.find(|(dot, place)| self.context.contains(**dot, place));
                 if let Some(other) = other.map(|(dot, _)| dot.sequence) {
-                    self.write_anew(other, changes);
+                    self.reissue(other, changes);
                 }
             }
             if self.doubt.has_own() {

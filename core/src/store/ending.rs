@@ -22,11 +22,11 @@ impl Store {
     pub(super) fn ends_at(&self) -> Option<Instant> {
         let next = [self.mortal.first(), self.deletes.first(), self.taken.first()];
         let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.doubt.deadline());
-        self.needless().map(|_| self.now).or_else(|| next.min())
+        self.surplus_tombstone().map(|_| self.now).or_else(|| next.min())
     }
 
     /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
-    fn needless(&self) -> Option<Dot> {
+    fn surplus_tombstone(&self) -> Option<Dot> {
         let values = self.standing.len() - self.deletes.len() - self.taken.len();
         let is_more = self.deletes.len() > values + self.limits.deletes as usize;
         self.deletes.first().filter(|_| is_more).map(|(_, dot)| *dot)
@@ -48,7 +48,9 @@ impl Store {
             };
             if let Some(dot) = due(&self.mortal) {
                 changes.extend(self.end(dot));
-            } else if let Some(dot) = due(&self.deletes).or_else(|| due(&self.taken)).or(self.needless()) {
+            } else if let Some(dot) =
+                due(&self.deletes).or_else(|| due(&self.taken)).or(self.surplus_tombstone())
+            {
                 self.purge(dot);
             } else {
                 break;

@@ -45,7 +45,7 @@ pub(super) struct Rumors {
 struct Heard {
     /// Whether the write arrived in a rumor. If only repair has delivered it, its rumor must still be
     /// forwarded when it arrives.
-    told: bool,
+    is_rumored: bool,
     /// The history of the write, if its rumor was a chain.
     before: Option<Arc<Chain>>,
 }
@@ -73,25 +73,25 @@ impl Rumors {
 
     pub(super) fn note_repaired(&mut self, dot: Dot, limits: &Limits, now: Instant) {
         if !self.heard.contains_key(&dot) {
-            self.note(dot, Heard { told: false, before: None }, limits, now);
+            self.note(dot, Heard { is_rumored: false, before: None }, limits, now);
         }
     }
 
     fn note_rumor(&mut self, rumor: &Rumor, limits: &Limits, now: Instant) {
         for dot in &rumor.passed {
             let before = self.heard.get(dot).and_then(|heard| heard.before.clone());
-            self.note(*dot, Heard { told: true, before }, limits, now);
+            self.note(*dot, Heard { is_rumored: true, before }, limits, now);
         }
         let chain = || Arc::new(Chain { passed: rumor.passed.clone(), replaced: rumor.replaced.clone() });
         let before = (!rumor.only_whole).then(chain);
         for write in &rumor.writes {
-            self.note(write.dot, Heard { told: true, before: before.clone() }, limits, now);
+            self.note(write.dot, Heard { is_rumored: true, before: before.clone() }, limits, now);
         }
     }
 
     /// Extends the rumor of a single write to cover up to `Limits::told_again` of its predecessors. Otherwise
     /// one lost rumor for a frequently written key would block all later ones.
-    fn tell_again(&self, rumor: &mut Rumor, limits: &Limits) {
+    fn add_predecessors(&self, rumor: &mut Rumor, limits: &Limits) {
         let [last] = rumor.replaced[..] else { return };
         let Some(chain) = self.heard.get(&last).and_then(|heard| heard.before.as_ref()) else { return };
         rumor.passed = core::iter::once(last).chain(chain.passed.iter().copied()).collect();
@@ -181,7 +181,7 @@ impl Store {
     /// write, because downstream nodes still need the rumor.
     fn is_news(&self, rumor: &Rumor) -> bool {
         rumor.writes.iter().any(|write| match self.rumors.heard.get(&write.dot) {
-            Some(heard) => !heard.told,
+            Some(heard) => !heard.is_rumored,
             None => !self.context.contains(write.dot, &rumor.place),
         })
     }
@@ -212,7 +212,7 @@ impl Store {
             replaced: replaced.to_vec(),
             only_whole: false,
         };
-        self.rumors.tell_again(&mut rumor, &self.limits);
+        self.rumors.add_predecessors(&mut rumor, &self.limits);
         self.rumors.note_rumor(&rumor, &self.limits, self.now);
         rumor
     }

@@ -170,7 +170,7 @@ mod tests {
 
     /// Compares with a `BTreeSet`. The numbers are small, so that runs often merge and split.
     #[test]
-    fn runs_are_the_set_that_they_stand_for() {
+    fn set_operations_match_btree_set() {
         let mut rng = Rng::new(1);
         for _ in 0..300 {
             let mut draw = || {

@@ -177,8 +177,8 @@ impl Store {
             None if write.ends == NEVER => NEVER,
             None => self.unix(write.ends),
         };
-        let is_told = |write: &Write| by_clock(write) == write.ends;
-        let entry: Cow<'_, [Write]> = if entry.iter().all(is_told) {
+        let is_unchanged = |write: &Write| by_clock(write) == write.ends;
+        let entry: Cow<'_, [Write]> = if entry.iter().all(is_unchanged) {
             Cow::Borrowed(entry)
         } else {
             entry.iter().map(|write| Write { ends: by_clock(write), ..write.clone() }).collect()

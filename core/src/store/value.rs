@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_deep_for_readers_is_refused_and_reads_as_text() {
+    fn overly_nested_value_is_rejected_or_read_as_string() {
         let deepest = nested(VALUE_DEPTH_MAX);
         assert_eq!(Value::json(&deepest).map(|value| value.to_json()), Ok(deepest));
         assert_eq!(Value::json(&nested(VALUE_DEPTH_MAX + 1)), Err(InvalidValue::TooDeep));

@@ -30,7 +30,7 @@ use std::env;
 type Name = (Writer, u32);
 
 /// The model's record of one write.
-struct Wrote {
+struct ModelWrite {
     place: Place,
     name: Name,
     /// `None` for a delete.
@@ -43,7 +43,7 @@ struct Wrote {
     past: BTreeSet<Name>,
 }
 
-enum Letter {
+enum Message {
     Rumor(Delta),
     Question(Question),
     Page(Delta),
@@ -67,8 +67,8 @@ struct Attack {
     is_slow: bool,
     /// Whether sync requests omit idle writers.
     leaves_out: bool,
-    written: Vec<Wrote>,
-    mail: Vec<(usize, usize, Letter)>,
+    written: Vec<ModelWrite>,
+    in_flight: Vec<(usize, usize, Message)>,
 }
 
 fn writer(node: usize, life: u64) -> Writer {
@@ -122,7 +122,7 @@ impl Attack {
             is_slow,
             leaves_out,
             written: Vec::new(),
-            mail: Vec::new(),
+            in_flight: Vec::new(),
         }
     }
 
@@ -141,11 +141,11 @@ impl Attack {
                 continue;
             }
             // On a slow link, queued rumors are coalesced.
-            let waits = |letter: &&mut (usize, usize, Letter)| (letter.0, letter.1) == (from, to);
-            let waiting = self.mail.iter_mut().rev().find(waits);
+            let waits = |message: &&mut (usize, usize, Message)| (message.0, message.1) == (from, to);
+            let waiting = self.in_flight.iter_mut().rev().find(waits);
             match waiting {
-                Some((_, _, Letter::Rumor(waiting))) if self.is_slow => waiting.join(news.delta.clone()),
-                _ => self.mail.push((from, to, Letter::Rumor(news.delta.clone()))),
+                Some((_, _, Message::Rumor(waiting))) if self.is_slow => waiting.join(news.delta.clone()),
+                _ => self.in_flight.push((from, to, Message::Rumor(news.delta.clone()))),
             }
         }
     }
@@ -186,14 +186,14 @@ impl Attack {
                 panic!("a local rumor has exactly one write")
             };
             let replaced = before.remove(&place).unwrap_or_default();
-            let seen = |wrote: &&Wrote| wrote.place == place && has_seen(store, &wrote.name, &place);
-            let seen: Vec<&Wrote> = self.written.iter().filter(seen).collect();
-            let counts = |wrote: &&Wrote| {
+            let seen = |wrote: &&ModelWrite| wrote.place == place && has_seen(store, &wrote.name, &place);
+            let seen: Vec<&ModelWrite> = self.written.iter().filter(seen).collect();
+            let counts = |wrote: &&ModelWrite| {
                 let mut deletes = seen.iter().filter(|wrote| wrote.value.is_none());
                 !deletes.any(|delete| delete.past.contains(&wrote.name))
             };
             let past = seen.iter().copied().filter(counts).map(|wrote| wrote.name.clone()).collect();
-            self.written.push(Wrote {
+            self.written.push(ModelWrite {
                 name: (store.writer().clone(), dot.sequence),
                 value: (!content.is_delete()).then(|| content.clone()),
                 replaced: if kind == Kind::Counter { Vec::new() } else { replaced },
@@ -227,15 +227,15 @@ impl Attack {
         for (node, store) in self.stores.iter().enumerate() {
             for place in &places {
                 let at_place = self.written.iter().filter(|wrote| wrote.place == **place);
-                let seen: Vec<&Wrote> =
+                let seen: Vec<&ModelWrite> =
                     at_place.filter(|wrote| has_seen(store, &wrote.name, place)).collect();
                 if place.kind() == Kind::Counter {
                     if !is_settled && !self.are_counters_exact() {
                         continue;
                     }
-                    let deletes: Vec<&Wrote> =
+                    let deletes: Vec<&ModelWrite> =
                         seen.iter().filter(|wrote| wrote.value.is_none()).copied().collect();
-                    let counts = |wrote: &&&Wrote| {
+                    let counts = |wrote: &&&ModelWrite| {
                         wrote.value.is_some()
                             && !deletes.iter().any(|delete| delete.past.contains(&wrote.name))
                     };
@@ -293,17 +293,17 @@ impl Attack {
         }
         match self.rng.below(100) {
             0..28 => self.write(node, loss),
-            28..60 if !self.mail.is_empty() => {
-                let at = self.pick(self.mail.len());
+            28..60 if !self.in_flight.is_empty() => {
+                let at = self.pick(self.in_flight.len());
                 let again = self.rng.chance(200_000);
                 self.deliver(at, again, loss);
             }
             60..80 => {
                 let question = self.stores[node].ask_with(None, self.leaves_out);
-                self.mail.push((node, other, Letter::Question(question)));
+                self.in_flight.push((node, other, Message::Question(question)));
             }
             80..84 => {
-                let mortal: Vec<&Wrote> = self.written.iter().filter(|wrote| wrote.is_mortal).collect();
+                let mortal: Vec<&ModelWrite> = self.written.iter().filter(|wrote| wrote.is_mortal).collect();
                 if !mortal.is_empty() {
                     let (writer, sequence) =
                         mortal[self.rng.below(mortal.len() as u64) as usize].name.clone();
@@ -346,35 +346,36 @@ impl Attack {
     }
 
     fn deliver(&mut self, at: usize, again: bool, loss: u32) {
-        let (from, to, letter) = self.mail.swap_remove(at);
-        let copy = match &letter {
-            Letter::Rumor(delta) => Letter::Rumor(delta.clone()),
-            Letter::Question(question) => Letter::Question(question.clone()),
-            Letter::Page(delta) => Letter::Page(delta.clone()),
+        let (from, to, message) = self.in_flight.swap_remove(at);
+        let copy = match &message {
+            Message::Rumor(delta) => Message::Rumor(delta.clone()),
+            Message::Question(question) => Message::Question(question.clone()),
+            Message::Page(delta) => Message::Page(delta.clone()),
         };
         if again {
-            self.mail.push((from, to, copy));
+            self.in_flight.push((from, to, copy));
         }
-        match letter {
-            Letter::Rumor(delta) => {
+        match message {
+            Message::Rumor(delta) => {
                 self.stores[to].on_heard(false, self.now);
-                let merged = self.stores[to].merge(travelled(&delta), None, self.now).expect("a valid delta");
+                let merged =
+                    self.stores[to].merge(round_trip(&delta), None, self.now).expect("a valid delta");
                 self.send(to, merged, loss.max(500_000));
             }
-            Letter::Question(question) => {
+            Message::Question(question) => {
                 self.stores[to].on_heard(false, self.now);
                 self.stores[to].on_compared(Some(&question));
                 if self.rng.chance(500_000) {
                     let answer = self.stores[to].ask_with(Some(&question), self.leaves_out);
-                    self.mail.push((to, from, Letter::Question(answer)));
+                    self.in_flight.push((to, from, Message::Question(answer)));
                 }
                 // There is no response if the request is ambiguous.
                 if let Some(page) = self.stores[to].delta(&question, self.now) {
-                    self.mail.push((to, from, Letter::Page(page.delta)));
+                    self.in_flight.push((to, from, Message::Page(page.delta)));
                 }
             }
-            Letter::Page(delta) => {
-                self.stores[to].merge(travelled(&delta), None, self.now).expect("a valid delta");
+            Message::Page(delta) => {
+                self.stores[to].merge(round_trip(&delta), None, self.now).expect("a valid delta");
             }
         }
     }
@@ -395,7 +396,7 @@ impl Attack {
                             .delta(&question, self.now)
                             .expect("the request is unambiguous")
                             .delta;
-                        let merged = self.stores[node].merge(travelled(&page), None, self.now);
+                        let merged = self.stores[node].merge(round_trip(&page), None, self.now);
                         if merged.expect("a valid delta").more.is_none() {
                             break;
                         }
@@ -423,7 +424,7 @@ impl Attack {
 }
 
 /// Encodes and decodes a delta, so that only serialized data reaches the receiver.
-fn travelled(delta: &Delta) -> Delta {
+fn round_trip(delta: &Delta) -> Delta {
     let bytes = postcard::to_allocvec(delta).expect("encoding to memory does not fail");
     postcard::from_bytes(&bytes).expect("the encoded delta decodes")
 }
@@ -442,7 +443,7 @@ fn attack(seed: u64) {
 /// Set `ATTACK=n` to run one seed. To run more seeds, use `ATTACKS=200000 cargo test --release -p
 /// rumormill-core attack`.
 #[test]
-fn no_run_breaks_a_rule() {
+fn random_runs_match_the_model_and_converge() {
     let number = |name: &str| env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = match number("ATTACK") {
         Some(seed) => seed..seed + 1,

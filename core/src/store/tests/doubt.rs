@@ -1,6 +1,6 @@
 //! Tests of unconfirmed writes and expiry times, after loading from disk or losing all links.
 
-use super::{answer, assert_sound, key, newest, number, repair, store, tell, writer};
+use super::{answer, assert_sound, deliver, key, newest, number, repair, store, writer};
 use crate::state::State;
 use crate::store::{Limits, Store, Value};
 use crate::time::{Duration, Instant};
@@ -13,8 +13,8 @@ const START: Instant = Instant::from_micros(1_000_000_000_000);
 /// hour after `START`.
 fn with_lock() -> (Store, Store) {
     let (mut a, mut b) = (store("a"), store("b"));
-    tell(&a.set(&key("lock"), number(1), Some(HOUR / 2), START).expect("unused key"), &mut b, START);
-    tell(&b.set(&key("k"), number(1), None, START).expect("unused key"), &mut a, START);
+    deliver(&a.set(&key("lock"), number(1), Some(HOUR / 2), START).expect("unused key"), &mut b, START);
+    deliver(&b.set(&key("k"), number(1), None, START).expect("unused key"), &mut a, START);
     let back = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("the records load");
     (a, back)
 }
@@ -27,19 +27,22 @@ fn assert_agree(a: &Store, b: &Store) {
     assert_eq!((a.version(), a.len()), (b.version(), b.len()));
 }
 
-fn holds(store: &Store) -> bool {
+fn has_lock(store: &Store) -> bool {
     store.register(&key("lock")).is_some()
 }
 
 /// By the wall clock alone, the lock would expire immediately (one hour ahead) or too late (one hour behind).
 #[test]
-fn others_say_what_is_left_whatever_the_clock_says_at_the_start() {
+fn peer_ttl_overrides_wrong_clock_at_startup() {
     for now in [START + HOUR, START - HOUR] {
         let (mut a, mut b) = with_lock();
         b.doubt_ends(now);
         assert_sound(&b);
         b.expire(now + Duration::from_secs(9));
-        assert!(holds(&b) && b.version() != a.version(), "the version differs until the expiry is confirmed");
+        assert!(
+            has_lock(&b) && b.version() != a.version(),
+            "the version differs until the expiry is confirmed"
+        );
         assert_eq!(b.version().writes, a.version().writes);
         a.expire(START + Duration::from_secs(60));
         repair(&mut b, &mut a, now + Duration::from_secs(9));
@@ -56,7 +59,7 @@ fn others_say_what_is_left_whatever_the_clock_says_at_the_start() {
 
 /// The value expired on the peer, or was overwritten there, while this node was down.
 #[test]
-fn what_is_over_for_others_is_over_here() {
+fn value_expired_or_replaced_on_peer_is_removed_after_restart() {
     for is_written in [false, true] {
         let (mut a, mut b) = with_lock();
         if is_written {
@@ -64,15 +67,15 @@ fn what_is_over_for_others_is_over_here() {
         }
         a.expire(START + HOUR);
         b.doubt_ends(START - HOUR);
-        assert!(holds(&b));
+        assert!(has_lock(&b));
         repair(&mut b, &mut a, START - HOUR);
         assert_agree(&a, &b);
-        assert_eq!(holds(&b), is_written);
+        assert_eq!(has_lock(&b), is_written);
     }
 }
 
 #[test]
-fn where_nobody_has_a_value_the_clock_says_when_it_ends() {
+fn value_unknown_to_peers_expires_by_wall_clock() {
     let (_, mut alone) = with_lock();
     let now = START + HOUR;
     alone.doubt_ends(now);
@@ -88,7 +91,7 @@ fn where_nobody_has_a_value_the_clock_says_when_it_ends() {
 /// A machine without a real-time clock starts in the past, and its clock is corrected later. Values written
 /// before the correction must also have the right expiry time after the next restart.
 #[test]
-fn ends_that_only_the_clock_says_follow_it_when_it_is_set() {
+fn wall_clock_expiry_follows_clock_correction() {
     let (_, mut b) = with_lock();
     let now = START - HOUR;
     assert_eq!(b.deadline(), Some(START + HOUR / 2));
@@ -106,7 +109,7 @@ fn ends_that_only_the_clock_says_follow_it_when_it_is_set() {
 
 /// A restarted node must use a higher generation than any on its disk, regardless of the wall clock.
 #[test]
-fn a_life_that_begins_under_an_earlier_clock_is_a_later_writer() {
+fn restart_with_earlier_clock_uses_later_generation() {
     let mut a = Store::with_limits(writer("a", 7), Limits::default());
     a.set(&key("k"), number(1), None, START).expect("unused key");
     for generation in [6, 7] {
@@ -119,7 +122,7 @@ fn a_life_that_begins_under_an_earlier_clock_is_a_later_writer() {
 
 /// Every second write has a TTL, which fragments the context while those writes are unconfirmed.
 #[test]
-fn many_values_in_doubt_are_settled_page_by_page() {
+fn many_unconfirmed_values_are_confirmed_in_batches() {
     let (mut a, mut b) = (store("a"), store("b"));
     for n in 0..20_000 {
         let ttl = (n % 2 == 0).then_some(HOUR);
@@ -137,12 +140,12 @@ fn many_values_in_doubt_are_settled_page_by_page() {
 
 /// After an ordinary partition, the peer confirms the local writes, and the store keeps its writer.
 #[test]
-fn after_a_cut_a_store_goes_on_under_its_number() {
+fn store_keeps_its_writer_after_partition() {
     let (mut a, mut b) = (store("a"), store("b"));
-    tell(&a.set(&key("k"), number(1), None, START).expect("unused key"), &mut b, START);
+    deliver(&a.set(&key("k"), number(1), None, START).expect("unused key"), &mut b, START);
     a.on_heard(false, START);
     // Only the first of these writes reaches the peer.
-    tell(&a.set(&key("k"), number(2), None, START).expect("a register"), &mut b, START);
+    deliver(&a.set(&key("k"), number(2), None, START).expect("a register"), &mut b, START);
     a.set(&key("k"), number(3), None, START).expect("a register");
     a.set(&key("l"), number(4), None, START).expect("unused key");
     assert!(a.on_heard(true, START) && !a.may_tell());
@@ -160,7 +163,7 @@ fn after_a_cut_a_store_goes_on_under_its_number() {
 /// All nodes restart together, and the clock of one is ahead. That node must not confirm expiry times for
 /// others.
 #[test]
-fn who_is_in_doubt_as_well_says_nothing_of_ends() {
+fn unconfirmed_peer_does_not_confirm_expiry_times() {
     let (mut a, mut ahead) = with_lock();
     let mut b = Store::load(newest(&a.save()), writer("a", 2), Limits::default()).expect("the records load");
     ahead.doubt_ends(START + HOUR);
@@ -173,13 +176,13 @@ fn who_is_in_doubt_as_well_says_nothing_of_ends() {
     assert_eq!(b.deadline(), Some(START + HOUR / 2));
     repair(&mut ahead, &mut b, START + HOUR);
     assert_agree(&ahead, &b);
-    assert!(holds(&ahead) && ahead.deadline() > Some(START + HOUR + HOUR / 3));
+    assert!(has_lock(&ahead) && ahead.deadline() > Some(START + HOUR + HOUR / 3));
 }
 
 /// The first batch contains new writes but does not reach the lock. The second comes from a peer whose own
 /// expiry times are unconfirmed.
 #[test]
-fn the_number_of_writes_never_goes_back_while_ends_are_in_doubt() {
+fn write_count_never_decreases_while_expiry_is_unconfirmed() {
     let (mut a, mut b) = with_lock();
     let limits = Limits { looked_at: 1, ..Limits::default() };
     let mut back = |name| {
@@ -195,6 +198,6 @@ fn the_number_of_writes_never_goes_back_while_ends_are_in_doubt() {
     for from in [&mut a, &mut other] {
         let page = answer(from, &b.ask(None));
         b.merge(page, None, START).expect("a valid delta");
-        assert_eq!((b.version().writes, holds(&b)), (4, true));
+        assert_eq!((b.version().writes, has_lock(&b)), (4, true));
     }
 }

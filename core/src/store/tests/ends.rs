@@ -1,6 +1,6 @@
 //! Tests of TTLs: values expire on all replicas regardless of clock skew, unless they are written again.
 
-use super::{assert_same, key, number, repair, second, store, tell, writer};
+use super::{assert_same, deliver, key, number, repair, second, store, writer};
 use crate::state::State;
 use crate::store::{Limits, Store};
 use crate::time::Duration;
@@ -8,11 +8,11 @@ use crate::time::Duration;
 const TTL: Duration = Duration::from_secs(5);
 
 #[test]
-fn a_time_to_live_ends_everywhere_and_a_later_write_outlives_it() {
+fn value_expires_on_all_replicas_unless_renewed() {
     let (mut a, mut b) = (store("a"), store("b"));
     let (short, renewed) = (key("short"), key("renewed"));
     for key in [&short, &renewed] {
-        tell(&a.set(key, number(1), Some(TTL), second(1)).expect("unused key"), &mut b, second(1));
+        deliver(&a.set(key, number(1), Some(TTL), second(1)).expect("unused key"), &mut b, second(1));
     }
     a.set(&renewed, number(2), Some(TTL), second(4)).expect("a register");
     assert_eq!((a.deadline(), b.deadline()), (Some(second(6)), Some(second(6))));
@@ -26,7 +26,7 @@ fn a_time_to_live_ends_everywhere_and_a_later_write_outlives_it() {
 /// The remaining TTL is sent as a duration, so it is unaffected if the clock of the writer or a relay is
 /// wrong by a day.
 #[test]
-fn a_wrong_clock_neither_shortens_nor_lengthens_a_time_to_live() {
+fn clock_skew_does_not_affect_ttl() {
     let (day, start) = (Duration::from_secs(86_400), second(1_000_000));
     for (writer, relay) in
         [(start + day, start), (start - day, start), (start, start + day), (start, start - day)]
@@ -34,7 +34,7 @@ fn a_wrong_clock_neither_shortens_nor_lengthens_a_time_to_live() {
         let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
         let written = a.put(&key("m"), number(1), Some(TTL), writer).expect("unused key");
         let passed_on = b.merge(written.news.expect("an update").delta, None, relay).expect("a valid delta");
-        tell(&passed_on, &mut c, start);
+        deliver(&passed_on, &mut c, start);
         assert_eq!(a.deadline(), Some(writer + TTL));
         assert_eq!(b.deadline(), Some(relay + TTL));
         assert_eq!(c.expire(start + TTL).len(), 1);
@@ -44,7 +44,7 @@ fn a_wrong_clock_neither_shortens_nor_lengthens_a_time_to_live() {
 
 /// Time spent in a send queue or in the Plumtree cache counts against the TTL.
 #[test]
-fn a_value_lives_no_longer_for_having_waited_to_be_sent() {
+fn time_in_send_queue_counts_against_ttl() {
     let (mut a, mut b) = (store("a"), store("b"));
     let mut news =
         a.set(&key("k"), number(1), Some(TTL), second(1)).expect("unused key").news.expect("an update").delta;
@@ -59,22 +59,22 @@ fn a_value_lives_no_longer_for_having_waited_to_be_sent() {
 
 /// Time for which the receiver buffers a rumor counts against the TTL.
 #[test]
-fn a_value_lives_no_longer_for_having_come_too_early() {
+fn time_in_receive_buffer_counts_against_ttl() {
     let limits = Limits { told_again: 0, ..Limits::default() };
     let (mut a, mut b) = (Store::with_limits(writer("a", 1), limits), store("b"));
     let first = a.set(&key("k"), number(1), None, second(1)).expect("unused key");
     let second_one = a.set(&key("k"), number(2), Some(TTL), second(1)).expect("a register");
-    tell(&second_one, &mut b, second(1));
+    deliver(&second_one, &mut b, second(1));
     assert!(b.is_empty(), "the rumor is buffered");
-    tell(&first, &mut b, second(4));
+    deliver(&first, &mut b, second(4));
     assert_eq!((b.register(&key("k")), b.deadline()), (Some(&number(2)), Some(second(6))));
 }
 
 #[test]
-fn what_has_ended_hides_nothing_that_was_written_beside_it() {
+fn expired_value_does_not_hide_concurrent_write() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
     b.set(&k, number(2), None, second(1)).expect("unused key");
-    tell(&a.set(&k, number(1), Some(TTL), second(2)).expect("unused key"), &mut b, second(2));
+    deliver(&a.set(&k, number(1), Some(TTL), second(2)).expect("unused key"), &mut b, second(2));
     assert_eq!(b.register(&k), Some(&number(1)));
     assert_eq!(b.expire(second(7)).len(), 1);
     assert_eq!(b.register(&k), Some(&number(2)));
@@ -82,9 +82,9 @@ fn what_has_ended_hides_nothing_that_was_written_beside_it() {
 
 /// A peer that has missed the expired write must not resurrect the value that it replaced.
 #[test]
-fn what_has_ended_stands_on_as_a_delete() {
+fn expired_value_acts_as_tombstone() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
-    tell(&a.set(&k, number(1), None, second(1)).expect("unused key"), &mut b, second(1));
+    deliver(&a.set(&k, number(1), None, second(1)).expect("unused key"), &mut b, second(1));
     a.set(&k, number(2), Some(TTL), second(1)).expect("a register");
     a.expire(second(6));
     repair(&mut a, &mut b, second(6));
@@ -96,12 +96,12 @@ fn what_has_ended_stands_on_as_a_delete() {
 /// The replaced value must also stay deleted if one store expires the write and purges its tombstone long
 /// before the others.
 #[test]
-fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
+fn value_expired_and_purged_on_peer_acts_as_delete() {
     let limits = Limits { deletes_us: Duration::from_secs(2), ..Limits::default() };
     let with = |name| Store::with_limits(writer(name, 1), limits);
     let (mut a, mut ahead, mut late, k) = (with("a"), with("ahead"), with("late"), key("k"));
     let first = a.set(&k, number(1), None, second(1)).expect("unused key");
-    tell(&first, &mut late, second(1));
+    deliver(&first, &mut late, second(1));
     a.set(&k, number(2), Some(TTL), second(1)).expect("a register");
     repair(&mut ahead, &mut a, second(1));
     for at in [100, 200] {
@@ -109,9 +109,9 @@ fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
     }
     assert_eq!(ahead.deletes(), 0);
     // This write does not refer to the earlier values of the key.
-    tell(&ahead.set(&k, number(3), None, second(200)).expect("unused key"), &mut late, second(1));
+    deliver(&ahead.set(&k, number(3), None, second(200)).expect("unused key"), &mut late, second(1));
     repair(&mut a, &mut ahead, second(1));
-    tell(&a.delete(&k, second(1)).1, &mut late, second(1));
+    deliver(&a.delete(&k, second(1)).1, &mut late, second(1));
     assert_eq!(late.register(&k), Some(&number(1)), "the old value remains until repair");
     repair(&mut late, &mut a, second(1));
     assert_eq!(late.register(&k), None);
@@ -119,7 +119,7 @@ fn what_has_ended_elsewhere_and_was_forgotten_there_counts_as_a_delete() {
 }
 
 #[test]
-fn elements_and_counters_end_as_well() {
+fn set_elements_and_counters_expire() {
     let (mut a, s, c) = (store("a"), key("s"), key("c"));
     a.add(&s, &number(1), Some(TTL), second(1)).expect("unused key");
     a.add(&s, &number(2), None, second(1)).expect("a set");
@@ -135,7 +135,7 @@ fn elements_and_counters_end_as_well() {
 }
 
 #[test]
-fn a_saved_store_ends_its_values_when_it_would_have() {
+fn expiry_time_survives_save_and_load() {
     let mut a = store("a");
     a.set(&key("k"), number(1), Some(TTL), second(1)).expect("unused key");
     let mut back = Store::decode(&a.encode(), writer("a", 2), Limits::default()).expect("the store decodes");

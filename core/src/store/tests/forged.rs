@@ -47,7 +47,7 @@ fn exercise(store: &mut Store) {
 }
 
 #[test]
-fn what_cannot_be_is_refused_and_changes_nothing() {
+fn invalid_delta_is_rejected_without_changes() {
     let mut store = store("b");
     let place = |kind| Place::new(&key("k"), kind, "");
     let dot = |writer, sequence| Dot { writer, sequence };
@@ -66,7 +66,7 @@ fn what_cannot_be_is_refused_and_changes_nothing() {
 /// A forged write uses this node's own writer and the highest sequence number. The node continues as a new
 /// writer.
 #[test]
-fn a_write_in_a_nodes_own_name_does_not_end_its_writing() {
+fn forged_own_write_does_not_block_local_writes() {
     let mut a = store("a");
     a.increment(&key("c"), 5, None, second(1)).expect("unused key");
     let last = Dot { writer: 0, sequence: SEQUENCE_MAX };
@@ -78,7 +78,7 @@ fn a_write_in_a_nodes_own_name_does_not_end_its_writing() {
 }
 
 #[test]
-fn one_number_for_two_writes_breaks_nothing() {
+fn duplicate_dot_keeps_store_consistent() {
     let (mut a, dot) = (store("b"), Dot { writer: 0, sequence: 1 });
     let mut twice = forged(Place::new(&key("k"), Kind::Register, ""), dot, value(1));
     twice.rumors.push(forged(Place::new(&key("other"), Kind::Register, ""), dot, value(2)).rumors.remove(0));
@@ -128,7 +128,7 @@ fn assert_at_lesser(mut store: Store) {
 }
 
 #[test]
-fn of_two_places_with_one_number_the_lesser_keeps_it_whatever_brings_them() {
+fn smaller_entry_key_wins_duplicate_dot_on_every_path() {
     let (a, b) = (short("a", 1), short("b", 2));
     for told in [[a.clone(), b.clone()], [b.clone(), a.clone()]] {
         let mut by_page = store("x");
@@ -148,7 +148,7 @@ fn of_two_places_with_one_number_the_lesser_keeps_it_whatever_brings_them() {
 /// The duplicate must also be removed from disk. Otherwise it would reappear after the smaller key is
 /// overwritten.
 #[test]
-fn a_data_folder_that_has_one_number_at_two_places_opens() {
+fn saved_store_with_duplicate_dot_loads() {
     let mut x = store("x");
     take_rumor(&mut x, short("a", 1));
     let mut disk = x.save();
@@ -169,7 +169,7 @@ fn a_data_folder_that_has_one_number_at_two_places_opens() {
 /// Two full sets merge into one that exceeds the limit, because rejecting the merge would make replicas
 /// diverge. The limit applies only to local additions.
 #[test]
-fn a_set_may_pass_its_limit_by_merging_and_takes_no_more() {
+fn merged_set_may_exceed_limit_but_rejects_additions() {
     let limits = Limits { elements: 100, ..Limits::default() };
     let (mut a, mut b, s) =
         (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits), key("s"));
@@ -188,7 +188,7 @@ fn a_set_may_pass_its_limit_by_merging_and_takes_no_more() {
 proptest! {
     /// A corrupted delta must fail to decode, be rejected or merge, but never cause a panic.
     #[test]
-    fn any_bytes_are_refused_or_harmless(flips in proptest::collection::vec((any::<u16>(), any::<u8>()), 1..4)) {
+    fn corrupted_bytes_never_cause_a_panic(flips in proptest::collection::vec((any::<u16>(), any::<u8>()), 1..4)) {
         let mut a = store("a");
         for n in 0..5 {
             a.set(&key(&format!("k{n}")), number(n), None, second(1)).expect("unused key");
@@ -216,7 +216,7 @@ proptest! {
 }
 
 #[test]
-fn a_context_of_made_up_ranges_is_kept_in_order() {
+fn context_with_unsorted_ranges_is_rejected() {
     let bytes =
         postcard::to_allocvec(&(Vec::<(u32, u32)>::new(), vec![("b", vec![(1, 0)]), ("a", vec![(1, 0)])]));
     assert!(postcard::from_bytes::<Seen>(&bytes.expect("encoding to memory does not fail")).is_err());
@@ -224,7 +224,7 @@ fn a_context_of_made_up_ranges_is_kept_in_order() {
 
 /// Merging would copy every local run into every key range of the forged context.
 #[test]
-fn a_context_that_differs_from_key_to_key_is_refused_before_it_takes_all_memory() {
+fn overly_fragmented_context_is_rejected() {
     let mut a = store("a");
     let mut take = |runs: u32, places: u32| {
         let from = (0..places).map(|n| (format!("{n:06}"), vec![(1 + n % 2, 0)])).collect::<Vec<_>>();
@@ -242,7 +242,7 @@ fn a_context_that_differs_from_key_to_key_is_refused_before_it_takes_all_memory(
 /// A forged purge mark must be clamped, because a peer that is missing any write below the mark receives a
 /// listing of all live writes.
 #[test]
-fn no_more_deletes_can_be_forgotten_than_there_were_writes() {
+fn purge_mark_is_clamped_to_last_seen_write() {
     let (mut a, mut b) = (store("a"), store("b"));
     b.set(&key("k"), number(1), None, second(1)).expect("unused key");
     let mut delta = answer(&b, &a.ask(None));

@@ -33,7 +33,7 @@ fn operations_on_the_wrong_kind_change_nothing() {
 }
 
 #[test]
-fn one_key_created_as_two_kinds_at_once_keeps_both() {
+fn key_created_concurrently_as_two_kinds_keeps_both() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
     a.increment(&k, 3, None, NOW).expect("unused key");
     b.set(&k, number(1), None, NOW).expect("unused key");
@@ -43,7 +43,7 @@ fn one_key_created_as_two_kinds_at_once_keeps_both() {
 }
 
 #[test]
-fn a_conflict_is_kept_until_a_write_that_has_seen_it() {
+fn multi_value_conflict_remains_until_superseded() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
     a.put(&k, number(1), None, NOW).expect("unused key");
     b.put(&k, number(2), None, NOW).expect("unused key");
@@ -57,7 +57,7 @@ fn a_conflict_is_kept_until_a_write_that_has_seen_it() {
 }
 
 #[test]
-fn a_register_reads_the_latest_write_whoever_carried_it() {
+fn register_reads_latest_write_in_any_merge_order() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
     a.set(&k, number(1), None, second(9)).expect("unused key");
     b.set(&k, number(2), None, second(8)).expect("unused key");
@@ -70,7 +70,7 @@ fn a_register_reads_the_latest_write_whoever_carried_it() {
 }
 
 #[test]
-fn a_stamp_from_the_far_future_poisons_no_clock_and_no_key() {
+fn far_future_timestamp_does_not_advance_clock_or_block_key() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
     let set = a.set(&k, number(1), None, second(86_400)).expect("unused key");
     assert_eq!(b.merge(set.news.expect("an update").delta, None, second(5)).expect("a valid delta").ahead, 1);
@@ -81,7 +81,7 @@ fn a_stamp_from_the_far_future_poisons_no_clock_and_no_key() {
 }
 
 #[test]
-fn an_add_wins_over_a_remove_that_had_not_seen_it() {
+fn add_wins_over_concurrent_remove() {
     let (mut a, s) = (store("a"), key("s"));
     a.add(&s, &number(1), None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
@@ -94,7 +94,7 @@ fn an_add_wins_over_a_remove_that_had_not_seen_it() {
 }
 
 #[test]
-fn increments_that_a_delete_had_not_seen_survive_it_exactly() {
+fn concurrent_increments_survive_counter_delete() {
     let (mut a, c) = (store("a"), key("c"));
     a.increment(&c, 10, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
@@ -109,7 +109,7 @@ fn increments_that_a_delete_had_not_seen_survive_it_exactly() {
 
 /// Two deletes see different prefixes of a run that contains both increments and decrements.
 #[test]
-fn of_two_deletes_the_one_that_had_seen_more_counts() {
+fn counter_delete_that_saw_more_increments_wins() {
     let (mut a, c) = (store("a"), key("c"));
     a.increment(&c, 5, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
@@ -124,7 +124,7 @@ fn of_two_deletes_the_one_that_had_seen_more_counts() {
 
 /// The tombstone must outlive its retention time while its removed amount still applies to a live total.
 #[test]
-fn a_counters_delete_is_remembered_for_as_long_as_it_counts() {
+fn counter_tombstone_is_kept_while_it_affects_the_sum() {
     let (mut a, c) = (store("a"), key("c"));
     a.increment(&c, 10, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);

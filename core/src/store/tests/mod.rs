@@ -51,7 +51,7 @@ fn travel(delta: &Delta) -> (usize, Delta) {
     (bytes.len(), postcard::from_bytes(&bytes).expect("the encoded delta decodes"))
 }
 
-fn tell(merged: &Merged, to: &mut Store, now: Instant) -> usize {
+fn deliver(merged: &Merged, to: &mut Store, now: Instant) -> usize {
     let (bytes, delta) = travel(&merged.news.as_ref().expect("an update").delta);
     to.merge(delta, None, now).expect("a valid delta");
     bytes

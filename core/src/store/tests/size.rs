@@ -3,7 +3,7 @@
 
 extern crate std;
 
-use super::{answer, assert_same, key, newest, number, repair, second, store, tell, travel, writer};
+use super::{answer, assert_same, deliver, key, newest, number, repair, second, store, travel, writer};
 use crate::state::{Comparison, State};
 use crate::store::place::Place;
 use crate::store::write::Dot;
@@ -19,7 +19,7 @@ fn small_pages(name: &str) -> Store {
 }
 
 #[test]
-fn a_newcomer_gets_everything_however_much_was_overwritten_by_others() {
+fn new_replica_receives_all_keys_despite_overwrites() {
     let (mut a, mut b, mut c) = (small_pages("a"), small_pages("b"), small_pages("c"));
     for n in 0..2_000 {
         a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
@@ -38,7 +38,7 @@ fn a_newcomer_gets_everything_however_much_was_overwritten_by_others() {
 /// The local write invalidates the outstanding request. Treating the discarded response as the end of the
 /// repair would leave the store almost empty.
 #[test]
-fn a_write_during_a_repair_does_not_end_it() {
+fn local_write_does_not_abort_repair() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..100 {
         a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
@@ -51,7 +51,7 @@ fn a_write_during_a_repair_does_not_end_it() {
 }
 
 #[test]
-fn a_repair_ends_although_what_it_has_to_bring_is_overwritten_meanwhile() {
+fn repair_terminates_under_concurrent_overwrites() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..1_000 {
         a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
@@ -77,7 +77,7 @@ fn a_repair_ends_although_what_it_has_to_bring_is_overwritten_meanwhile() {
 
 /// If a batch is lost or the peer fails, the repair resumes from the same position with another peer.
 #[test]
-fn a_repair_goes_on_with_another_peer() {
+fn repair_resumes_with_another_peer() {
     let (mut a, mut b, mut c) = (small_pages("a"), small_pages("b"), small_pages("c"));
     for n in 0..1_000 {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
@@ -95,13 +95,13 @@ fn a_repair_goes_on_with_another_peer() {
 }
 
 #[test]
-fn a_store_restored_from_an_older_copy_loses_nothing_and_hides_nothing() {
+fn store_restored_from_old_copy_converges_without_loss() {
     let (mut a, mut b) = (store("a"), store("b"));
-    tell(&a.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut b, NOW);
+    deliver(&a.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut b, NOW);
     let copy = a.encode();
-    tell(&a.set(&key("lost here"), number(2), None, NOW).expect("unused key"), &mut b, NOW);
+    deliver(&a.set(&key("lost here"), number(2), None, NOW).expect("unused key"), &mut b, NOW);
     let mut a = Store::decode(&copy, writer("a", 2), Limits::default()).expect("the store decodes");
-    tell(&a.set(&key("new"), number(3), None, NOW).expect("unused key"), &mut b, NOW);
+    deliver(&a.set(&key("new"), number(3), None, NOW).expect("unused key"), &mut b, NOW);
     assert_ne!(a.version(), b.version(), "the contexts differ");
     repair(&mut a, &mut b, NOW);
     repair(&mut b, &mut a, NOW);
@@ -110,11 +110,11 @@ fn a_store_restored_from_an_older_copy_loses_nothing_and_hides_nothing() {
 }
 
 #[test]
-fn a_write_costs_the_same_after_a_thousand_lives_of_its_writer() {
+fn rumor_stays_small_after_a_thousand_restarts() {
     let (mut a, mut other) = (store("a"), store("other"));
     let mut bytes = 0;
     for life in 2..1_002 {
-        bytes = tell(&a.set(&key("k"), number(1), None, NOW).expect("a register"), &mut other, NOW);
+        bytes = deliver(&a.set(&key("k"), number(1), None, NOW).expect("a register"), &mut other, NOW);
         a = Store::decode(&a.encode(), writer("a", life), Limits::default()).expect("the store decodes");
     }
     assert!(bytes < 60, "{bytes} bytes");
@@ -122,13 +122,13 @@ fn a_write_costs_the_same_after_a_thousand_lives_of_its_writer() {
 }
 
 #[test]
-fn past_lives_cost_nothing_where_two_stores_differ_in_something_else() {
+fn shared_old_generations_add_little_to_repair() {
     let (mut a, mut b) = (store("a"), store("b"));
     for life in 2..3_000 {
         let mut past = Store::with_limits(writer(&format!("n{}", life % 20), life), Limits::default());
         let written = past.set(&key(&format!("k{}", life % 20)), number(1), None, NOW).expect("unused key");
-        tell(&written, &mut a, NOW);
-        tell(&written, &mut b, NOW);
+        deliver(&written, &mut a, NOW);
+        deliver(&written, &mut b, NOW);
     }
     a.set(&key("new"), number(1), None, NOW).expect("unused key");
     let question = b.ask(None);
@@ -140,10 +140,10 @@ fn past_lives_cost_nothing_where_two_stores_differ_in_something_else() {
 }
 
 #[test]
-fn a_delete_leaves_nothing_behind_although_the_writer_died() {
+fn tombstone_is_purged_without_the_original_writer() {
     let (mut a, mut b, mut dead) = (store("a"), store("b"), store("dead"));
-    tell(&dead.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
-    tell(&a.delete(&key("k"), NOW).1, &mut b, NOW);
+    deliver(&dead.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
+    deliver(&a.delete(&key("k"), NOW).1, &mut b, NOW);
     for store in [&mut a, &mut b] {
         assert!(store.expire(NOW + Limits::default().deletes_us).is_empty());
         assert_eq!((store.deletes(), store.entries.len(), store.deadline()), (0, 0, None));
@@ -153,12 +153,12 @@ fn a_delete_leaves_nothing_behind_although_the_writer_died() {
 /// Unique keys are created continuously, and are deleted by their writer, by another node or by a TTL. The
 /// remaining metadata must add very little to the sync of a joining node.
 #[test]
-fn names_that_were_used_once_leave_nothing_behind() {
+fn short_lived_keys_leave_bounded_metadata() {
     let limits = Limits { deletes: 10, ..Limits::default() };
     let (mut a, mut b) =
         (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits));
-    let told = |a: &mut Store| repair(&mut store("newcomer"), a, NOW).iter().sum::<usize>();
-    let little = told(&mut a);
+    let sync_bytes = |a: &mut Store| repair(&mut store("newcomer"), a, NOW).iter().sum::<usize>();
+    let little = sync_bytes(&mut a);
     for n in 0..2_000 {
         let name = key(&format!("c{n}"));
         let ttl = (n % 4 == 0).then_some(Duration::from_secs(1));
@@ -166,7 +166,7 @@ fn names_that_were_used_once_leave_nothing_behind() {
             0..4 => a.increment(&name, 5, ttl, NOW).expect("unused key").1,
             _ => a.set(&name, number(5), ttl, NOW).expect("unused key"),
         };
-        tell(&written, &mut b, NOW);
+        deliver(&written, &mut b, NOW);
         let (one, other) = if n % 2 == 0 { (&mut a, &mut b) } else { (&mut b, &mut a) };
         if ttl.is_none() {
             let (is_deleted, merged) = one.delete(&name, NOW);
@@ -175,7 +175,7 @@ fn names_that_were_used_once_leave_nothing_behind() {
             let confirmed =
                 other.merge(merged.news.expect("an update").delta, None, NOW).expect("a valid delta");
             if n % 8 < 4 && n % 2 == 1 {
-                tell(&confirmed, one, NOW);
+                deliver(&confirmed, one, NOW);
             }
         }
     }
@@ -186,20 +186,20 @@ fn names_that_were_used_once_leave_nothing_behind() {
         }
         assert_eq!((store.len(), store.deletes(), store.groups.len(), store.standing.len()), (0, 10, 0, 10));
         assert_eq!(store.bytes(), 0, "tombstones do not count towards the size");
-        assert!(told(store) < little + 400, "{} and {little}", told(store));
+        assert!(sync_bytes(store) < little + 400, "{} and {little}", sync_bytes(store));
     }
 }
 
 /// A writer that no longer exists cannot confirm a delete of its share. The removed amount must be kept for
 /// longer than any partition, because a concurrent increment may still arrive.
 #[test]
-fn the_share_of_a_writer_who_is_gone_is_noted_for_long() {
+fn unconfirmed_counter_delete_is_kept_for_thirty_days() {
     let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
     let counter = key("c");
     let first = a.increment(&counter, 5, None, NOW).expect("unused key").1;
-    tell(&first, &mut b, NOW);
-    tell(&first, &mut c, NOW);
-    tell(&a.increment(&counter, 2, None, NOW).expect("a counter").1, &mut c, NOW);
+    deliver(&first, &mut b, NOW);
+    deliver(&first, &mut c, NOW);
+    deliver(&a.increment(&counter, 2, None, NOW).expect("a counter").1, &mut c, NOW);
     assert!(b.delete(&counter, NOW).0);
     let days = |days: u64| NOW + Duration::from_secs(days * 86_400);
     b.expire(days(29));
@@ -214,7 +214,7 @@ fn the_share_of_a_writer_who_is_gone_is_noted_for_long() {
 /// Keys that were deleted and purged while a node was offline are also removed from that node, with little
 /// traffic.
 #[test]
-fn who_was_away_for_long_hears_of_deletes_that_are_forgotten() {
+fn offline_replica_learns_of_purged_deletes() {
     let (mut a, mut b) = (store("a"), store("b"));
     for n in 0..10_000 {
         a.set(&key(&format!("k{n:05}")), number(n), None, NOW).expect("unused key");
@@ -234,7 +234,7 @@ fn who_was_away_for_long_hears_of_deletes_that_are_forgotten() {
 /// A repair that was interrupted near its end must wrap around to the first keys, even if the peer has
 /// nothing new after the cursor.
 #[test]
-fn a_repair_that_was_cut_off_reaches_the_first_keys_again() {
+fn interrupted_repair_wraps_around_to_first_keys() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..100 {
         a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("unused key");
@@ -243,7 +243,7 @@ fn a_repair_that_was_cut_off_reaches_the_first_keys_again() {
         let question = b.ask(None);
         b.merge(answer(&a, &question), None, NOW).expect("a valid delta");
     }
-    tell(&a.set(&key("k00"), number(-1), None, NOW).expect("a register"), &mut store("c"), NOW);
+    deliver(&a.set(&key("k00"), number(-1), None, NOW).expect("a register"), &mut store("c"), NOW);
     for _ in 0..10 {
         let question = b.digest(None);
         if a.compare(&question) != Comparison::Equal {
@@ -256,7 +256,7 @@ fn a_repair_that_was_cut_off_reaches_the_first_keys_again() {
 /// The request covers an earlier generation only by a hash. A write from that generation that arrives after
 /// the request is not in the response, and must not be treated as deleted.
 #[test]
-fn a_late_answer_takes_away_nothing_that_came_since_the_question() {
+fn late_response_does_not_delete_newer_writes() {
     let limits = Limits { named: 0, ..Limits::default() };
     let (mut a, mut b) =
         (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits));
@@ -265,15 +265,15 @@ fn a_late_answer_takes_away_nothing_that_came_since_the_question() {
     let new_life = Store::with_limits(writer("past", 2), limits).set(&key("k2"), number(2), None, NOW);
     let new_life = new_life.expect("unused key");
     for store in [&mut a, &mut b] {
-        tell(&first, store, NOW);
-        tell(&new_life, store, NOW);
+        deliver(&first, store, NOW);
+        deliver(&new_life, store, NOW);
     }
     // A purged tombstone makes the batch list all live writes.
     a.set(&key("gone"), number(3), None, NOW).expect("unused key");
     a.delete(&key("gone"), NOW);
     a.expire(NOW + limits.deletes_us);
     let page = answer(&a, &b.ask(None));
-    tell(&past.set(&key("late"), number(4), None, NOW).expect("unused key"), &mut b, NOW);
+    deliver(&past.set(&key("late"), number(4), None, NOW).expect("unused key"), &mut b, NOW);
     b.merge(page, None, NOW).expect("a valid delta");
     assert_eq!(b.register(&key("late")), Some(&number(4)));
 }
@@ -281,7 +281,7 @@ fn a_late_answer_takes_away_nothing_that_came_since_the_question() {
 /// A coalesced rumor does not record the order of its writes, so a later rumor must not cover only some of
 /// them.
 #[test]
-fn what_follows_joined_rumors_lets_no_older_write_come_back() {
+fn write_after_coalesced_rumors_does_not_resurrect_old_values() {
     let limits = Limits { told_again: 2, ..Limits::default() };
     let (mut a, mut b, mut c) = (store("a"), Store::with_limits(writer("b", 1), limits), store("c"));
     let written: Vec<_> =
@@ -289,17 +289,17 @@ fn what_follows_joined_rumors_lets_no_older_write_come_back() {
     let mut joined = written[0].news.clone().expect("an update").delta;
     written[1..].iter().for_each(|more| joined.join(more.news.clone().expect("an update").delta));
     b.merge(joined, None, NOW).expect("a valid delta");
-    tell(&written[1], &mut c, NOW);
-    tell(&b.put(&key("m"), number(5), None, NOW).expect("a multi-value register"), &mut c, NOW);
-    tell(&written[2], &mut c, NOW);
-    tell(&written[3], &mut c, NOW);
+    deliver(&written[1], &mut c, NOW);
+    deliver(&b.put(&key("m"), number(5), None, NOW).expect("a multi-value register"), &mut c, NOW);
+    deliver(&written[2], &mut c, NOW);
+    deliver(&written[3], &mut c, NOW);
     assert_eq!(c.values(&key("m")), [&number(5)]);
 }
 
 /// An oversized entry is skipped and is not marked as seen. The repair continues after it, and delivers it
 /// once it is small enough.
 #[test]
-fn a_key_too_large_for_any_page_holds_up_nothing() {
+fn oversized_entry_does_not_block_repair() {
     let limits = Limits { page_bytes: 500, entry_bytes: 1_000, ..Limits::default() };
     let (mut a, mut b) = (Store::with_limits(writer("a", 1), limits), store("b"));
     for n in 0..100 {
@@ -318,7 +318,7 @@ fn a_key_too_large_for_any_page_holds_up_nothing() {
 /// The stores have equal contexts but different contents. Neither deletes anything, and the store that still
 /// has a value writes it again.
 #[test]
-fn a_value_that_was_lost_without_a_reason_is_written_again() {
+fn value_lost_through_corruption_is_restored() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..200 {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
@@ -341,7 +341,7 @@ fn a_value_that_was_lost_without_a_reason_is_written_again() {
 /// A responder that does not know one of the requester's writers has a different context, so different
 /// contents do not indicate data loss.
 #[test]
-fn what_has_ended_elsewhere_is_not_taken_for_lost() {
+fn value_expired_on_peer_is_not_treated_as_corruption() {
     let limits = Limits { deletes_us: Duration::from_secs(1), ..Limits::default() };
     let [mut a, mut b, mut c] = ["a", "b", "c"].map(|name| Store::with_limits(writer(name, 1), limits));
     a.set(&key("short"), number(1), Some(Duration::from_secs(60)), NOW).expect("unused key");
@@ -357,7 +357,7 @@ fn what_has_ended_elsewhere_is_not_taken_for_lost() {
 }
 
 #[test]
-fn no_call_ends_more_than_it_may() {
+fn expire_processes_a_bounded_number_of_values() {
     let mut a = Store::with_limits(writer("a", 1), Limits { ended_at_once: 10, ..Limits::default() });
     for n in 0..95 {
         a.set(&key(&format!("k{n}")), number(n), Some(Duration::from_secs(1)), NOW).expect("unused key");
@@ -372,7 +372,7 @@ fn no_call_ends_more_than_it_may() {
 }
 
 #[test]
-fn the_newest_of_saved_records_are_the_store() {
+fn incremental_saves_reproduce_the_store() {
     let mut a = store("a");
     let mut disk = a.save();
     for n in 0..100 {
@@ -397,12 +397,12 @@ fn the_newest_of_saved_records_are_the_store() {
 
 /// Requests are sent more often than slow responses arrive, and their level of detail differs between peers.
 #[test]
-fn an_answer_is_taken_although_others_were_asked_meanwhile() {
+fn response_is_accepted_after_later_requests() {
     let limits = Limits { questions: 2, named: 0, ..Limits::default() };
     let (mut a, mut b) = (store("a"), Store::with_limits(writer("b", 1), limits));
-    tell(&b.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
+    deliver(&b.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
     let mut b = Store::decode(&b.encode(), writer("b", 2), limits).expect("the store decodes");
-    tell(&b.set(&key("k2"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
+    deliver(&b.set(&key("k2"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
     a.set(&key("new"), number(2), None, NOW).expect("unused key");
     let theirs = a.ask(None);
     let page = answer(&a, &b.ask(Some(&theirs)));
@@ -417,7 +417,7 @@ fn an_answer_is_taken_although_others_were_asked_meanwhile() {
 /// A repair is interrupted, and the stores may differ before its cursor. If the resulting request compared as
 /// equal, nodes that only pull would never finish the repair.
 #[test]
-fn a_question_from_the_middle_of_a_repair_never_says_that_all_is_seen() {
+fn mid_repair_request_never_compares_as_equal() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
     for n in 0..200 {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
@@ -436,19 +436,19 @@ fn a_question_from_the_middle_of_a_repair_never_says_that_all_is_seen() {
 /// A peer that has purged a tombstone sends batches that do not list it. The delete must still propagate from
 /// the receiver to a third node.
 #[test]
-fn a_delete_that_the_one_has_forgotten_still_reaches_a_third() {
+fn delete_purged_on_one_replica_still_reaches_a_third() {
     let (mut a, mut b, mut c, mut d) = (store("a"), store("b"), store("c"), store("d"));
     let gone = d.set(&key("gone"), number(1), None, NOW).expect("unused key");
     let delete = d.delete(&key("gone"), NOW).1;
     for store in [&mut a, &mut b, &mut c] {
-        tell(&gone, store, NOW);
+        deliver(&gone, store, NOW);
     }
     for store in [&mut a, &mut b] {
-        tell(&delete, store, NOW);
+        deliver(&delete, store, NOW);
     }
     // `b` misses these writes, so that it receives a listing of all live writes.
-    tell(&a.set(&key("own"), number(1), None, NOW).expect("unused key"), &mut c, NOW);
-    tell(&a.delete(&key("own"), NOW).1, &mut c, NOW);
+    deliver(&a.set(&key("own"), number(1), None, NOW).expect("unused key"), &mut c, NOW);
+    deliver(&a.delete(&key("own"), NOW).1, &mut c, NOW);
     a.expire(NOW + Limits::default().deletes_us);
     repair(&mut b, &mut a, NOW);
     repair(&mut c, &mut b, NOW);
@@ -457,13 +457,17 @@ fn a_delete_that_the_one_has_forgotten_still_reaches_a_third() {
 
 /// The memory for outstanding requests stays bounded in a cluster with many writers.
 #[test]
-fn questions_of_many_writers_are_few() {
+fn outstanding_requests_are_bounded_by_writer_count() {
     let limits = Limits { asked_of: 500, ..Limits::default() };
     let mut a = Store::with_limits(writer("a", 1), limits);
     let asked = |a: &Store| a.questions.len();
     for n in 0..100 {
         a.ask(None);
-        tell(&store(&format!("n{n}")).set(&key("k"), number(n), None, NOW).expect("unused key"), &mut a, NOW);
+        deliver(
+            &store(&format!("n{n}")).set(&key("k"), number(n), None, NOW).expect("unused key"),
+            &mut a,
+            NOW,
+        );
         assert!(n < 30 || asked(&a) >= 4);
     }
     assert_eq!(asked(&a), 5, "each request lists about 100 writers");
@@ -471,19 +475,19 @@ fn questions_of_many_writers_are_few() {
 
 /// Models nodes that write once and never return, such as browser tabs and containers with generated names.
 #[test]
-fn names_that_were_used_once_cost_a_question_next_to_nothing() {
+fn idle_writers_add_little_to_brief_digest() {
     for (names, most) in [(300, 150), (10_000, 700)] {
         let (mut a, mut b) = (store("a"), store("b"));
         for n in 0..names {
             let written =
                 store(&format!("job-{n}")).set(&key("k"), number(n), None, NOW).expect("unused key");
-            tell(&written, &mut a, NOW);
+            deliver(&written, &mut a, NOW);
         }
         repair(&mut b, &mut a, NOW);
         let now = NOW + Duration::from_secs(60);
         [&mut a, &mut b].into_iter().for_each(|store| drop(store.expire(now)));
         let mut again = Store::with_limits(writer("job-8", 2), Limits::default());
-        tell(&again.set(&key("again"), number(8), None, now).expect("unused key"), &mut a, now);
+        deliver(&again.set(&key("again"), number(8), None, now).expect("unused key"), &mut a, now);
         let size = |question: &Question| postcard::to_allocvec(question).expect("it encodes").len();
         let (brief, long) = (b.brief_digest(None), b.digest(None));
         std::eprintln!("{names} names: {} bytes, and {} with all of them", size(&brief), size(&long));
@@ -496,7 +500,7 @@ fn names_that_were_used_once_cost_a_question_next_to_nothing() {
 }
 
 #[test]
-fn a_rumor_that_a_page_overtook_counts_for_all_keys() {
+fn rumor_overtaken_by_batch_is_marked_seen_for_all_keys() {
     let mut from = Store::with_limits(writer("a", 1), Limits { page_bytes: 1, ..Limits::default() });
     let mut to = store("b");
     let rumors = [1, 2, 3, 4, 5, 6, 7, 8]
@@ -505,7 +509,7 @@ fn a_rumor_that_a_page_overtook_counts_for_all_keys() {
     let page = answer(&from, &question);
     assert!(to.merge(page, None, second(1)).expect("valid").more.is_some(), "the first of several batches");
     for rumor in &rumors {
-        tell(rumor, &mut to, second(1));
+        deliver(rumor, &mut to, second(1));
     }
     assert_same(&from, &to);
 }
