@@ -36,7 +36,7 @@ pub enum InvalidValue {
     #[error("a value must be at most {VALUE_BYTES_MAX} bytes long")]
     TooLong,
     /// The value is nested more deeply than [`VALUE_DEPTH_MAX`].
-    #[error("a value must be nested at most {VALUE_DEPTH_MAX} levels deep")]
+    #[error("a value may nest at most {VALUE_DEPTH_MAX} lists and objects")]
     TooDeep,
     /// The value contains a number outside the range of an `f64`.
     #[error("a number in the value is too large; write it as a string")]
