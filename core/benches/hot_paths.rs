@@ -1,7 +1,8 @@
-//! What a node does most: taking in what came, telling what it has, and the
-//! tree and the codec under that. Run by `cargo xtask bench`, which makes the
-//! table in `docs/benchmarks.md` of it; by itself,
-//! `cargo bench -p rumormill-core`.
+//! Benchmarks of the most frequent operations of a node: digests, deltas, merges, tree lookups, the codecs
+//! and message handling.
+//!
+//! `cargo xtask bench` runs them to generate the table in `docs/benchmarks.md`. To run only these, use `cargo
+//! bench -p rumormill-core`.
 
 use bytes::Bytes;
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
@@ -16,11 +17,11 @@ use rumormill_core::{
 };
 use std::hint::black_box;
 
-/// When nodes really start: milliseconds since 1970, as native nodes count.
+/// A realistic generation number: a start time in Unix milliseconds, as native nodes use.
 const EPOCH: u64 = 1_800_000_000_000;
 const NOW: Instant = Instant::from_micros(EPOCH * 1_000);
 
-/// Members of the cluster that the engine is in.
+/// The size of the cluster in the engine benchmarks.
 const MEMBERS: usize = 100;
 
 type StoreMessage = Message<Question, Delta>;
@@ -39,7 +40,7 @@ fn frame(message: StoreMessage, codec: Codec) -> Bytes {
     wire::encode(&Frame { number: 100_000, message }, codec)
 }
 
-/// A store with so many keys, each writer's share of them written by it.
+/// Returns a store with `keys` keys, divided evenly among `writers` writers.
 fn store(writers: usize, keys: usize) -> Store {
     let mut all = Store::new(id(9_999), Generation(EPOCH));
     for writer in 0..writers {
@@ -50,7 +51,7 @@ fn store(writers: usize, keys: usize) -> Store {
     all
 }
 
-/// Brings a store all that another one has.
+/// Runs a complete repair of `to` from `from`.
 fn repair(to: &mut Store, from: &mut Store) {
     loop {
         let theirs = from.digest(None);
@@ -117,7 +118,7 @@ fn codecs(c: &mut Criterion) {
     }
 }
 
-/// An engine among [`MEMBERS`], with a link to each of them, and the link to node 50.
+/// Returns an engine that is linked to every other node in a cluster of [`MEMBERS`], and its link to node 50.
 fn engine() -> (Engine<Store>, LinkId) {
     let address = |node: usize| Address::new(&format!("ws://host-{node}/gossip")).expect("a valid address");
     let mut members = Members::default();
@@ -147,7 +148,8 @@ fn engine() -> (Engine<Store>, LinkId) {
     (engine, LinkId::Accepted(50))
 }
 
-/// Hands in a frame, and does everything that the engine wants done with it.
+/// Passes a frame to the engine, drains its outputs and acknowledges its sends. Returns the number of
+/// outputs.
 fn step(engine: &mut Engine<Store>, link: LinkId, frame: Bytes, now: Instant) -> u32 {
     engine.handle(Input::Received { link, frame }, now);
     let mut wishes = 0;
@@ -184,7 +186,8 @@ fn engines(c: &mut Criterion) {
         b.iter_batched(
             || frame(Message::Rumor { delta: set(&mut writer, 1, "some value") }, Codec::Postcard),
             |frame| {
-                // Time for the limiter to give tokens: news that waits for one is not passed on.
+                // Advance time so that the rate limiter refills. Otherwise the rumor would be queued instead
+                // of forwarded.
                 now = now + Duration::from_secs(1);
                 step(&mut engine, link, frame, now)
             },

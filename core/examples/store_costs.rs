@@ -1,6 +1,7 @@
-//! Prints what a register takes in memory, how long a store full of them takes to load and to repair, and how long a
-//! write to it takes. Run it with `cargo run --release -p rumormill-core --example store_costs [REGISTERS]`. Memory is
-//! read from Linux; the times are this machine's.
+//! Measures the memory used per register, and the time to write to, load and repair a large store.
+//!
+//! Run it with `cargo run --release -p rumormill-core --example store_costs [REGISTERS]`. Memory and CPU time
+//! are read from `/proc`, so it needs Linux.
 
 use rumormill_core::state::State;
 use rumormill_core::store::{Key, Limits, Store, Value};
@@ -16,7 +17,7 @@ fn writer(name: &str, generation: u64) -> Writer {
     Writer { node: NodeId::new(name).expect("a valid name"), generation: Generation(generation) }
 }
 
-/// Twenty bytes, in no order.
+/// Returns a 20-byte key. Consecutive values of `n` are scattered over the key space.
 fn key(n: u64) -> Key {
     Key::new(&format!("service/{:012x}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16)).expect("a valid key")
 }
@@ -26,13 +27,13 @@ fn set(store: &mut Store, n: u64) {
     store.set(&key(n), value, None, NOW).expect("a register");
 }
 
-/// Seconds that this process has had a processor.
+/// Returns the CPU time used by this process, in seconds.
 fn busy() -> f64 {
     let told = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
     told.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).map_or(f64::NAN, |ns| ns / 1e9)
 }
 
-/// Memory in use, in bytes.
+/// Returns the resident set size, in bytes.
 fn memory() -> f64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

@@ -1,12 +1,14 @@
-//! A gossip node over plain TCP: all that a driver has to do. The engine decides everything; this file has the clock, the
-//! sockets, and a thread for each direction of a socket. A frame travels as its length in four bytes, and its bytes.
+//! A minimal driver that runs a gossip node over plain TCP.
+//!
+//! The engine makes all protocol decisions. The driver provides the clock and the sockets, with one reader
+//! thread and one writer thread per connection. Each frame is prefixed with its length as a big-endian `u32`.
 //!
 //! ```text
 //! cargo run -p rumormill-core --example tcp -- 127.0.0.1:7801
 //! cargo run -p rumormill-core --example tcp -- 127.0.0.1:7802 127.0.0.1:7801
 //! ```
 //!
-//! A line like `color blue` sets a key, and each change is printed at both nodes.
+//! Type a line such as `color blue` to set a key. Both nodes print each change.
 
 use bytes::Bytes;
 use rumormill_core::store::{Key, Store, Value};
@@ -22,31 +24,31 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, thread};
 
-/// What wakes the driver.
+/// A message that wakes the driver loop.
 enum Happened {
-    /// For the engine.
+    /// An input to pass to the engine.
     Told(Input),
-    /// A connection is there, dialled or accepted.
+    /// A connection was dialled or accepted.
     Connected(LinkId, TcpStream),
-    /// Somebody wants to write.
+    /// The user wants to set a key.
     Set(Key, Value),
 }
 
 struct Driver {
     engine: Engine<Store>,
-    /// The Unix time at the start, and a clock that never goes back.
+    /// The Unix time and the monotonic time at startup.
     began: (Duration, std::time::Instant),
     happened: Receiver<Happened>,
-    /// For the threads that wait for something.
+    /// Cloned for each I/O thread.
     tell: Sender<Happened>,
-    /// Where the frames of each link are written.
+    /// The queue of each link's writer thread.
     links: BTreeMap<LinkId, Sender<Bytes>>,
 }
 
 impl Driver {
     fn start(listen: &str, join: Option<&str>) -> Result<Self, Box<dyn Error>> {
         let listener = TcpListener::bind(listen)?;
-        // The engine wants URLs of WebSockets, and hands them back as they are.
+        // Addresses must be WebSocket URLs, but the engine passes them back to the driver unchanged.
         let address = |place: &str| Address::new(&format!("ws://{place}"));
         let began = (SystemTime::now().duration_since(UNIX_EPOCH)?, std::time::Instant::now());
         let id = NodeId::new(&listen.replace(':', "-"))?;
@@ -69,17 +71,17 @@ impl Driver {
         Ok(Self { engine, began, happened, tell, links: BTreeMap::new() })
     }
 
-    /// Runs the node until somebody who hears of its events has heard enough.
+    /// Runs the node and passes each event to `hear`, until it returns `false`.
     fn run(mut self, mut hear: impl FnMut(&Event, &Engine<Store>) -> bool) -> io::Result<()> {
         loop {
             while let Some(output) = self.engine.poll() {
                 match output {
                     Output::Dial { link, address } => self.dial(link, address),
                     Output::Send { link, frame } => {
-                        // If its thread is gone the link is about to be reported as down.
+                        // If the writer thread has exited, the link is about to be reported as down.
                         let _ = self.links.get(&link).map(|frames| frames.send(frame));
                     }
-                    // Its thread writes what is left, and closes the connection.
+                    // The writer thread sends the remaining frames and then closes the connection.
                     Output::Close { link, .. } => drop(self.links.remove(&link)),
                     Output::Event(event) if !hear(&event, &self.engine) => return Ok(()),
                     Output::Event(_) => {}

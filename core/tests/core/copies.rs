@@ -1,5 +1,5 @@
-//! A node whose machine is set back to a snapshot goes on with the numbers that it
-//! had then, under which the others have seen other writes.
+//! Tests of a node whose machine is restored from a snapshot. It reuses sequence numbers under which its
+//! peers have already seen different writes.
 
 use crate::mad::Mad;
 use crate::net::Net;
@@ -21,7 +21,8 @@ fn add(net: &mut Net, node: &str, by: i64) {
     net.command(node, |engine, now| engine.increment(&key("sum"), by, None, now)).expect("a counter");
 }
 
-/// What "c" does in the life that is forgotten, and then in that of the copy: at once, or when it has met the others.
+/// Takes a snapshot of node `c`, runs `first`, restores the snapshot and runs `then`. If `at_once` is set,
+/// `then` runs before the restored node notices that its links have broken.
 fn replay(at_once: bool, first: impl Fn(&mut Net), then: impl Fn(&mut Net)) -> Net {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     set(&mut net, "c", "common", "kept");
@@ -71,7 +72,7 @@ fn under_one_key_all_read_the_same_of_the_two() {
     }
 }
 
-/// The two runs have a part in common, which counts once.
+/// The counter runs before and after the restore share a prefix, which must be counted only once.
 #[test]
 fn a_counter_counts_what_both_lives_had_once() {
     for at_once in [true, false] {
@@ -106,7 +107,8 @@ fn an_ordinary_cut_costs_one_comparison_and_no_number() {
     assert_eq!(values(&net, "k"), vec![Some(Value::text("meanwhile").expect("short")); 3]);
 }
 
-/// Who is set back loses all its links. So whoever still hears somebody on an old one is no copy, and tells what it writes.
+/// A restored node loses all of its links. A node that still has a working link cannot have been restored,
+/// and continues to broadcast its writes.
 #[test]
 fn who_loses_one_link_of_several_does_not_doubt_itself() {
     for others in [&["b"][..], &["b", "c"]] {

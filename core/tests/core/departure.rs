@@ -1,4 +1,5 @@
-//! Nodes that leave and come back: what one had is always with another.
+//! Tests of graceful leave and restart: a leaving node hands off its data, or reports how much is
+//! unreplicated.
 
 use crate::mad::Mad;
 use crate::net::{Net, address, config, id};
@@ -21,13 +22,13 @@ fn fill(net: &mut Net, name: &str, count: u32) {
     });
 }
 
-/// Stops a node in good order, and returns how many values it says that nobody else has.
+/// Makes a node leave gracefully. Returns the number of values that it reports as unreplicated.
 fn stop(net: &mut Net, name: &str) -> u64 {
     net.command(name, |engine, now| engine.leave_within(Duration::from_secs(5), now)).expect("it runs");
     stop_after(net, name)
 }
 
-/// Waits until a node that leaves has stopped.
+/// Waits until a leaving node has stopped. Returns the number of values that it reports as unreplicated.
 fn stop_after(net: &mut Net, name: &str) -> u64 {
     net.run_until("it has stopped", |net| net.engine(name).is_stopped());
     let left_behind = net.engine(name).left_behind();
@@ -35,12 +36,12 @@ fn stop_after(net: &mut Net, name: &str) -> u64 {
     left_behind
 }
 
-/// A node that is told nothing but through whom to join, if anybody: the first of its cluster has nobody.
+/// Starts a node with an empty store and only the seeds in `join`. The first node of a cluster has no seeds.
 fn restart(net: &mut Net, name: &str, join: &[&str], generation: u64, tuning: Tuning) {
     net.start(config(name, join, tuning), generation);
 }
 
-/// Nodes without disks are restarted one after the other, each as soon as the one before has everything.
+/// Nodes without disks are restarted one at a time, each as soon as the previous one has all data.
 #[test]
 fn a_rolling_restart_loses_nothing_however_seldom_the_rounds_are() {
     let seldom = Tuning { interval_us: Duration::from_secs(600), ..Tuning::default() };
@@ -63,7 +64,8 @@ fn a_rolling_restart_loses_nothing_however_seldom_the_rounds_are() {
     }
 }
 
-/// The one that came back was not found, as behind a firewall that lets it dial nobody: who leaves turns to it by itself.
+/// The restarted node has no seeds and has not been rediscovered yet. The leaving node must dial it for the
+/// handoff.
 #[test]
 fn whoever_leaves_last_hands_over_to_one_that_left_before() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
@@ -100,7 +102,7 @@ fn whoever_finds_nobody_says_how_much_nobody_else_has_and_ends_at_once() {
     assert!(net.now.since(begun) <= Duration::from_millis(700), "{}", net.now.since(begun));
 }
 
-/// The others go on with what was deleted.
+/// An unreplicated delete counts as lost only if another member remains and may still have the value.
 #[test]
 fn a_delete_that_nobody_else_has_counts_as_long_as_somebody_may_miss_it() {
     for others_left in [false, true] {
@@ -119,7 +121,7 @@ fn a_delete_that_nobody_else_has_counts_as_long_as_somebody_may_miss_it() {
     }
 }
 
-/// A slow node reads late what others said, who may be dead by then.
+/// A slow node may read messages long after they were sent, when their sender has already failed.
 #[test]
 fn what_was_said_before_a_node_left_is_no_promise_to_keep_everything() {
     let mut net = Net::joined(&["a"], Tuning::default());
@@ -135,7 +137,7 @@ fn what_was_said_before_a_node_left_is_no_promise_to_keep_everything() {
     assert_eq!(stop_after(&mut net, "a"), 11);
 }
 
-/// All are told to stop at one time: none of them stays to keep what the others have.
+/// All nodes leave at the same time, so none of them can accept a handoff.
 #[test]
 fn one_that_leaves_itself_takes_over_nothing() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
@@ -147,7 +149,8 @@ fn one_that_leaves_itself_takes_over_nothing() {
     assert_eq!(net.engines.values().map(|engine| engine.left_behind()).max(), Some(100));
 }
 
-/// Its answer could overtake the word that it leaves, and another one that leaves would count on it.
+/// A status response could overtake the leave message, and another leaving node would then rely on this node
+/// as a replica.
 #[test]
 fn one_that_leaves_does_not_say_what_it_has() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
@@ -162,7 +165,7 @@ fn one_that_leaves_does_not_say_what_it_has() {
     assert_eq!(reports(&mut net), 1);
 }
 
-/// An address may have gone to a node of another name, perhaps of another cluster.
+/// The address may now belong to a different node, possibly in another cluster.
 #[test]
 fn another_node_at_an_address_of_old_takes_over_nothing() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
@@ -178,7 +181,8 @@ fn another_node_at_an_address_of_old_takes_over_nothing() {
     assert!(net.engine("a").state().is_empty());
 }
 
-/// One that is repaired turns away others meanwhile, which may come back later; one that leaves cannot.
+/// A node that is being repaired defers other peers, which can retry later. A leaving node cannot, so it must
+/// not be deferred.
 #[test]
 fn who_leaves_does_not_wait_for_the_end_of_another_repair() {
     let limits = Limits { page_bytes: 500, ..Limits::default() };
@@ -193,7 +197,7 @@ fn who_leaves_does_not_wait_for_the_end_of_another_repair() {
     net.cuts.clear();
     net.cut(&["b"], &["a", "c"]);
     net.run_until("a repairs c", |net| net.engine("c").repair().is_some());
-    // It goes without a word, and nobody has noticed.
+    // Node `a` becomes unreachable before any peer has detected it.
     net.cuts.clear();
     net.cut(&["a"], &["b", "c"]);
     net.command("b", |engine, now| engine.leave(now)).expect("it runs");
@@ -201,11 +205,11 @@ fn who_leaves_does_not_wait_for_the_end_of_another_repair() {
     assert!(net.engine("c").state().get(&late).next().is_some());
 }
 
-/// As long as pages are taken it goes on, and no longer than it may.
+/// A handoff continues while it makes progress, up to the caller's time limit.
 #[test]
 fn a_long_handover_has_its_time_and_says_what_was_not_taken() {
     let limits = Limits { page_bytes: 500, ..Limits::default() };
-    // A taker asks for 50 pages a second.
+    // The handoff target can request 50 batches per second.
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 50, reserve: 0 };
     let (mut left_behind, count) = (Vec::new(), 2_000);
     for limit in [Duration::from_secs(30), Duration::from_millis(1_000)] {
@@ -225,7 +229,7 @@ fn a_long_handover_has_its_time_and_says_what_was_not_taken() {
     assert!(said > 0 && said >= lacked && said < u64::from(count), "{said} said, {lacked} lacked");
 }
 
-/// Nobody goes on for ever looking for those who will not come back.
+/// Attempts to reconnect to a member that has left must eventually stop.
 #[test]
 fn three_others_look_for_whoever_left_for_ten_minutes() {
     let names = ["a", "b", "c", "d", "e", "f"];

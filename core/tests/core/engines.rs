@@ -1,5 +1,5 @@
-//! A few engines talking to each other: the rules, one by one. Whole-cluster
-//! properties under faults are the simulator's.
+//! Tests of individual protocol rules with a few connected engines. The simulator tests cluster-wide
+//! properties under faults.
 
 use crate::net::{Net, address, config, id};
 use rumormill_core::store::{Key, Limits};
@@ -98,7 +98,7 @@ fn another_cluster_at_a_join_address_is_tried_ever_less_often() {
     net.start(other, 1);
     net.run(Duration::from_secs(120));
     let dials = net.engines[&id("b")].stats().dials;
-    // 2 + 4 + 8 + 16 s, then each half minute.
+    // The backoff is 2, 4, 8 and 16 s, and then 30 s.
     assert!((5..=9).contains(&dials), "{dials} tries in two minutes");
 }
 
@@ -185,7 +185,8 @@ fn who_cannot_be_dialled_is_not_dialled_anew_for_every_write() {
         net.run(Duration::from_millis(10));
     }
     let dials = net.engine("a").stats().dials - before;
-    // One at once, then one in a quarter of the time to answer a probe, and the round's own.
+    // Expect one immediate dial, one retry every quarter of the probe timeout, and the dial of the gossip
+    // round.
     assert!((1..=8).contains(&dials), "{dials} dials in a second");
     net.run_until("the others have it", |net| net.agree());
 }
@@ -293,7 +294,7 @@ fn a_second_node_of_the_same_name_is_told_so() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let mut twin = config("a", &["b"], Tuning::default());
     twin.address = Some(address("elsewhere"));
-    // The net names nodes by their ids, so the twin is played by hand.
+    // The test network identifies engines by name, so the duplicate is driven manually.
     twin.join.clear();
     let mut engine = Engine::new(twin, Store::new(id("a"), Generation(1)), 9, net.now).expect("valid");
     let link = LinkId::Accepted(77);
@@ -377,8 +378,8 @@ fn a_node_without_a_link_still_says_goodbye() {
     assert!(told.count() > 0);
 }
 
-/// The reference's and many others' ghosts: a member that was away while a key
-/// was deleted, and the delete forgotten, must not bring the key back.
+/// A member that was partitioned while a key was deleted and its tombstone was purged must not resurrect the
+/// key.
 #[test]
 fn a_member_that_was_away_brings_no_deleted_key_back_and_loses_no_write_of_its_own() {
     let limits = Limits { deletes_us: Duration::from_secs(5), ..Limits::default() };
@@ -435,8 +436,8 @@ fn concurrent_writes_to_a_multi_value_register_are_kept_for_a_person_to_resolve(
     assert!(net.engines.values().all(|engine| engine.state().values(&key("plan")) == [&text("both")]));
 }
 
-/// A node whose clock is an hour ahead: its write counts, everyone hears that a
-/// clock is wrong, and nobody's clock follows.
+/// A write from a node whose clock is an hour ahead is accepted. Its peers report the skew and do not advance
+/// their own clocks.
 #[test]
 fn a_clock_far_ahead_is_reported_and_not_followed() {
     let mut net = Net::joined(&ABC, Tuning::default());
@@ -463,7 +464,7 @@ fn stamps_follow_the_machines_clock_and_times_to_live_do_not() {
     let hour = Duration::from_secs(3_600);
     let lock = key("lock");
     net.command("a", |engine, now| engine.set(&lock, text("mine"), Some(hour), now)).expect("a register");
-    // It was three hours behind, and is set.
+    // The wall clock was three hours behind, and is now corrected.
     net.command("a", |engine, now| engine.set_unix(now + hour + hour * 2, now));
     net.run(Duration::from_secs(5));
     assert_eq!(net.engine("a").state().register(&lock), Some(&text("mine")), "it has most of its hour left");

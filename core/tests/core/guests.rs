@@ -1,5 +1,5 @@
-//! Pages in a browser that take part: each may speak for itself only. A sound one writes as any member does; what a mad one
-//! says of others changes nothing.
+//! Tests of browser clients, which may submit only their own writes and their own member record. Their writes
+//! replicate like those of any member, and their claims about other nodes are ignored.
 
 use crate::mad::{Mad, assert_quiet, claim, key, news, readings, rumor, text, two_nodes};
 use crate::net::{Net, address, config, id};
@@ -8,7 +8,7 @@ use rumormill_core::wire::Refusal;
 use rumormill_core::{CloseCode, Duration, EngineConfig, Input, Status, Tuning};
 use serde_json::json;
 
-/// The configuration of a page: nobody can dial it.
+/// Returns the configuration of a browser client, which has no address.
 fn page(name: &str, join: &[&str]) -> EngineConfig {
     EngineConfig { address: None, ..config(name, join, Tuning::default()) }
 }
@@ -31,7 +31,7 @@ fn a_page_writes_what_all_read_and_replaces_what_it_has_seen() {
     assert_quiet(&mut net);
 }
 
-/// What it wrote while its link was broken can come by a comparison only.
+/// Writes made while disconnected can arrive only through anti-entropy repair.
 #[test]
 fn what_a_page_wrote_alone_is_not_lost() {
     let mut net = two_nodes();
@@ -53,7 +53,7 @@ fn what_a_page_wrote_alone_is_not_lost() {
     assert_quiet(&mut net);
 }
 
-/// The page still names the writers of before, of whom nobody alive knows.
+/// The client still refers to earlier writers that none of the restarted nodes know.
 #[test]
 fn a_page_that_outlives_all_nodes_goes_on_writing() {
     let mut net = two_nodes();
@@ -74,7 +74,7 @@ fn a_page_that_outlives_all_nodes_goes_on_writing() {
     net.run_until("b has what the page wrote", has_both);
 }
 
-/// Whom a leaving node hands over to must be able to pass it on.
+/// A handoff target must be able to replicate the data further, which a browser client cannot.
 #[test]
 fn a_node_that_leaves_hands_over_to_nodes() {
     let mut net = two_nodes();
@@ -122,7 +122,7 @@ fn what_a_mad_page_says_of_others_changes_nothing() {
     let all = json!({"all": [[1, SEQUENCE_MAX - 1]], "from": []});
     let context = json!([[0, all, SEQUENCE_MAX], [1, all, SEQUENCE_MAX]]);
     page.answer(&mut net, json!([writer("a"), writer("b")]), json!({"context": context, "others": []}));
-    // A write in somebody else's name, and one to a key of the nodes.
+    // Send a write that impersonates another node, and a write to a reserved key.
     page.say(&mut net, news(&["b".into()], rumor(0, [].into_iter())));
     let mut own = rumor(0, [].into_iter());
     own["place"] = json!("rumormill:x\u{0}0");
@@ -143,7 +143,7 @@ fn a_page_that_says_a_name_is_taken_ends_no_node() {
     let mut net = two_nodes();
     net.kill("b");
     net.run(Duration::from_secs(30));
-    // It has heard from nobody for so long that another one may have taken its place.
+    // Node `a` has been isolated for long enough to accept a name conflict reported by a real node.
     let (_, link) = net.guest_socket("a", "tab-1");
     let refusal = Refusal::new(CloseCode::NameTaken, "a lie");
     net.command("a", |engine, now| engine.handle(Input::LinkClosed { link, refusal }, now));

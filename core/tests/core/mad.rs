@@ -1,11 +1,14 @@
-//! A member that has gone mad: it was let in like any other, speaks the
-//! protocol, and says what no sound node would. The others may believe it where
-//! a true word could sound the same, but not for good, and not at any price.
+//! Tests with a faulty member that completes the handshake and uses the protocol, but sends messages that no
+//! correct node would send. Other nodes may accept a plausible false claim, but they must recover from it,
+//! and its cost must be bounded.
 //!
-//! Not so yet: a page can take values with an end away from one node, since no hash
-//! tells of them; made-up writers of eight megabytes in all leave no room for what
-//! was seen in a frame, so that nobody can repair from that node; and whoever claims
-//! a name with an earlier generation gets it.
+//! Known limitations:
+//!
+//! - A forged repair batch can remove values with a TTL from one node, because the content hash does not
+//!   cover them.
+//! - Forged writers totalling 8 MB make the causal context too large for a frame, so no peer can repair from
+//!   that node.
+//! - A node that claims an existing name with an earlier generation takes over that name.
 
 use crate::net::{End, Net, address, config, id};
 use rumormill_core::id::NODE_ID_BYTES_MAX;
@@ -20,14 +23,14 @@ use serde_json::json;
 
 pub(crate) type StoreMessage = Message<Question, Delta>;
 
-/// The mad member's link to one node.
+/// The faulty member's link to one node.
 pub(crate) struct Mad {
     end: End,
     number: u64,
 }
 
 impl Mad {
-    /// Greets a node, which lets it in.
+    /// Connects to the node `with` and asserts that the handshake is accepted.
     fn link(net: &mut Net, with: &str) -> Self {
         let end = net.socket(with);
         let mad = Self::greet(net, end, "mad", None);
@@ -36,7 +39,7 @@ impl Mad {
         mad
     }
 
-    /// Says who it is, whether it is let in or not.
+    /// Sends a handshake, without checking whether it is accepted.
     pub(crate) fn greet(net: &mut Net, end: End, name: &str, address: Option<Address>) -> Self {
         let hello = Hello {
             version: wire::VERSION,
@@ -54,7 +57,7 @@ impl Mad {
         Self { end, number: 0 }
     }
 
-    /// Sends a message. Returns how many bytes it has.
+    /// Sends a message and returns its encoded size in bytes.
     pub(crate) fn say(&mut self, net: &mut Net, message: serde_json::Value) -> usize {
         self.number += 1;
         let message: StoreMessage = serde_json::from_value(message).expect("a message");
@@ -64,12 +67,12 @@ impl Mad {
         bytes
     }
 
-    /// Is the link still open?
+    /// Returns `true` if the link is still open.
     pub(crate) fn is_linked(&self, net: &Net) -> bool {
         net.heard.contains_key(&self.end)
     }
 
-    /// Has the node ask what it lacks.
+    /// Makes the node send a sync request, and returns that request.
     fn question(&mut self, net: &mut Net) -> Question {
         self.say(net, json!({"summary": {"store": 0, "members": 0, "mode": "push-pull"}}));
         let questions = self.heard(net).filter_map(|message| match message {
@@ -79,14 +82,14 @@ impl Mad {
         questions.last().expect("the node asks")
     }
 
-    /// What the node has said since it greeted.
+    /// Returns the messages that the node has sent since its handshake.
     pub(crate) fn heard(&self, net: &Net) -> impl Iterator<Item = StoreMessage> {
         let frames = net.heard[&self.end].iter().skip(1);
         let said = frames.filter_map(|frame| wire::decode_frame(frame, Codec::Postcard).expect("a frame"));
         said.map(|frame: Frame<Question, Delta>| frame.message)
     }
 
-    /// Answers a question of the node with a page of which these fields are not empty.
+    /// Responds to a sync request from the node with a repair batch that is empty except for `fields`.
     pub(crate) fn answer(&mut self, net: &mut Net, writers: serde_json::Value, fields: serde_json::Value) {
         let mut asked = serde_json::to_value(self.question(net)).expect("it encodes");
         let mut page = json!({"asker": asked["asker"].take(), "number": asked["number"], "end": null,
@@ -109,7 +112,7 @@ pub(crate) fn text(value: &str) -> Value {
     Value::text(value).expect("a short value")
 }
 
-/// Two nodes with some keys of each kind, written by both.
+/// Returns a cluster of two nodes that have both written keys of every kind.
 pub(crate) fn two_nodes() -> Net {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     for n in 0..20 {
@@ -128,7 +131,7 @@ pub(crate) fn two_nodes() -> Net {
     net
 }
 
-/// What is read at a node.
+/// Returns the keys and values of a node, formatted as strings.
 pub(crate) fn readings(net: &Net, node: &str) -> Vec<String> {
     let read = |reading: Reading| match reading {
         Reading::Register { value, .. } => format!("{value:?}"),
@@ -140,7 +143,7 @@ pub(crate) fn readings(net: &Net, node: &str) -> Vec<String> {
     net.engine(node).state().iter().map(|item| format!("{} {}", item.key, read(item.reading))).collect()
 }
 
-/// Nodes that agree have nothing more to tell each other than that.
+/// Asserts that the cluster generates only idle traffic for one minute.
 #[track_caller]
 pub(crate) fn assert_quiet(net: &mut Net) {
     let sent =
@@ -155,7 +158,7 @@ pub(crate) fn assert_quiet(net: &mut Net) {
 fn a_page_that_says_that_nothing_stands_any_more_empties_no_store() {
     let mut net = two_nodes();
     let before = readings(&net, "a");
-    // "I have seen the same as you, and nothing of it is left."
+    // Claim to have seen the same writes as the node, and that none of them is still live.
     Mad::link(&mut net, "a").answer(&mut net, json!([]), json!({"others": []}));
     assert!(net.engine("a").state().is_empty(), "it was believed");
     net.run_until("a and b agree", Net::agree);
@@ -171,8 +174,8 @@ fn a_page_that_says_that_nothing_stands_any_more_empties_no_store() {
     assert!(["a", "b", "c"].iter().all(|at| net.engine(at).state().counter(&key("count")) == Some(7)));
 }
 
-/// "All that these writers will ever write is seen, and deleted." Whoever may
-/// write may delete all there is; but what is written afterwards must stand.
+/// The batch claims that all future writes of these writers have been seen and deleted. Any member may delete
+/// existing data, but later writes must survive.
 #[test]
 fn a_page_that_claims_to_have_seen_what_was_not_written_yet_swallows_no_later_write() {
     let mut net = two_nodes();
@@ -195,7 +198,7 @@ fn a_page_that_claims_to_have_seen_what_was_not_written_yet_swallows_no_later_wr
     assert_quiet(&mut net);
 }
 
-/// What a mad member says of another one: that it is down, unless `fields` say otherwise.
+/// Builds a forged member record for `name`. Its status is down unless `fields` overrides it.
 pub(crate) fn claim(name: &str, fields: &serde_json::Value) -> serde_json::Value {
     let mut told = json!({"gone_s": 0, "member": {"id": name, "incarnation": 2, "status": "down", "generation": 1,
         "address": null, "relay": null, "accusers": [], "metadata": {"version": 0, "generation": 0, "tags": {}, "services": []}}});
@@ -206,12 +209,12 @@ pub(crate) fn claim(name: &str, fields: &serde_json::Value) -> serde_json::Value
     json!({"members": {"records": [told], "compare": null}})
 }
 
-/// Does no node read this to its end?
+/// Returns `true` if the message fails to decode.
 fn is_unreadable(message: serde_json::Value) -> bool {
     serde_json::from_value::<StoreMessage>(message).is_err()
 }
 
-/// The greatest number that a node believes at this moment.
+/// Returns the highest incarnation, generation or version that a node currently accepts.
 fn greatest(net: &Net) -> u64 {
     net.now.as_micros() / 1_000 + AHEAD_MAX
 }
@@ -234,7 +237,7 @@ fn a_record_that_no_node_makes_is_refused() {
     assert!(is_unreadable(claim("b", &json!({"status": "suspect", "accusers": accusers}))));
 }
 
-/// Each record that is new moves all that stand behind it in the list.
+/// The limit is needed because inserting a record shifts all later records in the member list.
 #[test]
 fn more_records_than_any_node_sends_at_once_are_refused() {
     let mut net = Net::joined(&["a"], Tuning::default());
@@ -310,7 +313,7 @@ fn silent_strangers_keep_no_member_out_and_no_node_in() {
     assert!(net.engine("a").link_count() <= links_max);
 }
 
-/// A rumor that a key was deleted, and of older writes to it that were passed over.
+/// Builds a rumor that deletes the key `k` and marks the writes in `passed` as superseded.
 pub(crate) fn rumor(writer: usize, passed: impl Iterator<Item = (usize, usize)>) -> serde_json::Value {
     let passed: Vec<_> =
         passed.map(|(writer, sequence)| json!({"writer": writer, "sequence": sequence})).collect();
@@ -324,8 +327,8 @@ pub(crate) fn news(writers: &[String], rumor: serde_json::Value) -> serde_json::
     json!({"rumor": {"delta": {"writers": table, "rumors": [rumor], "page": null}}})
 }
 
-/// Each write in a rumor is taken in by itself, and each gap between them costs
-/// all that follow.
+/// The limit is needed because the writes of a rumor are applied one by one, and each gap in their sequence
+/// numbers slows down all later insertions.
 #[test]
 fn news_of_more_writes_than_anyone_sends_at_once_is_refused() {
     let rumors = |writes| news(&["x".into()], rumor(0, (2..writes).rev().map(|n| (0, 2 * n))));
@@ -338,7 +341,7 @@ fn news_of_more_writes_than_anyone_sends_at_once_is_refused() {
     }
 }
 
-/// Every other write of someone, a few thousand in each of many rumors.
+/// Many rumors each cover a few thousand alternate sequence numbers of one writer.
 #[test]
 fn gaps_in_what_was_seen_grow_by_rumors_to_a_bound() {
     let mut net = two_nodes();
@@ -356,7 +359,7 @@ fn gaps_in_what_was_seen_grow_by_rumors_to_a_bound() {
     assert_eq!(readings(&net, "c"), readings(&net, "a"));
 }
 
-/// Where something is done for each two of what a frame holds, this takes minutes.
+/// This test takes minutes if any step is quadratic in the size of a frame.
 #[test]
 fn a_frame_full_of_one_thing_is_taken_in() {
     const MANY: u32 = 16_000;
@@ -387,7 +390,7 @@ fn a_frame_full_of_one_thing_is_taken_in() {
     assert_quiet(&mut net);
 }
 
-/// A page that tells of 60,000 writers that never were.
+/// Sends a repair batch that introduces 60,000 forged writers.
 fn tell_of_made_up_writers(net: &mut Net, at: &str, name: &str) {
     let mut mad = Mad::link(net, at);
     let writers: Vec<_> = (0..60_000).map(|n| json!({"node": name, "generation": u64::MAX - n})).collect();
@@ -408,7 +411,8 @@ fn a_newcomer_gets_everything_although_many_writers_were_made_up() {
     assert_quiet(&mut net);
 }
 
-/// Or a newcomer would take a word about somebody's life for one about what he has, and be ready with nothing.
+/// Otherwise a joining node could mistake a probe response for a sync confirmation, and become ready with an
+/// empty store.
 #[test]
 fn who_is_asked_whether_he_lives_says_nothing_of_what_he_has() {
     let mut net = Net::joined(&["a"], Tuning::default());
@@ -419,7 +423,7 @@ fn who_is_asked_whether_he_lives_says_nothing_of_what_he_has() {
     assert!(!said.iter().any(|message| matches!(message, Message::InSync)), "{said:?}");
 }
 
-/// What two nodes have seen has no room in a frame any more.
+/// The combined causal context of the two nodes no longer fits in a frame.
 #[test]
 fn an_answer_too_large_for_a_frame_is_not_asked_for_again_at_once() {
     let mut net = two_nodes();

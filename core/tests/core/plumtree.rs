@@ -1,6 +1,5 @@
-//! Plumtree's rules, one by one: links prune themselves, what does not come by
-//! the tree is asked for, and the tree is mended by that. Repair by random
-//! exchange is off (a fanout of 0), so nothing else could have helped.
+//! Tests of Plumtree's pruning and grafting. The fanout is 0, which disables periodic anti-entropy, so that
+//! only Plumtree can deliver a write.
 
 use crate::net::{Net, config, id};
 use rumormill_core::state::State;
@@ -28,7 +27,7 @@ fn sent<S: State>(net: &Net<S>, kind: MessageKind) -> u64 {
     net.engines.values().map(|engine| engine.stats().sent(kind).messages).sum()
 }
 
-/// A cluster whose tree has formed by writes on three nodes.
+/// Returns a cluster whose spanning tree has been formed by writes on three nodes.
 fn grown(codec: Codec) -> Net {
     let mut net = Net::empty();
     net.codec = codec;

@@ -1,4 +1,4 @@
-//! How a write spreads where each message says up to which member its receiver has to tell others.
+//! Tests of range broadcast, in which each message assigns its receiver a range of members to forward to.
 
 use crate::net::{Net, id};
 use rumormill_core::store::Key;
@@ -22,7 +22,7 @@ fn joined(released: &[u32]) -> Net {
         let join: Vec<&str> = join.iter().map(String::as_str).collect();
         net.start(crate::net::config(&name(at), &join, Tuning::default()), 1);
     }
-    // Until the links by which they joined have ended.
+    // Wait until the links that were used for joining have closed.
     net.run(Duration::from_secs(60));
     net
 }
@@ -35,7 +35,7 @@ fn write(net: &mut Net, at: u32, value: u32) {
     .expect("any store takes it");
 }
 
-/// How many have the value, and how many rumors were sent until now.
+/// Returns the number of nodes that have `value`, and the total number of rumors sent so far.
 fn has(net: &Net, value: u32) -> (usize, u64) {
     let key = Key::new("color").expect("valid");
     let has =
@@ -60,7 +60,7 @@ fn whoever_comes_next_tells_those_whom_one_that_is_gone_was_to_tell() {
     let told_others = (1..COUNT).find(|at| {
         let others: Vec<&str> = all.iter().map(String::as_str).filter(|other| *other != name(*at)).collect();
         net.cuts.clear();
-        // It receives nothing, and its links look open.
+        // The node receives nothing, but its links appear to be open.
         net.cut(&[&name(*at)], &others);
         write(&mut net, 0, *at);
         has(&net, *at).0 < COUNT as usize - 1

@@ -1,4 +1,4 @@
-//! The real reference's outputs, replayed.
+//! Compares the tree and the version vectors with recorded outputs of Riak Core.
 
 use rumormill_core::broadcast::tree::Tree;
 use rumormill_core::state::Comparison;
@@ -17,7 +17,7 @@ fn writer(name: &Value) -> Writer {
     }
 }
 
-/// A clock of the reference, without its timestamps.
+/// Converts a Riak Core vector clock to a version vector, dropping its timestamps.
 fn vector(clock: &Value) -> VersionVector {
     let entries = clock.as_array().expect("a list of entries");
     entries.iter().map(|entry| (writer(&entry[0]), entry[1].as_u64().expect("a counter"))).collect()
@@ -52,8 +52,8 @@ fn the_tree_is_the_references() {
     assert!(compared > 1_000, "only {compared} nodes compared");
 }
 
-/// The reference tells an entry that counts zero from no entry. Ours count
-/// writes, so zero is no entry; these lines are compared without such entries.
+/// Returns `true` if the clock has an entry with a zero counter. Riak Core distinguishes such an entry from a
+/// missing one and `VersionVector` does not, so these cases get a weaker check.
 fn counts_zero(clock: &Value) -> bool {
     clock.as_array().expect("a list of entries").iter().any(|entry| entry[1] == 0)
 }
@@ -104,9 +104,8 @@ fn version_vectors_increment_as_the_references_clocks() {
     assert_eq!(compared, 20);
 }
 
-/// The reference forgets old entries, and then takes a descendant for an
-/// ancestor. Ours never prunes by age; what a pruned clock lost is there
-/// again after a merge.
+/// Riak Core prunes old entries, which can make a descendant look like an ancestor. `VersionVector` never
+/// prunes, and a merge restores the entries that a pruned clock has lost.
 #[test]
 fn what_the_reference_prunes_ours_keeps() {
     let mut pruned = 0;

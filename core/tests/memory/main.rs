@@ -1,5 +1,6 @@
-//! How much memory it takes to decode a frame, whatever is in it. In a program of its own, with one test: all that
-//! is allocated meanwhile counts.
+//! Checks that the memory needed to decode a frame is bounded for any content.
+//!
+//! This is a separate binary with a single test, because the allocator counts all allocations in the process.
 
 use peak_alloc::PeakAlloc;
 use rumormill_core::Codec;
@@ -9,13 +10,13 @@ use rumormill_core::wire::{FRAME_BYTES_MAX, MessageKind, decode_frame};
 #[global_allocator]
 static MEMORY: PeakAlloc = PeakAlloc;
 
-/// Most bytes that decoding may take for each byte of a frame.
+/// Maximum number of bytes that decoding may allocate for each byte of the frame.
 const TIMES: usize = 10;
 
-/// And for the frame itself: room for as much as lists of a limited length may hold.
+/// Additional allowance per frame, in bytes, for lists that are limited by length.
 const MORE: usize = 16 * 1024 * 1024;
 
-/// A whole number in the compact format.
+/// Encodes an integer as a postcard varint.
 fn number(mut number: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
     while number > 127 {
@@ -26,24 +27,25 @@ fn number(mut number: usize) -> Vec<u8> {
     bytes
 }
 
-/// A list of so many equal entries.
+/// Encodes a list of `count` copies of `entry`.
 fn list(entry: &[u8], count: usize) -> Vec<u8> {
     [number(count), entry.repeat(count)].concat()
 }
 
-/// Something that carries its length.
+/// Encodes a length-prefixed record.
 fn record(body: &[&[u8]]) -> Vec<u8> {
     let body = body.concat();
     [number(body.len()), body].concat()
 }
 
-/// A compact message, whose kind is told by its place among all but the greeting.
+/// Encodes a binary frame. The message tag is the index of `kind` in `MessageKind::ALL`, excluding the
+/// handshake.
 fn message(kind: MessageKind, body: &[&[u8]]) -> Vec<u8> {
     let kind = MessageKind::ALL.iter().position(|other| *other == kind).expect("all are listed") - 1;
     [vec![1, kind as u8], record(body)].concat()
 }
 
-/// So many tags, with different names where they are not too many.
+/// Encodes `count` tags. Their names are distinct up to 65,536 tags.
 fn tags(count: usize) -> Vec<u8> {
     let tag = |n: usize| [b"\x04", format!("{:04x}", n % 0x10000).as_bytes(), b"\0"].concat();
     [number(count), (0..count).flat_map(tag).collect()].concat()
@@ -70,7 +72,7 @@ fn member(accusers: &[u8], metadata: &[u8]) -> Vec<u8> {
     record(&[NAME, &[1, 1, 1, 0, 0], accusers, &record(&[metadata])])
 }
 
-/// Frames with as many parts as there is room for, and shorter ones that are dear for their size.
+/// Decodes frames that are filled with minimal items, both at the maximum size and at a smaller size.
 #[test]
 fn no_frame_takes_much_more_memory_than_it_has_bytes() {
     let mut dear = Vec::new();
