@@ -33,7 +33,7 @@ fn id(node: usize) -> NodeId {
 fn set(store: &mut Store, key: usize, text: &str) -> Delta {
     let key = Key::new(&format!("key-{key:06}")).expect("a valid key");
     let written = store.set(&key, Value::text(text).expect("a short value"), None, NOW).expect("a register");
-    written.news.expect("a write is news").delta
+    written.news.expect("a write produces an update").delta
 }
 
 fn frame(message: StoreMessage, codec: Codec) -> Bytes {
@@ -55,7 +55,7 @@ fn store(writers: usize, keys: usize) -> Store {
 fn repair(to: &mut Store, from: &mut Store) {
     loop {
         let theirs = from.digest(None);
-        let page = from.delta(&to.digest(Some(&theirs)), NOW).expect("the digest tells enough");
+        let page = from.delta(&to.digest(Some(&theirs)), NOW).expect("the digest is unambiguous");
         if to.merge(page.delta, None, NOW).expect("a valid delta").more.is_none() {
             return;
         }
@@ -73,7 +73,7 @@ fn stores(c: &mut Criterion) {
         b.iter(|| black_box(&newer).delta(black_box(&theirs), NOW));
     });
 
-    let delta = newer.delta(&theirs, NOW).expect("the digest tells enough").delta;
+    let delta = newer.delta(&theirs, NOW).expect("the digest is unambiguous").delta;
     c.bench_function("merge: 100 new into 10,000 keys", |b| {
         b.iter_batched(
             || (full.clone(), delta.clone()),

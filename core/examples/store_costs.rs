@@ -49,7 +49,7 @@ fn main() {
     let per = |total: f64| total / count as f64;
     println!("{count} registers: a key of 20 bytes and a value of 16 each");
     println!("written in {:.2} s", (busy() - start));
-    println!("{:.0} bytes each, beside key and value", per(memory() - before) - 36.0);
+    println!("{:.0} bytes of overhead per register", per(memory() - before) - 36.0);
 
     let start = busy();
     (0..100_000).for_each(|n| set(&mut full, n * 7_919 % count));
@@ -57,7 +57,7 @@ fn main() {
 
     let bytes = full.encode();
     let start = busy();
-    let loaded = Store::decode(&bytes, writer("a", 2), Limits::default()).expect("its own bytes");
+    let loaded = Store::decode(&bytes, writer("a", 2), Limits::default()).expect("the store decodes");
     println!("{} MB saved, loaded in {:.2} s", bytes.len() / 1_000_000, (busy() - start));
     assert_eq!(loaded.version(), full.version());
     drop(loaded);
@@ -66,11 +66,11 @@ fn main() {
     loop {
         pages += 1;
         let question = newcomer.digest(None);
-        let page = full.delta(&question, NOW).expect("it tells enough").delta;
+        let page = full.delta(&question, NOW).expect("the request is unambiguous").delta;
         if newcomer.merge(page, None, NOW).expect("a valid delta").more.is_none() {
             break;
         }
     }
-    println!("repaired a newcomer in {pages} pages and {:.2} s", (busy() - start));
+    println!("synced an empty replica in {pages} batches and {:.2} s", (busy() - start));
     assert_eq!(newcomer.version(), full.version());
 }

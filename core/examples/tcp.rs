@@ -163,7 +163,7 @@ fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let listen = arguments.first().ok_or("say where to listen, like 127.0.0.1:7801")?;
+    let listen = arguments.first().ok_or("missing listen address; pass one such as 127.0.0.1:7801")?;
     let driver = Driver::start(listen, arguments.get(1).map(String::as_str))?;
     let tell = driver.tell.clone();
     thread::spawn(move || {

@@ -101,7 +101,7 @@ fn an_ordinary_cut_costs_one_comparison_and_no_number() {
         net.run(Duration::from_secs(5));
         assert!(net.agree());
         let digests = sent(&net, MessageKind::Digest) - before;
-        eprintln!("{writes} {digests} questions");
+        eprintln!("writes: {writes}, sync requests: {digests}");
         assert_eq!(*net.engine("c").state().writer(), writer);
     }
     assert_eq!(values(&net, "k"), vec![Some(Value::text("meanwhile").expect("short")); 3]);

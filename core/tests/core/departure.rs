@@ -17,14 +17,15 @@ fn key(number: u32) -> Key {
 fn fill(net: &mut Net, name: &str, count: u32) {
     net.command(name, |engine, now| {
         for number in 0..count {
-            engine.set(&key(number), Value::text("words").expect("short"), None, now).expect("free");
+            engine.set(&key(number), Value::text("words").expect("short"), None, now).expect("a valid write");
         }
     });
 }
 
 /// Makes a node leave gracefully. Returns the number of values that it reports as unreplicated.
 fn stop(net: &mut Net, name: &str) -> u64 {
-    net.command(name, |engine, now| engine.leave_within(Duration::from_secs(5), now)).expect("it runs");
+    net.command(name, |engine, now| engine.leave_within(Duration::from_secs(5), now))
+        .expect("the node is running");
     stop_after(net, name)
 }
 
@@ -57,7 +58,7 @@ fn a_rolling_restart_loses_nothing_however_seldom_the_rounds_are() {
                 assert_eq!(
                     net.engine(name).state().len(),
                     100,
-                    "{name} of {names:?} is found within a second"
+                    "{name} of {names:?} is synced within a second"
                 );
             }
         }
@@ -82,7 +83,7 @@ fn the_state_of_a_leaving_node_makes_nobody_ready() {
     fill(&mut net, "a", 10);
     net.cut(&["a"], &["b", "c"]);
     fill(&mut net, "a", 20);
-    net.command("b", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("b", |engine, now| engine.leave(now)).expect("the node is running");
     restart(&mut net, "c", &["b"], 1, Tuning::default());
     net.run_until("b has handed over", |net| net.engine("c").state().len() == 10);
     let is_ready = |net: &Net| Readiness::default().check(net.engine("c"), ALONE_MIN).is_ok();
@@ -108,7 +109,7 @@ fn a_delete_that_nobody_else_has_counts_as_long_as_somebody_may_miss_it() {
     for others_left in [false, true] {
         let mut net = Net::joined(&["a", "b"], Tuning::default());
         fill(&mut net, "a", 10);
-        net.run_until("both have all", Net::agree);
+        net.run_until("both nodes converge", Net::agree);
         if others_left {
             stop(&mut net, "b");
         } else {
@@ -128,7 +129,7 @@ fn what_was_said_before_a_node_left_is_no_promise_to_keep_everything() {
     fill(&mut net, "a", 10);
     let end = net.socket("a");
     let mut dead = Mad::greet(&mut net, end, "b", Some(address("b")));
-    net.command("a", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("a", |engine, now| engine.leave(now)).expect("the node is running");
     let store = net.engine("a").state().version().hash;
     dead.say(&mut net, json!({"summary": {"store": store, "members": 0, "mode": "push-pull"}}));
     let digest = serde_json::to_value(net.engine("a").state().clone().digest(None)).expect("it encodes");
@@ -143,7 +144,7 @@ fn one_that_leaves_itself_takes_over_nothing() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     fill(&mut net, "a", 100);
     for name in ["a", "b", "c"] {
-        net.command(name, |engine, now| engine.leave(now)).expect("it runs");
+        net.command(name, |engine, now| engine.leave(now)).expect("the node is running");
     }
     net.run_until("all have stopped", |net| net.engines.values().all(|engine| engine.is_stopped()));
     assert_eq!(net.engines.values().map(|engine| engine.left_behind()).max(), Some(100));
@@ -161,7 +162,7 @@ fn one_that_leaves_does_not_say_what_it_has() {
         asker.heard(net).filter(|message| matches!(message, Message::Report(_))).count()
     };
     assert_eq!(reports(&mut net), 1);
-    net.command("a", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("a", |engine, now| engine.leave(now)).expect("the node is running");
     assert_eq!(reports(&mut net), 1);
 }
 
@@ -193,14 +194,14 @@ fn who_leaves_does_not_wait_for_the_end_of_another_repair() {
     fill(&mut net, "a", 2_000);
     let late = Key::new("late").expect("a valid key");
     net.command("b", |engine, now| engine.set(&late, Value::text("word").expect("short"), None, now))
-        .expect("free");
+        .expect("a valid write");
     net.cuts.clear();
     net.cut(&["b"], &["a", "c"]);
     net.run_until("a repairs c", |net| net.engine("c").repair().is_some());
     // Node `a` becomes unreachable before any peer has detected it.
     net.cuts.clear();
     net.cut(&["a"], &["b", "c"]);
-    net.command("b", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("b", |engine, now| engine.leave(now)).expect("the node is running");
     assert_eq!(stop_after(&mut net, "b"), 0);
     assert!(net.engine("c").state().get(&late).next().is_some());
 }
@@ -218,15 +219,15 @@ fn a_long_handover_has_its_time_and_says_what_was_not_taken() {
         fill(&mut net, "b", count);
         net.cuts.clear();
         let begun = net.now;
-        net.command("b", |engine, now| engine.leave_within(limit, now)).expect("it runs");
+        net.command("b", |engine, now| engine.leave_within(limit, now)).expect("the node is running");
         net.run_until("it has stopped", |net| net.engine("b").is_stopped());
         assert!(net.now.since(begun) > HANDOVER_MAX || limit < HANDOVER_MAX, "{}", net.now.since(begun));
         let taken = net.engine("a").state().len() as u64;
         left_behind.push((net.engine("b").left_behind(), u64::from(count) - taken));
     }
-    assert_eq!(left_behind[0], (0, 0), "everything was taken");
+    assert_eq!(left_behind[0], (0, 0), "the handoff completed");
     let (said, lacked) = left_behind[1];
-    assert!(said > 0 && said >= lacked && said < u64::from(count), "{said} said, {lacked} lacked");
+    assert!(said > 0 && said >= lacked && said < u64::from(count), "{said} reported, {lacked} missing");
 }
 
 /// Attempts to reconnect to a member that has left must eventually stop.

@@ -74,7 +74,7 @@ fn a_newcomer_gets_everything_at_once_through_any_member() {
     assert_eq!(newcomer.state().counter(&key("visits")), Some(5));
     assert_eq!(newcomer.members().status(&id("d")), Some(Status::Alive));
     assert_eq!(newcomer.members().active_count(), 4);
-    net.run_until("all know the newcomer", Net::agree);
+    net.run_until("all nodes know d", Net::agree);
 }
 
 #[test]
@@ -108,16 +108,16 @@ fn a_silent_member_goes_down_and_comes_back_in_a_new_life() {
     net.command("c", |engine, now| engine.increment(&key("visits"), 2, None, now)).expect("in range");
     net.kill("c");
     let down = |net: &Net, name: &str| net.engine(name).members().status(&id("c")) == Some(Status::Down);
-    net.run_until("both hold c to be down", |net| down(net, "a") && down(net, "b"));
+    net.run_until("both nodes mark c as down", |net| down(net, "a") && down(net, "b"));
 
     net.start(config("c", &["a"], Tuning::default()), 2);
-    assert_eq!(net.engine("a").members().status(&id("c")), Some(Status::Alive), "at once");
+    assert_eq!(net.engine("a").members().status(&id("c")), Some(Status::Alive), "without delay");
     net.command("c", |engine, now| engine.increment(&key("visits"), 3, None, now)).expect("in range");
     net.run_until("all agree", Net::agree);
     assert_eq!(
         net.engine("b").state().counter(&key("visits")),
         Some(5),
-        "the earlier life's increments count"
+        "increments of the previous generation count"
     );
 }
 
@@ -125,8 +125,10 @@ fn a_silent_member_goes_down_and_comes_back_in_a_new_life() {
 fn a_node_that_was_wrongly_held_down_says_so() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.cut(&["c"], &["a", "b"]);
-    net.run_until("c is held down", |net| net.engine("a").members().status(&id("c")) == Some(Status::Down));
-    net.run_until("c holds all down", |net| net.engine("c").members().active_count() == 1);
+    net.run_until("c is marked as down", |net| {
+        net.engine("a").members().status(&id("c")) == Some(Status::Down)
+    });
+    net.run_until("c marks its peers as down", |net| net.engine("c").members().active_count() == 1);
     set(&mut net, "a", "left", "1");
     set(&mut net, "c", "right", "2");
     net.cuts.clear();
@@ -140,10 +142,10 @@ fn a_node_that_was_wrongly_held_down_says_so() {
 #[test]
 fn a_member_that_leaves_is_left_not_down() {
     let mut net = Net::joined(&ABC, Tuning::default());
-    net.command("b", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("b", |engine, now| engine.leave(now)).expect("the node is running");
     assert!(net.command("b", |engine, now| engine.leave(now)).is_err(), "only once");
     for name in ["a", "c"] {
-        assert_eq!(net.engine(name).members().status(&id("b")), Some(Status::Left), "{name}, at once");
+        assert_eq!(net.engine(name).members().status(&id("b")), Some(Status::Left), "{name}, without delay");
     }
     net.run(Duration::from_secs(1));
     assert!(net.engine("b").is_stopped());
@@ -161,8 +163,8 @@ fn two_nodes_that_dial_each_other_at_once_settle_on_one_link() {
     }
     let (a, b) = (address("a"), address("b"));
     let now = net.now;
-    net.engines.get_mut(&id("a")).expect("runs").join(b, now);
-    net.engines.get_mut(&id("b")).expect("runs").join(a, now);
+    net.engines.get_mut(&id("a")).expect("the node is running").join(b, now);
+    net.engines.get_mut(&id("b")).expect("the node is running").join(a, now);
     net.command("a", |_, _| ());
     net.command("b", |_, _| ());
     assert_eq!(net.engine("a").link_count(), 2);
@@ -205,8 +207,8 @@ fn what_is_written_at_once_travels_in_one_message() {
                 }
             });
         }
-        assert!(net.agree(), "{at_once} at once");
-        assert_eq!(passed_on(&net) - before, expected, "{at_once} at once");
+        assert!(net.agree(), "{at_once} writes per batch");
+        assert_eq!(passed_on(&net) - before, expected, "{at_once} writes per batch");
     }
 }
 
@@ -222,7 +224,7 @@ fn what_the_limiter_denies_goes_out_later_and_is_counted() {
     assert!(
         net.events.iter().any(|(node, event)| *node == id("a") && matches!(event, Event::Throttled { .. }))
     );
-    net.run_until("everything arrived all the same", Net::agree);
+    net.run_until("all writes arrive despite throttling", Net::agree);
     assert_eq!(net.engine("c").state().len(), 50);
 }
 
@@ -238,7 +240,7 @@ fn a_limit_of_zero_sends_no_gossip_and_still_answers_probes() {
     assert_eq!(net.engine("b").state().len(), 0);
     assert_eq!(net.engine("b").members().status(&id("a")), Some(Status::Alive));
     net.command("a", |engine, now| engine.tune(Tuning::default(), now)).expect("valid");
-    net.run_until("it all comes out once there are tokens", Net::agree);
+    net.run_until("the write is sent once there are tokens", Net::agree);
     assert_eq!(net.engine("b").state().len(), 1);
 }
 
@@ -250,12 +252,12 @@ fn strategies_change_while_running() {
     for name in ABC {
         net.command(name, |engine, now| engine.tune(tuning(Strategy::Tree), now)).expect("valid");
     }
-    net.run_until("the first write is not forgotten", Net::agree);
+    net.run_until("the earlier write is replicated", Net::agree);
     set(&mut net, "b", "k", "2");
     assert!(net.agree(), "the tree does not wait");
     let bad = Tuning { fanout: 1_000, ..Tuning::default() };
     assert!(net.command("a", |engine, now| engine.tune(bad, now)).is_err());
-    assert_eq!(net.engine("a").config().tuning.strategy, Strategy::Tree, "as it was");
+    assert_eq!(net.engine("a").config().tuning.strategy, Strategy::Tree, "invalid settings are not applied");
 }
 
 #[test]
@@ -304,7 +306,7 @@ fn a_second_node_of_the_same_name_is_told_so() {
         _ => None,
     });
     net.hand("a", Input::LinkUp { link: LinkId::Accepted(1_000), codec: Codec::Postcard });
-    let frame = hello.expect("a greeting comes first");
+    let frame = hello.expect("the first frame is the handshake");
     net.hand("a", Input::Received { link: LinkId::Accepted(1_000), frame });
     assert!(net.closes.contains(&(id("a"), CloseCode::NameTaken)));
     assert!(net.events.iter().any(|(_, event)| matches!(event, Event::NameTaken { kept: true, .. })));
@@ -357,10 +359,10 @@ fn a_member_that_left_returns_even_if_its_clock_ran_backwards() {
         net.start(config(name, if name == "a" { &[] } else { &["a"] }, Tuning::default()), 10);
     }
     net.run(Duration::from_secs(3));
-    net.command("c", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     net.run(Duration::from_secs(1));
     net.start(config("c", &["b"], Tuning::default()), 5);
-    net.run_until("all hold it alive", |net| {
+    net.run_until("all nodes mark c as alive", |net| {
         net.engines.values().all(|engine| engine.members().status(&id("c")) == Some(Status::Alive))
     });
 }
@@ -371,7 +373,7 @@ fn a_node_without_a_link_still_says_goodbye() {
     let mut net = Net::joined(&ABC, lonely);
     net.run(Duration::from_secs(5));
     assert_eq!(net.engine("c").link_count(), 0);
-    net.command("c", |engine, now| engine.leave(now)).expect("it runs");
+    net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     net.run(Duration::from_secs(1));
     let told =
         ["a", "b"].iter().filter(|name| net.engine(name).members().status(&id("c")) == Some(Status::Left));
@@ -388,11 +390,11 @@ fn a_member_that_was_away_brings_no_deleted_key_back_and_loses_no_write_of_its_o
     set(&mut net, "a", "stays", "v");
     assert!(net.agree());
     net.cut(&["d"], &["a", "b", "c"]);
-    net.run_until("d is given up", |net| net.engine("a").members().active_count() == 3);
+    net.run_until("d is marked as down", |net| net.engine("a").members().active_count() == 3);
     net.command("a", |engine, now| engine.delete(&key("ghost"), now));
     set(&mut net, "d", "own", "written while away");
     net.command("d", |engine, now| engine.increment(&key("visits"), 3, None, now)).expect("in range");
-    net.run_until("the delete is forgotten", |net| {
+    net.run_until("the tombstone is purged", |net| {
         ["a", "b", "c"].iter().all(|name| net.engine(name).state().deletes() == 0)
     });
     net.cuts.clear();
@@ -405,7 +407,7 @@ fn a_member_that_was_away_brings_no_deleted_key_back_and_loses_no_write_of_its_o
     }
     set(&mut net, "d", "own", "again");
     net.command("d", |engine, now| engine.increment(&key("visits"), 1, None, now)).expect("in range");
-    net.run_until("what it writes from now on spreads", Net::agree);
+    net.run_until("later writes of d replicate", Net::agree);
     assert_eq!(net.engine("a").state().counter(&key("visits")), Some(4));
 }
 
@@ -413,7 +415,8 @@ fn a_member_that_was_away_brings_no_deleted_key_back_and_loses_no_write_of_its_o
 fn a_time_to_live_ends_on_every_node_by_its_own_timer() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let ttl = Duration::from_millis(1_500);
-    net.command("b", |engine, now| engine.set(&key("presence"), text("here"), Some(ttl), now)).expect("free");
+    net.command("b", |engine, now| engine.set(&key("presence"), text("here"), Some(ttl), now))
+        .expect("a valid write");
     assert!(net.engines.values().all(|engine| engine.state().len() == 1));
     net.run(Duration::from_millis(1_400));
     assert!(net.engines.values().all(|engine| engine.state().len() == 1));
@@ -426,8 +429,9 @@ fn a_time_to_live_ends_on_every_node_by_its_own_timer() {
 fn concurrent_writes_to_a_multi_value_register_are_kept_for_a_person_to_resolve() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.cut(&["c"], &["a", "b"]);
-    net.command("a", |engine, now| engine.put(&key("plan"), text("left"), None, now)).expect("free");
-    net.command("c", |engine, now| engine.put(&key("plan"), text("right"), None, now)).expect("free");
+    net.command("a", |engine, now| engine.put(&key("plan"), text("left"), None, now)).expect("a valid write");
+    net.command("c", |engine, now| engine.put(&key("plan"), text("right"), None, now))
+        .expect("a valid write");
     net.cuts.clear();
     net.run_until("all agree", Net::agree);
     assert_eq!(net.engine("b").state().values(&key("plan")).len(), 2);
@@ -442,7 +446,8 @@ fn concurrent_writes_to_a_multi_value_register_are_kept_for_a_person_to_resolve(
 fn a_clock_far_ahead_is_reported_and_not_followed() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let hour = Duration::from_secs(3_600);
-    net.command("a", |engine, now| engine.set(&key("k"), text("ahead"), None, now + hour)).expect("free");
+    net.command("a", |engine, now| engine.set(&key("k"), text("ahead"), None, now + hour))
+        .expect("a valid write");
     net.run_until("all have it", Net::agree);
     let told: Vec<&str> = net
         .events
@@ -467,7 +472,7 @@ fn stamps_follow_the_machines_clock_and_times_to_live_do_not() {
     // The wall clock was three hours behind, and is now corrected.
     net.command("a", |engine, now| engine.set_unix(now + hour + hour * 2, now));
     net.run(Duration::from_secs(5));
-    assert_eq!(net.engine("a").state().register(&lock), Some(&text("mine")), "it has most of its hour left");
+    assert_eq!(net.engine("a").state().register(&lock), Some(&text("mine")), "the TTL is unaffected");
     let before = net.now;
     set(&mut net, "a", "k", "late");
     let reading = net.engine("a").state().get(&key("k")).next().expect("it was set");

@@ -17,11 +17,13 @@ fn page(name: &str, join: &[&str]) -> EngineConfig {
 fn a_page_writes_what_all_read_and_replaces_what_it_has_seen() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
-    net.run_until("the page has all", |net| readings(net, "tab-1") == readings(net, "a"));
-    net.command("tab-1", |engine, now| engine.set(&key("r1"), text("by the page"), None, now)).expect("free");
-    net.command("tab-1", |engine, now| engine.put(&key("m1"), text("by the page"), None, now)).expect("free");
+    net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
+    net.command("tab-1", |engine, now| engine.set(&key("r1"), text("by the page"), None, now))
+        .expect("a valid write");
+    net.command("tab-1", |engine, now| engine.put(&key("m1"), text("by the page"), None, now))
+        .expect("a valid write");
     net.command("tab-1", |engine, now| engine.increment(&key("count"), 1, None, now)).expect("in range");
-    net.command("tab-1", |engine, now| engine.remove(&key("set"), &text("3"), now)).expect("free");
+    net.command("tab-1", |engine, now| engine.remove(&key("set"), &text("3"), now)).expect("a valid write");
     assert!(net.command("tab-1", |engine, now| engine.delete(&key("r2"), now)));
     net.run_until("all agree", Net::agree);
     assert_eq!(net.engine("b").state().register(&key("r1")), Some(&text("by the page")));
@@ -36,14 +38,15 @@ fn a_page_writes_what_all_read_and_replaces_what_it_has_seen() {
 fn what_a_page_wrote_alone_is_not_lost() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
-    net.run_until("the page has all", |net| readings(net, "tab-1") == readings(net, "a"));
+    net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
     net.cut(&["tab-1"], &["a", "b"]);
     for n in 0..5 {
         let value = text(&format!("alone {n}"));
-        net.command("tab-1", |engine, now| engine.set(&key("r1"), value, None, now)).expect("free");
+        net.command("tab-1", |engine, now| engine.set(&key("r1"), value, None, now)).expect("a valid write");
     }
     net.command("tab-1", |engine, now| engine.increment(&key("count"), 1, None, now)).expect("in range");
-    net.command("b", |engine, now| engine.set(&key("r3"), text("meanwhile"), None, now)).expect("free");
+    net.command("b", |engine, now| engine.set(&key("r3"), text("meanwhile"), None, now))
+        .expect("a valid write");
     net.run(Duration::from_secs(5));
     net.cuts.clear();
     net.run_until("all agree", Net::agree);
@@ -58,20 +61,22 @@ fn what_a_page_wrote_alone_is_not_lost() {
 fn a_page_that_outlives_all_nodes_goes_on_writing() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
-    net.run_until("the page has all", |net| readings(net, "tab-1") == readings(net, "a"));
+    net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
     net.kill("a");
     net.kill("b");
     for (name, join) in [("a", &[][..]), ("b", &["a"])] {
         net.start(config(name, join, Tuning::default()), 2);
     }
-    net.command("tab-1", |engine, now| engine.set(&key("r1"), text("again"), None, now)).expect("free");
-    net.command("tab-1", |engine, now| engine.set(&key("new"), text("first"), None, now)).expect("free");
+    net.command("tab-1", |engine, now| engine.set(&key("r1"), text("again"), None, now))
+        .expect("a valid write");
+    net.command("tab-1", |engine, now| engine.set(&key("new"), text("first"), None, now))
+        .expect("a valid write");
     let has_both = |net: &Net| {
         let store = net.engine("b").state();
         store.register(&key("r1")) == Some(&text("again"))
             && store.register(&key("new")) == Some(&text("first"))
     };
-    net.run_until("b has what the page wrote", has_both);
+    net.run_until("b has the client's writes", has_both);
 }
 
 /// A handoff target must be able to replicate the data further, which a browser client cannot.
@@ -79,12 +84,12 @@ fn a_page_that_outlives_all_nodes_goes_on_writing() {
 fn a_node_that_leaves_hands_over_to_nodes() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
-    net.run_until("the page has all", |net| readings(net, "tab-1") == readings(net, "a"));
+    net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
     net.command("a", |engine, now| {
-        engine.set(&key("last"), text("word"), None, now).expect("free");
-        engine.leave(now).expect("it runs");
+        engine.set(&key("last"), text("word"), None, now).expect("a valid write");
+        engine.leave(now).expect("the node is running");
     });
-    net.run_until("b has the last word", |net| net.engine("b").state().register(&key("last")).is_some());
+    net.run_until("b has the final write", |net| net.engine("b").state().register(&key("last")).is_some());
 }
 
 #[test]
@@ -132,10 +137,11 @@ fn what_a_mad_page_says_of_others_changes_nothing() {
     assert_eq!(net.engine("a").members().status(&id("b")), Some(Status::Alive));
     assert!(["a", "b"].iter().all(|at| readings(&net, at) == before));
     for node in ["a", "b"] {
-        net.command(node, |engine, now| engine.set(&key(node), text("new"), None, now)).expect("free");
+        net.command(node, |engine, now| engine.set(&key(node), text("new"), None, now))
+            .expect("a valid write");
     }
     net.run_until("a and b agree", |net| readings(net, "a") == readings(net, "b"));
-    assert_eq!(readings(&net, "a").len(), before.len() + 2, "nothing that is written later is swallowed");
+    assert_eq!(readings(&net, "a").len(), before.len() + 2, "later writes are not suppressed");
 }
 
 #[test]
@@ -162,9 +168,13 @@ fn however_many_pages_take_part_nodes_find_room() {
             Mad::greet(&mut net, end, &name, None)
         })
         .collect();
-    assert_eq!(pages.iter().filter(|page| page.is_linked(&net)).count(), 8, "a room of their own");
+    assert_eq!(
+        pages.iter().filter(|page| page.is_linked(&net)).count(),
+        8,
+        "browser clients have a separate link limit"
+    );
     net.start(config("c", &["a"], Tuning::default()), 1);
-    net.command("c", |engine, now| engine.set(&key("new"), text("x"), None, now)).expect("free");
+    net.command("c", |engine, now| engine.set(&key("new"), text("x"), None, now)).expect("a valid write");
     net.run_until("a has it", |net| net.engine("a").state().register(&key("new")).is_some());
     assert!(net.engine("a").linked_peers().contains(&id("c")));
 }
@@ -173,7 +183,7 @@ fn however_many_pages_take_part_nodes_find_room() {
 fn a_page_that_is_gone_dies_also_if_its_relay_began_anew() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
-    net.run_until("b knows the page", |net| net.engine("b").members().is_active(&id("tab-1")));
+    net.run_until("b knows the client", |net| net.engine("b").members().is_active(&id("tab-1")));
     net.kill("a");
     net.kill("tab-1");
     net.start(config("a", &["b"], Tuning::default()), 2);

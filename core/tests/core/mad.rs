@@ -79,7 +79,7 @@ impl Mad {
             Message::Digest { digest, .. } => Some(digest),
             _ => None,
         });
-        questions.last().expect("the node asks")
+        questions.last().expect("the node sends a sync request")
     }
 
     /// Returns the messages that the node has sent since its handshake.
@@ -118,16 +118,16 @@ pub(crate) fn two_nodes() -> Net {
     for n in 0..20 {
         let node = if n % 2 == 0 { "a" } else { "b" };
         net.command(node, |engine, now| engine.set(&key(&format!("r{n}")), text("v"), None, now))
-            .expect("free");
+            .expect("a valid write");
         net.command(node, |engine, now| engine.put(&key(&format!("m{n}")), text("v"), None, now))
-            .expect("free");
+            .expect("a valid write");
         net.command(node, |engine, now| engine.add(&key("set"), &text(&format!("{n}")), None, now))
-            .expect("free");
+            .expect("a valid write");
     }
     for node in ["a", "b"] {
         net.command(node, |engine, now| engine.increment(&key("count"), 5, None, now)).expect("in range");
     }
-    net.run_until("both have all", Net::agree);
+    net.run_until("both nodes converge", Net::agree);
     net
 }
 
@@ -160,12 +160,12 @@ fn a_page_that_says_that_nothing_stands_any_more_empties_no_store() {
     let before = readings(&net, "a");
     // Claim to have seen the same writes as the node, and that none of them is still live.
     Mad::link(&mut net, "a").answer(&mut net, json!([]), json!({"others": []}));
-    assert!(net.engine("a").state().is_empty(), "it was believed");
+    assert!(net.engine("a").state().is_empty(), "the forged batch was accepted");
     net.run_until("a and b agree", Net::agree);
     assert_eq!(readings(&net, "a"), before);
     net.start(config("c", &["a"], Tuning::default()), 1);
     net.run_until("all agree", Net::agree);
-    assert_eq!(readings(&net, "c"), before, "who comes later reads the same");
+    assert_eq!(readings(&net, "c"), before, "a joining node has the same values");
     assert_quiet(&mut net);
     for node in ["a", "b", "c"] {
         net.command(node, |engine, now| engine.increment(&key("count"), -1, None, now)).expect("in range");
@@ -185,10 +185,11 @@ fn a_page_that_claims_to_have_seen_what_was_not_written_yet_swallows_no_later_wr
     let writers = json!([writer("a", 1), writer("b", 1), writer("b", 2)]);
     let context = json!([[0, all, SEQUENCE_MAX], [1, all, SEQUENCE_MAX], [2, all, SEQUENCE_MAX]]);
     mad.answer(&mut net, writers, json!({"context": context, "others": []}));
-    assert!(net.engine("a").state().is_empty(), "it was believed");
+    assert!(net.engine("a").state().is_empty(), "the forged batch was accepted");
     net.run_until("a and b agree", Net::agree);
     for node in ["a", "b"] {
-        net.command(node, |engine, now| engine.set(&key(node), text("new"), None, now)).expect("free");
+        net.command(node, |engine, now| engine.set(&key(node), text("new"), None, now))
+            .expect("a valid write");
     }
     net.start(config("c", &["a"], Tuning::default()), 1);
     net.run_until("all agree", Net::agree);
@@ -263,7 +264,8 @@ fn whatever_is_said_of_a_living_node_it_can_deny() {
         json!({"metadata": {"version": most, "generation": 1, "tags": {}, "services": service}}),
     ] {
         let mut net = three_nodes();
-        net.command("b", |engine, now| engine.publish(Service::new("web"), now)).expect("room");
+        net.command("b", |engine, now| engine.publish(Service::new("web"), now))
+            .expect("below the service limit");
         Mad::link(&mut net, "a").say(&mut net, claim("b", &fields));
         net.run(Duration::from_secs(20));
         let is_well = |net: &Net| {
@@ -273,10 +275,10 @@ fn whatever_is_said_of_a_living_node_it_can_deny() {
                 b.status == Status::Alive && b.address == Some(address("b")) && serves
             })
         };
-        net.run_until(&format!("b is well to all after {fields}"), is_well);
+        net.run_until(&format!("all nodes see b as healthy after {fields}"), is_well);
         net.kill("b");
         net.start(config("b", &["a"], Tuning::default()), 2);
-        net.run_until("it is after a new start", |net| {
+        net.run_until("b is alive after a restart", |net| {
             ["a", "c"].iter().all(|at| net.engine(at).members().status(&id("b")) == Some(Status::Alive))
         });
     }
@@ -292,7 +294,7 @@ fn nodes_that_are_all_told_that_the_others_are_dead_find_each_other_again() {
             mad.say(&mut net, claim(other, &fields));
         }
     }
-    net.command("b", |engine, now| engine.set(&key("k"), text("v"), None, now)).expect("free");
+    net.command("b", |engine, now| engine.set(&key("k"), text("v"), None, now)).expect("a valid write");
     let has_it = |net: &Net| net.engines.values().all(|engine| engine.state().register(&key("k")).is_some());
     net.run_until("the write is everywhere", has_it);
 }
@@ -302,14 +304,14 @@ fn silent_strangers_keep_no_member_out_and_no_node_in() {
     let mut net = Net::joined(&["a"], Tuning::default());
     let links_max = 2 * Tuning::default().links_max;
     (0..links_max).for_each(|_| drop(net.socket("a")));
-    assert_eq!(net.engine("a").link_count(), links_max, "the strangers are let in");
+    assert_eq!(net.engine("a").link_count(), links_max, "the idle connections are accepted");
     net.run(Duration::from_secs(2));
     net.start(config("b", &["a"], Tuning::default()), 1);
-    assert!(net.engine("a").members().is_active(&id("b")), "b joined at once");
+    assert!(net.engine("a").members().is_active(&id("b")), "b joined without delay");
     net.start(config("c", &[], Tuning::default()), 1);
     net.socket("a");
     net.command("a", |engine, now| engine.join(address("c"), now));
-    assert!(net.engine("c").members().is_active(&id("a")), "a reached c at once");
+    assert!(net.engine("c").members().is_active(&id("a")), "a reached c without delay");
     assert!(net.engine("a").link_count() <= links_max);
 }
 
@@ -380,12 +382,12 @@ fn a_frame_full_of_one_thing_is_taken_in() {
         json!([{"node": "x", "generation": 1}]),
         json!({"context": context, "entries": entries}),
     );
-    assert!(net.engine("a").state().register(&key("k")).is_some(), "it was taken in");
+    assert!(net.engine("a").state().register(&key("k")).is_some(), "the frame was merged");
     let replaced: Vec<_> = (MANY + 1..2 * MANY).map(|n| json!({"writer": 1, "sequence": n})).collect();
     let mut delete = rumor(0, [].into_iter());
     delete["replaced"] = json!(replaced);
     mad.say(&mut net, news(&["y".into(), "x".into()], delete));
-    assert!(net.engine("a").state().register(&key("k")).is_none(), "it was taken in");
+    assert!(net.engine("a").state().register(&key("k")).is_none(), "the frame was merged");
     net.run_until("a and b agree", Net::agree);
     assert_quiet(&mut net);
 }
@@ -396,7 +398,7 @@ fn tell_of_made_up_writers(net: &mut Net, at: &str, name: &str) {
     let writers: Vec<_> = (0..60_000).map(|n| json!({"node": name, "generation": u64::MAX - n})).collect();
     let context: Vec<_> = (0..60_000).map(|n| json!([n, {"all": [[1, 0]], "from": []}, 0])).collect();
     mad.answer(net, json!(writers), json!({"context": context}));
-    assert!(mad.is_linked(net), "it was believed");
+    assert!(mad.is_linked(net), "the forged batch was accepted");
 }
 
 #[test]
@@ -435,5 +437,5 @@ fn an_answer_too_large_for_a_frame_is_not_asked_for_again_at_once() {
     net.run(Duration::from_secs(3));
     let messages = sent(&net) - before;
     assert!(!net.agree() && messages < 60, "{messages} messages in three seconds");
-    assert!(net.engine("b").members().is_active(&id("a")), "who answers is alive");
+    assert!(net.engine("b").members().is_active(&id("a")), "a responsive peer stays alive");
 }

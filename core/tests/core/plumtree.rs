@@ -100,7 +100,7 @@ fn the_tree_closes_over_a_member_that_is_gone() {
         net.run(Duration::from_secs(1));
         let before = sent(&net, MessageKind::Rumor);
         set(&mut net, "e", "color", "green");
-        assert_eq!(sent(&net, MessageKind::Rumor) - before, 10, "a tree again, of eleven");
+        assert_eq!(sent(&net, MessageKind::Rumor) - before, 10, "the eleven remaining nodes form a tree");
     }
 }
 
@@ -147,7 +147,7 @@ fn a_node_that_cannot_be_dialled_shares_news_with_its_host_at_once() {
     net.start(guest, 1);
     net.run(Duration::from_secs(2));
     set(&mut net, "guest", "from-guest", "v");
-    assert!(net.engine("h").state().register(&key("from-guest")).is_some(), "at once");
+    assert!(net.engine("h").state().register(&key("from-guest")).is_some(), "without delay");
     set(&mut net, "h", "to-guest", "v");
-    assert!(net.engine("guest").state().register(&key("to-guest")).is_some(), "at once");
+    assert!(net.engine("guest").state().register(&key("to-guest")).is_some(), "without delay");
 }

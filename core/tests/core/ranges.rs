@@ -32,7 +32,7 @@ fn write(net: &mut Net, at: u32, value: u32) {
         let key = Key::new("color").expect("valid");
         engine.write(now, |store| store.set(&key, number(value), None, now).map(|merged| ((), merged)))
     })
-    .expect("any store takes it");
+    .expect("the write is valid");
 }
 
 /// Returns the number of nodes that have `value`, and the total number of rumors sent so far.
@@ -65,9 +65,9 @@ fn whoever_comes_next_tells_those_whom_one_that_is_gone_was_to_tell() {
         write(&mut net, 0, *at);
         has(&net, *at).0 < COUNT as usize - 1
     });
-    let at = told_others.expect("the first does not tell all itself");
+    let at = told_others.expect("the writer uses at least one forwarder");
     net.kill(&name(at));
-    assert_eq!(has(&net, at).0, COUNT as usize - 1, "at once");
+    assert_eq!(has(&net, at).0, COUNT as usize - 1, "without delay");
 }
 
 #[test]
@@ -84,7 +84,10 @@ fn all_tell_along_the_tree_until_a_minute_after_the_last_released_node_has_gone(
     net.run(Duration::from_secs(90));
     let before = has(&net, 1).1;
     write(&mut net, 1, 1);
-    assert!(has(&net, 1).1 - before > u64::from(COUNT) * 3 / 2, "one is still there");
+    assert!(
+        has(&net, 1).1 - before > u64::from(COUNT) * 3 / 2,
+        "one old node remains, so the tree is still used"
+    );
     net.kill("n20");
     net.run(Duration::from_secs(75));
     let before = has(&net, 2).1;

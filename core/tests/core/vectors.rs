@@ -31,7 +31,7 @@ fn the_tree_is_the_references() {
         let arity = line["arity"].as_u64().expect("an arity") as u32;
         let tree = Tree { arity, cycles: line["cycles"].as_bool().expect("a flag") };
         let Some(children) = line["children"].as_object() else {
-            assert_eq!(n, 0, "the reference only crashes without nodes");
+            assert_eq!(n, 0, "Riak Core fails only for an empty list");
             assert!(tree.children(0, 0).is_empty());
             continue;
         };
@@ -74,7 +74,7 @@ fn version_vectors_compare_and_merge_as_the_references_clocks() {
             "after" => Comparison::Newer,
             "before" => Comparison::Older,
             "concurrent" => Comparison::Conflict,
-            other => panic!("the vectors hold an unknown word: {other}"),
+            other => panic!("unknown comparison in the test vectors: {other}"),
         };
         assert_eq!(a.compare(&b), expected, "{line}");
         assert_eq!(a.covers(&b), line["a_descends_b"].as_bool().expect("a flag"), "{line}");
@@ -118,5 +118,5 @@ fn what_the_reference_prunes_ours_keeps() {
         assert_eq!(rest, full, "{line}");
         pruned += lost;
     }
-    assert!(pruned > 0, "the vectors do prune");
+    assert!(pruned > 0, "some test vectors prune entries");
 }

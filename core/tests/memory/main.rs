@@ -77,7 +77,7 @@ fn member(accusers: &[u8], metadata: &[u8]) -> Vec<u8> {
 fn no_frame_takes_much_more_memory_than_it_has_bytes() {
     let mut dear = Vec::new();
     let mut measure_in = |codec, what: &str, bytes: Vec<u8>| {
-        assert!(bytes.len() <= FRAME_BYTES_MAX, "{what} are too long: {}", bytes.len());
+        assert!(bytes.len() <= FRAME_BYTES_MAX, "frame with {what} is too long: {}", bytes.len());
         let before = MEMORY.current_usage();
         MEMORY.reset_peak_usage();
         let _frame = decode_frame::<Question, Delta>(&bytes, codec);
@@ -97,9 +97,9 @@ fn no_frame_takes_much_more_memory_than_it_has_bytes() {
 
         let mut measure = |what: &str, bytes| measure_in(Codec::Postcard, what, bytes);
         let many = |entry: &[u8]| list(entry, size / entry.len());
-        measure("writers of whom something was seen", question(&many(&[WRITER, &[0, 0]].concat()), &[0]));
+        measure("writers in a sync request", question(&many(&[WRITER, &[0, 0]].concat()), &[0]));
         measure("runs", question(&[&[1], WRITER, &many(&[2, 0]), &[0]].concat(), &[0]));
-        measure("hashes of what was seen", question(&[0], &many(&[1])));
+        measure("context hashes", question(&[0], &many(&[1])));
         measure("announced writes", message(MessageKind::Announce, &[&many(&[1])]));
         measure("missing writes", message(MessageKind::Graft, &[&many(&[1])]));
         measure("hashes of a list", message(MessageKind::Members, &[&[0, 1, 0], &many(&[1])]));
@@ -114,9 +114,12 @@ fn no_frame_takes_much_more_memory_than_it_has_bytes() {
             let rumors = many(&rumor(&list(&[0], within), &[0]));
             measure(&format!("rumors of {within} writes"), message(MessageKind::Rumor, &[&[0], &rumors]));
             let rumors = many(&rumor(&[0], &list(&[0, 1], within)));
-            measure(&format!("rumors of {within} older ones"), message(MessageKind::Rumor, &[&[0], &rumors]));
+            measure(
+                &format!("rumors of {within} superseded writes"),
+                message(MessageKind::Rumor, &[&[0], &rumors]),
+            );
             let places = many(&[PLACE, &list(&[0, 0], within)].concat());
-            measure(&format!("places of {within} writes"), page(&[0], &[0], &places, &[0]));
+            measure(&format!("entries of {within} writes"), page(&[0], &[0], &places, &[0]));
             let members = many(&member(&list(NAME, within), &[]));
             measure(&format!("members with {within} accusers"), message(MessageKind::Members, &[&members]));
             let members = many(&member(&[0], &[&[0, 0][..], &tags(within)].concat()));
