@@ -152,10 +152,10 @@ fn engine() -> (Engine<Store>, LinkId) {
 /// outputs.
 fn step(engine: &mut Engine<Store>, link: LinkId, frame: Bytes, now: Instant) -> u32 {
     engine.handle(Input::Received { link, frame }, now);
-    let mut wishes = 0;
+    let mut outputs = 0;
     let mut sent = Vec::new();
     while let Some(output) = engine.poll() {
-        wishes += 1;
+        outputs += 1;
         if let rumormill_core::Output::Send { link, .. } = output {
             sent.push(link);
         }
@@ -163,7 +163,7 @@ fn step(engine: &mut Engine<Store>, link: LinkId, frame: Bytes, now: Instant) ->
     for link in sent {
         engine.handle(Input::Sent { link }, now);
     }
-    wishes
+    outputs
 }
 
 fn engines(c: &mut Criterion) {

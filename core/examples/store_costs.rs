@@ -28,9 +28,9 @@ fn set(store: &mut Store, n: u64) {
 }
 
 /// Returns the CPU time used by this process, in seconds.
-fn busy() -> f64 {
-    let told = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
-    told.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).map_or(f64::NAN, |ns| ns / 1e9)
+fn cpu_time() -> f64 {
+    let stats = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
+    stats.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).map_or(f64::NAN, |ns| ns / 1e9)
 }
 
 /// Returns the resident set size, in bytes.
@@ -43,26 +43,26 @@ fn memory() -> f64 {
 
 fn main() {
     let count: u64 = std::env::args().nth(1).and_then(|text| text.parse().ok()).unwrap_or(1_000_000);
-    let (before, start) = (memory(), busy());
+    let (before, start) = (memory(), cpu_time());
     let mut full = store("a");
     (0..count).for_each(|n| set(&mut full, n));
     let per = |total: f64| total / count as f64;
     println!("{count} registers: a key of 20 bytes and a value of 16 each");
-    println!("written in {:.2} s", (busy() - start));
+    println!("written in {:.2} s", (cpu_time() - start));
     println!("{:.0} bytes of overhead per register", per(memory() - before) - 36.0);
 
-    let start = busy();
+    let start = cpu_time();
     (0..100_000).for_each(|n| set(&mut full, n * 7_919 % count));
-    println!("a write takes {:.2} us", (busy() - start) * 10.0);
+    println!("a write takes {:.2} us", (cpu_time() - start) * 10.0);
 
     let bytes = full.encode();
-    let start = busy();
+    let start = cpu_time();
     let loaded = Store::decode(&bytes, writer("a", 2), Limits::default()).expect("the store decodes");
-    println!("{} MB saved, loaded in {:.2} s", bytes.len() / 1_000_000, (busy() - start));
+    println!("{} MB saved, loaded in {:.2} s", bytes.len() / 1_000_000, (cpu_time() - start));
     assert_eq!(loaded.version(), full.version());
     drop(loaded);
 
-    let (mut newcomer, mut pages, start) = (store("b"), 0, busy());
+    let (mut newcomer, mut pages, start) = (store("b"), 0, cpu_time());
     loop {
         pages += 1;
         let question = newcomer.digest(None);
@@ -71,6 +71,6 @@ fn main() {
             break;
         }
     }
-    println!("synced an empty replica in {pages} batches and {:.2} s", (busy() - start));
+    println!("synced an empty replica in {pages} batches and {:.2} s", (cpu_time() - start));
     assert_eq!(newcomer.version(), full.version());
 }

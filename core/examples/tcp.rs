@@ -25,9 +25,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, thread};
 
 /// A message that wakes the driver loop.
-enum Happened {
+enum Wakeup {
     /// An input to pass to the engine.
-    Told(Input),
+    ForEngine(Input),
     /// A connection was dialled or accepted.
     Connected(LinkId, TcpStream),
     /// The user wants to set a key.
@@ -38,9 +38,9 @@ struct Driver {
     engine: Engine<Store>,
     /// The Unix time and the monotonic time at startup.
     began: (Duration, std::time::Instant),
-    happened: Receiver<Happened>,
+    wakeups: Receiver<Wakeup>,
     /// Cloned for each I/O thread.
-    tell: Sender<Happened>,
+    sender: Sender<Wakeup>,
     /// The queue of each link's writer thread.
     links: BTreeMap<LinkId, Sender<Bytes>>,
 }
@@ -49,7 +49,7 @@ impl Driver {
     fn start(listen: &str, join: Option<&str>) -> Result<Self, Box<dyn Error>> {
         let listener = TcpListener::bind(listen)?;
         // Addresses must be WebSocket URLs, but the engine passes them back to the driver unchanged.
-        let address = |place: &str| Address::new(&format!("ws://{place}"));
+        let address = |host_port: &str| Address::new(&format!("ws://{host_port}"));
         let began = (SystemTime::now().duration_since(UNIX_EPOCH)?, std::time::Instant::now());
         let id = NodeId::new(&listen.replace(':', "-"))?;
         let generation = Generation(began.0.as_millis() as u64);
@@ -61,18 +61,18 @@ impl Driver {
         };
         let now = Instant::from_micros(began.0.as_micros() as u64);
         let engine = Engine::new(config, Store::new(id, generation), began.0.subsec_nanos().into(), now)?;
-        let (tell, happened) = channel();
-        let accepted = tell.clone();
+        let (sender, wakeups) = channel();
+        let accepted = sender.clone();
         thread::spawn(move || {
             for (number, stream) in (1..).zip(listener.incoming().flatten()) {
-                let _ = accepted.send(Happened::Connected(LinkId::Accepted(number), stream));
+                let _ = accepted.send(Wakeup::Connected(LinkId::Accepted(number), stream));
             }
         });
-        Ok(Self { engine, began, happened, tell, links: BTreeMap::new() })
+        Ok(Self { engine, began, wakeups, sender, links: BTreeMap::new() })
     }
 
-    /// Runs the node and passes each event to `hear`, until it returns `false`.
-    fn run(mut self, mut hear: impl FnMut(&Event, &Engine<Store>) -> bool) -> io::Result<()> {
+    /// Runs the node and passes each event to `on_event`, until it returns `false`.
+    fn run(mut self, mut on_event: impl FnMut(&Event, &Engine<Store>) -> bool) -> io::Result<()> {
         loop {
             while let Some(output) = self.engine.poll() {
                 match output {
@@ -83,21 +83,21 @@ impl Driver {
                     }
                     // The writer thread sends the remaining frames and then closes the connection.
                     Output::Close { link, .. } => drop(self.links.remove(&link)),
-                    Output::Event(event) if !hear(&event, &self.engine) => return Ok(()),
+                    Output::Event(event) if !on_event(&event, &self.engine) => return Ok(()),
                     Output::Event(_) => {}
                 }
             }
             let left = self.engine.deadline().map_or(u64::MAX, |at| at.since(self.now()).as_micros());
-            let happened = self.happened.recv_timeout(Duration::from_micros(left));
+            let wakeups = self.wakeups.recv_timeout(Duration::from_micros(left));
             let now = self.now();
-            match happened {
+            match wakeups {
                 Err(_) => self.engine.handle(Input::Timeout, now),
-                Ok(Happened::Told(input)) => self.engine.handle(input, now),
-                Ok(Happened::Connected(link, stream)) => {
+                Ok(Wakeup::ForEngine(input)) => self.engine.handle(input, now),
+                Ok(Wakeup::Connected(link, stream)) => {
                     self.connect(link, stream)?;
                     self.engine.handle(Input::LinkUp { link, codec: Codec::Postcard }, now);
                 }
-                Ok(Happened::Set(key, value)) => {
+                Ok(Wakeup::Set(key, value)) => {
                     if let Err(error) = self.engine.set(&key, value, None, now) {
                         eprintln!("{error}");
                     }
@@ -111,12 +111,12 @@ impl Driver {
     }
 
     fn dial(&self, link: LinkId, address: Address) {
-        let tell = self.tell.clone();
+        let sender = self.sender.clone();
         thread::spawn(move || {
-            let place = address.as_str().trim_start_matches("ws://");
-            let _ = tell.send(match TcpStream::connect(place) {
-                Ok(stream) => Happened::Connected(link, stream),
-                Err(error) => Happened::Told(Input::LinkDown { link, reason: error.to_string().into() }),
+            let host_port = address.as_str().trim_start_matches("ws://");
+            let _ = sender.send(match TcpStream::connect(host_port) {
+                Ok(stream) => Wakeup::Connected(link, stream),
+                Err(error) => Wakeup::ForEngine(Input::LinkDown { link, reason: error.to_string().into() }),
             });
         });
     }
@@ -124,26 +124,26 @@ impl Driver {
     fn connect(&mut self, link: LinkId, mut stream: TcpStream) -> io::Result<()> {
         let (frames, to_write) = channel::<Bytes>();
         self.links.insert(link, frames);
-        let (mut writer, tell) = (stream.try_clone()?, self.tell.clone());
+        let (mut writer, sender) = (stream.try_clone()?, self.sender.clone());
         thread::spawn(move || {
             for frame in to_write {
                 let length = (frame.len() as u32).to_be_bytes();
                 if writer.write_all(&[&length[..], &frame].concat()).is_err() {
                     break;
                 }
-                let _ = tell.send(Happened::Told(Input::Sent { link }));
+                let _ = sender.send(Wakeup::ForEngine(Input::Sent { link }));
             }
             let _ = writer.shutdown(Shutdown::Both);
         });
-        let tell = self.tell.clone();
+        let sender = self.sender.clone();
         thread::spawn(move || {
             let reason = loop {
                 match read_frame(&mut stream) {
-                    Ok(frame) => drop(tell.send(Happened::Told(Input::Received { link, frame }))),
+                    Ok(frame) => drop(sender.send(Wakeup::ForEngine(Input::Received { link, frame }))),
                     Err(error) => break error.to_string().into(),
                 }
             };
-            let _ = tell.send(Happened::Told(Input::LinkDown { link, reason }));
+            let _ = sender.send(Wakeup::ForEngine(Input::LinkDown { link, reason }));
         });
         Ok(())
     }
@@ -165,13 +165,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let listen = arguments.first().ok_or("missing listen address; pass one such as 127.0.0.1:7801")?;
     let driver = Driver::start(listen, arguments.get(1).map(String::as_str))?;
-    let tell = driver.tell.clone();
+    let sender = driver.sender.clone();
     thread::spawn(move || {
         for line in io::stdin().lines().map_while(Result::ok) {
             if let Some((key, value)) = line.split_once(' ')
                 && let (Ok(key), Ok(value)) = (Key::new(key), Value::text(value))
             {
-                let _ = tell.send(Happened::Set(key, value));
+                let _ = sender.send(Wakeup::Set(key, value));
             }
         }
     });
@@ -189,12 +189,12 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
-fn a_write_on_one_node_arrives_at_the_other() -> Result<(), Box<dyn Error>> {
-    let free = || TcpListener::bind("127.0.0.1:0")?.local_addr().map(|place| place.to_string());
+fn write_replicates_to_other_node() -> Result<(), Box<dyn Error>> {
+    let free = || TcpListener::bind("127.0.0.1:0")?.local_addr().map(|host_port| host_port.to_string());
     let (first, second) = (free()?, free()?);
     let (one, other) = (Driver::start(&first, None)?, Driver::start(&second, Some(&first))?);
     let key = Key::new("color")?;
-    one.tell.send(Happened::Set(key.clone(), Value::text("blue")?))?;
+    one.sender.send(Wakeup::Set(key.clone(), Value::text("blue")?))?;
     thread::spawn(move || one.run(|_, _| true));
     other.run(|_, engine| engine.state().register(&key).is_none())?;
     Ok(())

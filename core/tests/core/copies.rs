@@ -51,7 +51,7 @@ fn values(net: &Net, name: &str) -> Vec<Option<Value>> {
 }
 
 #[test]
-fn what_both_lives_wrote_under_one_number_survives() {
+fn both_writes_with_a_reused_sequence_number_survive() {
     for at_once in [true, false] {
         for names in [["one", "two"], ["two", "one"]] {
             let write = |name: &'static str| move |net: &mut Net| set(net, "c", name, name);
@@ -64,7 +64,7 @@ fn what_both_lives_wrote_under_one_number_survives() {
 }
 
 #[test]
-fn under_one_key_all_read_the_same_of_the_two() {
+fn reused_sequence_number_on_one_key_converges() {
     for at_once in [true, false] {
         let write = |value: &'static str| move |net: &mut Net| set(net, "c", "k", value);
         let net = replay(at_once, write("one"), write("two"));
@@ -74,7 +74,7 @@ fn under_one_key_all_read_the_same_of_the_two() {
 
 /// The counter runs before and after the restore share a prefix, which must be counted only once.
 #[test]
-fn a_counter_counts_what_both_lives_had_once() {
+fn increments_before_snapshot_count_once() {
     for at_once in [true, false] {
         let net = replay(at_once, |net| add(net, "c", 2), |net| add(net, "c", 3));
         let sums: Vec<_> = net.engines.values().map(|engine| engine.state().counter(&key("sum"))).collect();
@@ -83,7 +83,7 @@ fn a_counter_counts_what_both_lives_had_once() {
 }
 
 #[test]
-fn an_ordinary_cut_costs_one_comparison_and_no_number() {
+fn ordinary_partition_does_not_change_the_writer() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     set(&mut net, "c", "k", "before");
     net.run(Duration::from_secs(2));
@@ -110,7 +110,7 @@ fn an_ordinary_cut_costs_one_comparison_and_no_number() {
 /// A restored node loses all of its links. A node that still has a working link cannot have been restored,
 /// and continues to broadcast its writes.
 #[test]
-fn who_loses_one_link_of_several_does_not_doubt_itself() {
+fn losing_one_of_several_links_needs_no_confirmation() {
     for others in [&["b"][..], &["b", "c"]] {
         let mut net = Net::joined(&[&["a"], others].concat(), Tuning::default());
         net.kill("b");

@@ -44,7 +44,7 @@ fn restart(net: &mut Net, name: &str, join: &[&str], generation: u64, tuning: Tu
 
 /// Nodes without disks are restarted one at a time, each as soon as the previous one has all data.
 #[test]
-fn a_rolling_restart_loses_nothing_however_seldom_the_rounds_are() {
+fn rolling_restart_loses_nothing_at_any_gossip_interval() {
     let seldom = Tuning { interval_us: Duration::from_secs(600), ..Tuning::default() };
     for tuning in [Tuning::default(), seldom] {
         for names in [&["a", "b"][..], &["a", "b", "c"], &["a", "b", "c", "d", "e"]] {
@@ -68,7 +68,7 @@ fn a_rolling_restart_loses_nothing_however_seldom_the_rounds_are() {
 /// The restarted node has no seeds and has not been rediscovered yet. The leaving node must dial it for the
 /// handoff.
 #[test]
-fn whoever_leaves_last_hands_over_to_one_that_left_before() {
+fn last_node_hands_off_to_restarted_former_member() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     fill(&mut net, "b", 100);
     assert_eq!(stop(&mut net, "a"), 0);
@@ -78,7 +78,7 @@ fn whoever_leaves_last_hands_over_to_one_that_left_before() {
 }
 
 #[test]
-fn the_state_of_a_leaving_node_makes_nobody_ready() {
+fn sync_with_leaving_node_does_not_make_peer_ready() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     fill(&mut net, "a", 10);
     net.cut(&["a"], &["b", "c"]);
@@ -94,7 +94,7 @@ fn the_state_of_a_leaving_node_makes_nobody_ready() {
 }
 
 #[test]
-fn whoever_finds_nobody_says_how_much_nobody_else_has_and_ends_at_once() {
+fn last_node_reports_unreplicated_keys_and_stops_promptly() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     fill(&mut net, "a", 100);
     assert_eq!((stop(&mut net, "a"), stop(&mut net, "b")), (0, 0));
@@ -105,7 +105,7 @@ fn whoever_finds_nobody_says_how_much_nobody_else_has_and_ends_at_once() {
 
 /// An unreplicated delete counts as lost only if another member remains and may still have the value.
 #[test]
-fn a_delete_that_nobody_else_has_counts_as_long_as_somebody_may_miss_it() {
+fn unreplicated_deletes_count_only_while_other_members_remain() {
     for others_left in [false, true] {
         let mut net = Net::joined(&["a", "b"], Tuning::default());
         fill(&mut net, "a", 10);
@@ -124,7 +124,7 @@ fn a_delete_that_nobody_else_has_counts_as_long_as_somebody_may_miss_it() {
 
 /// A slow node may read messages long after they were sent, when their sender has already failed.
 #[test]
-fn what_was_said_before_a_node_left_is_no_promise_to_keep_everything() {
+fn stale_peer_messages_do_not_confirm_handoff() {
     let mut net = Net::joined(&["a"], Tuning::default());
     fill(&mut net, "a", 10);
     let end = net.socket("a");
@@ -140,7 +140,7 @@ fn what_was_said_before_a_node_left_is_no_promise_to_keep_everything() {
 
 /// All nodes leave at the same time, so none of them can accept a handoff.
 #[test]
-fn one_that_leaves_itself_takes_over_nothing() {
+fn leaving_node_is_not_a_handoff_target() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     fill(&mut net, "a", 100);
     for name in ["a", "b", "c"] {
@@ -153,7 +153,7 @@ fn one_that_leaves_itself_takes_over_nothing() {
 /// A status response could overtake the leave message, and another leaving node would then rely on this node
 /// as a replica.
 #[test]
-fn one_that_leaves_does_not_say_what_it_has() {
+fn leaving_node_ignores_status_requests() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     let end = net.socket("a");
     let mut asker = Mad::greet(&mut net, end, "c", None);
@@ -168,7 +168,7 @@ fn one_that_leaves_does_not_say_what_it_has() {
 
 /// The address may now belong to a different node, possibly in another cluster.
 #[test]
-fn another_node_at_an_address_of_old_takes_over_nothing() {
+fn different_node_at_former_address_gets_no_handoff() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     fill(&mut net, "b", 100);
     assert_eq!(stop(&mut net, "a"), 0);
@@ -185,7 +185,7 @@ fn another_node_at_an_address_of_old_takes_over_nothing() {
 /// A node that is being repaired defers other peers, which can retry later. A leaving node cannot, so it must
 /// not be deferred.
 #[test]
-fn who_leaves_does_not_wait_for_the_end_of_another_repair() {
+fn handoff_does_not_wait_for_another_repair() {
     let limits = Limits { page_bytes: 500, ..Limits::default() };
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 50, reserve: 0 };
     let mut net = Net::joined_with(&["a", "b", "c"], Tuning { limiter, ..Tuning::default() }, limits);
@@ -208,7 +208,7 @@ fn who_leaves_does_not_wait_for_the_end_of_another_repair() {
 
 /// A handoff continues while it makes progress, up to the caller's time limit.
 #[test]
-fn a_long_handover_has_its_time_and_says_what_was_not_taken() {
+fn long_handoff_uses_its_time_limit_and_reports_the_remainder() {
     let limits = Limits { page_bytes: 500, ..Limits::default() };
     // The handoff target can request 50 batches per second.
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 50, reserve: 0 };
@@ -232,7 +232,7 @@ fn a_long_handover_has_its_time_and_says_what_was_not_taken() {
 
 /// Attempts to reconnect to a member that has left must eventually stop.
 #[test]
-fn three_others_look_for_whoever_left_for_ten_minutes() {
+fn three_peers_redial_departed_member_for_ten_minutes() {
     let names = ["a", "b", "c", "d", "e", "f"];
     let seldom = Tuning { interval_us: Duration::from_secs(600), ..Tuning::default() };
     let mut net = Net::joined(&names, seldom);

@@ -27,7 +27,7 @@ fn tuning(strategy: Strategy) -> Tuning {
 const ABC: [&str; 3] = ["a", "b", "c"];
 
 #[test]
-fn every_strategy_and_mode_brings_a_write_to_all() {
+fn every_strategy_and_mode_replicates_a_write() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         for mode in [Mode::Push, Mode::Pull, Mode::PushPull] {
             for codec in Codec::ALL {
@@ -51,7 +51,7 @@ fn every_strategy_and_mode_brings_a_write_to_all() {
 }
 
 #[test]
-fn the_tree_forwards_at_once_and_only_what_is_new() {
+fn tree_forwards_only_new_writes_immediately() {
     let mut net = Net::joined(&["a", "b", "c", "d", "e", "f", "g"], tuning(Strategy::Tree));
     net.run(Duration::from_secs(3));
     let rumors = |net: &Net| -> u64 {
@@ -64,7 +64,7 @@ fn the_tree_forwards_at_once_and_only_what_is_new() {
 }
 
 #[test]
-fn a_newcomer_gets_everything_at_once_through_any_member() {
+fn joining_node_syncs_immediately_through_any_member() {
     let mut net = Net::joined(&ABC, Tuning::default());
     set(&mut net, "a", "color", "blue");
     net.command("b", |engine, now| engine.increment(&key("visits"), 5, None, now)).expect("in range");
@@ -78,7 +78,7 @@ fn a_newcomer_gets_everything_at_once_through_any_member() {
 }
 
 #[test]
-fn a_join_list_may_name_the_node_itself_and_members_that_come_later() {
+fn seed_list_may_include_self_and_nodes_that_start_later() {
     let mut net = Net::empty();
     for name in ABC {
         net.start(config(name, &ABC, Tuning::default()), 1);
@@ -91,7 +91,7 @@ fn a_join_list_may_name_the_node_itself_and_members_that_come_later() {
 }
 
 #[test]
-fn another_cluster_at_a_join_address_is_tried_ever_less_often() {
+fn seed_in_another_cluster_is_retried_with_backoff() {
     let mut net = Net::empty();
     net.start(config("a", &[], Tuning::default()), 1);
     let other = EngineConfig { cluster: "other".into(), ..config("b", &["a"], Tuning::default()) };
@@ -103,7 +103,7 @@ fn another_cluster_at_a_join_address_is_tried_ever_less_often() {
 }
 
 #[test]
-fn a_silent_member_goes_down_and_comes_back_in_a_new_life() {
+fn failed_member_is_marked_down_and_rejoins_with_new_generation() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.command("c", |engine, now| engine.increment(&key("visits"), 2, None, now)).expect("in range");
     net.kill("c");
@@ -122,7 +122,7 @@ fn a_silent_member_goes_down_and_comes_back_in_a_new_life() {
 }
 
 #[test]
-fn a_node_that_was_wrongly_held_down_says_so() {
+fn node_wrongly_marked_down_refutes_after_partition() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.cut(&["c"], &["a", "b"]);
     net.run_until("c is marked as down", |net| {
@@ -140,7 +140,7 @@ fn a_node_that_was_wrongly_held_down_says_so() {
 }
 
 #[test]
-fn a_member_that_leaves_is_left_not_down() {
+fn leaving_member_is_marked_left_not_down() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.command("b", |engine, now| engine.leave(now)).expect("the node is running");
     assert!(net.command("b", |engine, now| engine.leave(now)).is_err(), "only once");
@@ -155,7 +155,7 @@ fn a_member_that_leaves_is_left_not_down() {
 }
 
 #[test]
-fn two_nodes_that_dial_each_other_at_once_settle_on_one_link() {
+fn simultaneous_dials_settle_on_one_link() {
     let mut net = Net::empty();
     let quick = Tuning { link_idle_us: Duration::from_secs(2), ..Tuning::default() };
     for name in ["a", "b"] {
@@ -177,7 +177,7 @@ fn two_nodes_that_dial_each_other_at_once_settle_on_one_link() {
 }
 
 #[test]
-fn who_cannot_be_dialled_is_not_dialled_anew_for_every_write() {
+fn unreachable_peer_is_not_redialled_for_every_write() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.run(Duration::from_secs(3));
     net.kill("b");
@@ -194,7 +194,7 @@ fn who_cannot_be_dialled_is_not_dialled_anew_for_every_write() {
 }
 
 #[test]
-fn what_is_written_at_once_travels_in_one_message() {
+fn batched_writes_share_one_message() {
     for (at_once, expected) in [(1, 50), (50, 1)] {
         let mut net = Net::joined(&ABC, tuning(Strategy::Tree));
         net.run(Duration::from_secs(3));
@@ -213,7 +213,7 @@ fn what_is_written_at_once_travels_in_one_message() {
 }
 
 #[test]
-fn what_the_limiter_denies_goes_out_later_and_is_counted() {
+fn throttled_messages_are_counted_and_sent_later() {
     let limiter = LimiterConfig::Bucket { capacity: 2, refill_per_s: 1, reserve: 1 };
     let mut net = Net::joined(&ABC, Tuning { limiter, ..Tuning::default() });
     net.run(Duration::from_secs(20));
@@ -229,7 +229,7 @@ fn what_the_limiter_denies_goes_out_later_and_is_counted() {
 }
 
 #[test]
-fn a_limit_of_zero_sends_no_gossip_and_still_answers_probes() {
+fn zero_rate_limit_blocks_gossip_but_not_probe_responses() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let limiter = LimiterConfig::Bucket { capacity: 0, refill_per_s: 0, reserve: 0 };
     net.command("a", |engine, now| engine.tune(Tuning { limiter, ..Tuning::default() }, now)).expect("valid");
@@ -245,7 +245,7 @@ fn a_limit_of_zero_sends_no_gossip_and_still_answers_probes() {
 }
 
 #[test]
-fn strategies_change_while_running() {
+fn strategy_can_change_at_runtime() {
     let mut net = Net::joined(&ABC, tuning(Strategy::Random));
     set(&mut net, "a", "k", "1");
     assert!(!net.agree(), "random waits for its round");
@@ -261,7 +261,7 @@ fn strategies_change_while_running() {
 }
 
 #[test]
-fn a_large_state_travels_in_parts() {
+fn large_state_is_sent_in_batches() {
     let mut net: Net = Net::empty();
     net.start(config("a", &[], Tuning::default()), 1);
     let large = "x".repeat(60_000);
@@ -277,7 +277,7 @@ fn a_large_state_travels_in_parts() {
 }
 
 #[test]
-fn a_text_is_gossiped_by_the_same_engine() {
+fn engine_replicates_text_state() {
     let mut net: Net<Text> = Net::empty();
     for name in ABC {
         let join: &[&str] = if name == "a" { &[] } else { &["a"] };
@@ -292,7 +292,7 @@ fn a_text_is_gossiped_by_the_same_engine() {
 }
 
 #[test]
-fn a_second_node_of_the_same_name_is_told_so() {
+fn duplicate_node_name_is_rejected() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let mut twin = config("a", &["b"], Tuning::default());
     twin.address = Some(address("elsewhere"));
@@ -313,23 +313,23 @@ fn a_second_node_of_the_same_name_is_told_so() {
 }
 
 #[test]
-fn early_repeated_and_foreign_inputs_do_nothing() {
+fn early_timeouts_and_unknown_links_are_ignored() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let (rounds, deadline) = (net.engine("a").stats().rounds, net.engine("a").deadline());
     for _ in 0..10 {
         net.hand("a", Input::Timeout);
     }
-    let stranger = LinkId::Dialed(9_999);
-    net.hand("a", Input::Sent { link: stranger });
-    net.hand("a", Input::LinkUp { link: stranger, codec: Codec::Json });
-    net.hand("a", Input::Received { link: stranger, frame: vec![1, 2, 3].into() });
-    net.hand("a", Input::LinkDown { link: stranger, reason: "never was".into() });
+    let unknown = LinkId::Dialed(9_999);
+    net.hand("a", Input::Sent { link: unknown });
+    net.hand("a", Input::LinkUp { link: unknown, codec: Codec::Json });
+    net.hand("a", Input::Received { link: unknown, frame: vec![1, 2, 3].into() });
+    net.hand("a", Input::LinkDown { link: unknown, reason: "never was".into() });
     assert_eq!(net.engine("a").stats().rounds, rounds);
     assert_eq!(net.engine("a").deadline(), deadline);
 }
 
 #[test]
-fn the_same_seed_and_inputs_give_the_same_outputs() {
+fn same_seed_and_inputs_give_same_outputs() {
     let run = || {
         let mut net = Net::joined(&["a", "b", "c", "d"], Tuning::default());
         set(&mut net, "c", "k", "v");
@@ -341,7 +341,7 @@ fn the_same_seed_and_inputs_give_the_same_outputs() {
 }
 
 #[test]
-fn members_answer_a_survey_in_turn() {
+fn status_requests_rotate_through_members() {
     let mut net = Net::joined(&["a", "b", "c", "d"], Tuning::default());
     set(&mut net, "d", "k", "v");
     net.command("a", |engine, now| engine.survey(2, now));
@@ -353,7 +353,7 @@ fn members_answer_a_survey_in_turn() {
 }
 
 #[test]
-fn a_member_that_left_returns_even_if_its_clock_ran_backwards() {
+fn departed_member_rejoins_with_lower_generation() {
     let mut net = Net::empty();
     for name in ABC {
         net.start(config(name, if name == "a" { &[] } else { &["a"] }, Tuning::default()), 10);
@@ -368,22 +368,22 @@ fn a_member_that_left_returns_even_if_its_clock_ran_backwards() {
 }
 
 #[test]
-fn a_node_without_a_link_still_says_goodbye() {
+fn node_without_links_still_announces_its_leave() {
     let lonely = Tuning { link_idle_us: Duration::ZERO, fanout: 0, ..tuning(Strategy::Random) };
     let mut net = Net::joined(&ABC, lonely);
     net.run(Duration::from_secs(5));
     assert_eq!(net.engine("c").link_count(), 0);
     net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
     net.run(Duration::from_secs(1));
-    let told =
+    let notified =
         ["a", "b"].iter().filter(|name| net.engine(name).members().status(&id("c")) == Some(Status::Left));
-    assert!(told.count() > 0);
+    assert!(notified.count() > 0);
 }
 
 /// A member that was partitioned while a key was deleted and its tombstone was purged must not resurrect the
 /// key.
 #[test]
-fn a_member_that_was_away_brings_no_deleted_key_back_and_loses_no_write_of_its_own() {
+fn partitioned_member_keeps_its_writes_and_resurrects_no_key() {
     let limits = Limits { deletes_us: Duration::from_secs(5), ..Limits::default() };
     let mut net = Net::joined_with(&["a", "b", "c", "d"], Tuning::default(), limits);
     set(&mut net, "a", "ghost", "v");
@@ -412,7 +412,7 @@ fn a_member_that_was_away_brings_no_deleted_key_back_and_loses_no_write_of_its_o
 }
 
 #[test]
-fn a_time_to_live_ends_on_every_node_by_its_own_timer() {
+fn value_expires_on_every_node_by_local_timer() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let ttl = Duration::from_millis(1_500);
     net.command("b", |engine, now| engine.set(&key("presence"), text("here"), Some(ttl), now))
@@ -426,7 +426,7 @@ fn a_time_to_live_ends_on_every_node_by_its_own_timer() {
 }
 
 #[test]
-fn concurrent_writes_to_a_multi_value_register_are_kept_for_a_person_to_resolve() {
+fn multi_value_register_keeps_concurrent_writes_until_resolved() {
     let mut net = Net::joined(&ABC, Tuning::default());
     net.cut(&["c"], &["a", "b"]);
     net.command("a", |engine, now| engine.put(&key("plan"), text("left"), None, now)).expect("a valid write");
@@ -443,19 +443,19 @@ fn concurrent_writes_to_a_multi_value_register_are_kept_for_a_person_to_resolve(
 /// A write from a node whose clock is an hour ahead is accepted. Its peers report the skew and do not advance
 /// their own clocks.
 #[test]
-fn a_clock_far_ahead_is_reported_and_not_followed() {
+fn clock_far_ahead_is_reported_and_not_adopted() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let hour = Duration::from_secs(3_600);
     net.command("a", |engine, now| engine.set(&key("k"), text("ahead"), None, now + hour))
         .expect("a valid write");
     net.run_until("all have it", Net::agree);
-    let told: Vec<&str> = net
+    let notified: Vec<&str> = net
         .events
         .iter()
         .filter(|(_, event)| matches!(event, Event::ClockAhead { writes: 1, .. }))
         .map(|(at, _)| at.as_str())
         .collect();
-    assert!(told.contains(&"b") && told.contains(&"c") && !told.contains(&"a"), "{told:?}");
+    assert!(notified.contains(&"b") && notified.contains(&"c") && !notified.contains(&"a"), "{notified:?}");
     net.events.clear();
     net.command("b", |engine, now| engine.set(&key("k"), text("good"), None, now)).expect("a register");
     net.run_until("all agree", Net::agree);
@@ -464,7 +464,7 @@ fn a_clock_far_ahead_is_reported_and_not_followed() {
 }
 
 #[test]
-fn stamps_follow_the_machines_clock_and_times_to_live_do_not() {
+fn wall_clock_step_affects_timestamps_but_not_ttls() {
     let mut net = Net::joined(&ABC, Tuning::default());
     let hour = Duration::from_secs(3_600);
     let lock = key("lock");

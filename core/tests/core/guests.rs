@@ -14,7 +14,7 @@ fn page(name: &str, join: &[&str]) -> EngineConfig {
 }
 
 #[test]
-fn a_page_writes_what_all_read_and_replaces_what_it_has_seen() {
+fn browser_client_writes_replicate_and_supersede_values() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
@@ -35,7 +35,7 @@ fn a_page_writes_what_all_read_and_replaces_what_it_has_seen() {
 
 /// Writes made while disconnected can arrive only through anti-entropy repair.
 #[test]
-fn what_a_page_wrote_alone_is_not_lost() {
+fn offline_writes_of_browser_client_are_repaired() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
@@ -58,7 +58,7 @@ fn what_a_page_wrote_alone_is_not_lost() {
 
 /// The client still refers to earlier writers that none of the restarted nodes know.
 #[test]
-fn a_page_that_outlives_all_nodes_goes_on_writing() {
+fn browser_client_keeps_writing_after_all_nodes_restart() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
@@ -81,7 +81,7 @@ fn a_page_that_outlives_all_nodes_goes_on_writing() {
 
 /// A handoff target must be able to replicate the data further, which a browser client cannot.
 #[test]
-fn a_node_that_leaves_hands_over_to_nodes() {
+fn leaving_node_hands_off_to_node_not_browser_client() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
@@ -93,7 +93,7 @@ fn a_node_that_leaves_hands_over_to_nodes() {
 }
 
 #[test]
-fn a_page_has_the_name_that_it_has_proved_and_no_address() {
+fn browser_client_needs_its_authenticated_name_and_no_address() {
     let mut net = two_nodes();
     for (proved, name, at, is_in) in [
         ("tab-1", "b", None, false),
@@ -113,7 +113,7 @@ fn a_page_has_the_name_that_it_has_proved_and_no_address() {
 }
 
 #[test]
-fn what_a_mad_page_says_of_others_changes_nothing() {
+fn browser_client_claims_about_other_nodes_are_ignored() {
     let mut net = two_nodes();
     let before = readings(&net, "a");
     let end = net.guest_socket("a", "tab-1");
@@ -145,7 +145,7 @@ fn what_a_mad_page_says_of_others_changes_nothing() {
 }
 
 #[test]
-fn a_page_that_says_a_name_is_taken_ends_no_node() {
+fn name_conflict_from_browser_client_does_not_stop_node() {
     let mut net = two_nodes();
     net.kill("b");
     net.run(Duration::from_secs(30));
@@ -157,7 +157,7 @@ fn a_page_that_says_a_name_is_taken_ends_no_node() {
 }
 
 #[test]
-fn however_many_pages_take_part_nodes_find_room() {
+fn browser_clients_do_not_exhaust_node_links() {
     let mut net = two_nodes();
     let tuning = Tuning { links_max: 4, ..Tuning::default() };
     net.command("a", |engine, now| engine.tune(tuning, now)).expect("valid");
@@ -180,7 +180,7 @@ fn however_many_pages_take_part_nodes_find_room() {
 }
 
 #[test]
-fn a_page_that_is_gone_dies_also_if_its_relay_began_anew() {
+fn closed_browser_client_is_marked_left_after_relay_restart() {
     let mut net = two_nodes();
     net.start(page("tab-1", &["a"]), 1);
     net.run_until("b knows the client", |net| net.engine("b").members().is_active(&id("tab-1")));

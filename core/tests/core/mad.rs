@@ -85,8 +85,9 @@ impl Mad {
     /// Returns the messages that the node has sent since its handshake.
     pub(crate) fn heard(&self, net: &Net) -> impl Iterator<Item = StoreMessage> {
         let frames = net.heard[&self.end].iter().skip(1);
-        let said = frames.filter_map(|frame| wire::decode_frame(frame, Codec::Postcard).expect("a frame"));
-        said.map(|frame: Frame<Question, Delta>| frame.message)
+        let received =
+            frames.filter_map(|frame| wire::decode_frame(frame, Codec::Postcard).expect("a frame"));
+        received.map(|frame: Frame<Question, Delta>| frame.message)
     }
 
     /// Responds to a sync request from the node with a repair batch that is empty except for `fields`.
@@ -155,7 +156,7 @@ pub(crate) fn assert_quiet(net: &mut Net) {
 }
 
 #[test]
-fn a_page_that_says_that_nothing_stands_any_more_empties_no_store() {
+fn store_recovers_from_forged_batch_that_deletes_everything() {
     let mut net = two_nodes();
     let before = readings(&net, "a");
     // Claim to have seen the same writes as the node, and that none of them is still live.
@@ -177,7 +178,7 @@ fn a_page_that_says_that_nothing_stands_any_more_empties_no_store() {
 /// The batch claims that all future writes of these writers have been seen and deleted. Any member may delete
 /// existing data, but later writes must survive.
 #[test]
-fn a_page_that_claims_to_have_seen_what_was_not_written_yet_swallows_no_later_write() {
+fn forged_context_does_not_suppress_later_writes() {
     let mut net = two_nodes();
     let mut mad = Mad::link(&mut net, "a");
     let writer = |node: &str, generation: u64| json!({"node": node, "generation": generation});
@@ -201,13 +202,13 @@ fn a_page_that_claims_to_have_seen_what_was_not_written_yet_swallows_no_later_wr
 
 /// Builds a forged member record for `name`. Its status is down unless `fields` overrides it.
 pub(crate) fn claim(name: &str, fields: &serde_json::Value) -> serde_json::Value {
-    let mut told = json!({"gone_s": 0, "member": {"id": name, "incarnation": 2, "status": "down", "generation": 1,
+    let mut entry = json!({"gone_s": 0, "member": {"id": name, "incarnation": 2, "status": "down", "generation": 1,
         "address": null, "relay": null, "accusers": [], "metadata": {"version": 0, "generation": 0, "tags": {}, "services": []}}});
     for (field, value) in fields.as_object().expect("fields") {
-        let of = if field == "gone_s" { &mut told } else { &mut told["member"] };
+        let of = if field == "gone_s" { &mut entry } else { &mut entry["member"] };
         of[field] = value.clone();
     }
-    json!({"members": {"records": [told], "compare": null}})
+    json!({"members": {"records": [entry], "compare": null}})
 }
 
 /// Returns `true` if the message fails to decode.
@@ -221,7 +222,7 @@ fn greatest(net: &Net) -> u64 {
 }
 
 #[test]
-fn a_record_that_no_node_makes_is_refused() {
+fn impossible_member_record_is_rejected() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let accusers: Vec<String> = (0..100_000).map(|n| format!("x{n}")).collect();
     for fields in [
@@ -240,7 +241,7 @@ fn a_record_that_no_node_makes_is_refused() {
 
 /// The limit is needed because inserting a record shifts all later records in the member list.
 #[test]
-fn more_records_than_any_node_sends_at_once_are_refused() {
+fn message_with_too_many_member_records_is_rejected() {
     let mut net = Net::joined(&["a"], Tuning::default());
     let mut mad = Mad::link(&mut net, "a");
     let record = claim("x", &json!({}))["members"]["records"][0].clone();
@@ -249,7 +250,7 @@ fn more_records_than_any_node_sends_at_once_are_refused() {
 }
 
 #[test]
-fn whatever_is_said_of_a_living_node_it_can_deny() {
+fn live_node_refutes_any_forged_record() {
     let three_nodes = || Net::joined(&["a", "b", "c"], Tuning::default());
     let most = greatest(&three_nodes());
     let service = json!([{"name": "web", "health": "down", "reason": "a lie"}]);
@@ -268,14 +269,14 @@ fn whatever_is_said_of_a_living_node_it_can_deny() {
             .expect("below the service limit");
         Mad::link(&mut net, "a").say(&mut net, claim("b", &fields));
         net.run(Duration::from_secs(20));
-        let is_well = |net: &Net| {
+        let is_healthy = |net: &Net| {
             ["a", "b", "c"].iter().all(|at| {
                 let b = net.engine(at).members().member(&id("b")).expect("it is known");
                 let serves = b.services().iter().any(|service| service.health == Health::Up);
                 b.status == Status::Alive && b.address == Some(address("b")) && serves
             })
         };
-        net.run_until(&format!("all nodes see b as healthy after {fields}"), is_well);
+        net.run_until(&format!("all nodes see b as healthy after {fields}"), is_healthy);
         net.kill("b");
         net.start(config("b", &["a"], Tuning::default()), 2);
         net.run_until("b is alive after a restart", |net| {
@@ -285,7 +286,7 @@ fn whatever_is_said_of_a_living_node_it_can_deny() {
 }
 
 #[test]
-fn nodes_that_are_all_told_that_the_others_are_dead_find_each_other_again() {
+fn cluster_recovers_when_all_peers_are_falsely_reported_down() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     for (at, others) in [("a", ["b", "c"]), ("b", ["a", "c"]), ("c", ["a", "b"])] {
         let mut mad = Mad::link(&mut net, at);
@@ -300,7 +301,7 @@ fn nodes_that_are_all_told_that_the_others_are_dead_find_each_other_again() {
 }
 
 #[test]
-fn silent_strangers_keep_no_member_out_and_no_node_in() {
+fn idle_connections_do_not_block_joins_in_either_direction() {
     let mut net = Net::joined(&["a"], Tuning::default());
     let links_max = 2 * Tuning::default().links_max;
     (0..links_max).for_each(|_| drop(net.socket("a")));
@@ -332,7 +333,7 @@ pub(crate) fn news(writers: &[String], rumor: serde_json::Value) -> serde_json::
 /// The limit is needed because the writes of a rumor are applied one by one, and each gap in their sequence
 /// numbers slows down all later insertions.
 #[test]
-fn news_of_more_writes_than_anyone_sends_at_once_is_refused() {
+fn message_with_too_many_writes_is_rejected() {
     let rumors = |writes| news(&["x".into()], rumor(0, (2..writes).rev().map(|n| (0, 2 * n))));
     assert!(is_unreadable(rumors(5_000)) && !is_unreadable(rumors(4_000)));
     let mut net = two_nodes();
@@ -345,7 +346,7 @@ fn news_of_more_writes_than_anyone_sends_at_once_is_refused() {
 
 /// Many rumors each cover a few thousand alternate sequence numbers of one writer.
 #[test]
-fn gaps_in_what_was_seen_grow_by_rumors_to_a_bound() {
+fn context_gaps_from_rumors_are_bounded() {
     let mut net = two_nodes();
     let mut mad = Mad::link(&mut net, "a");
     for round in (0..40).rev() {
@@ -363,7 +364,7 @@ fn gaps_in_what_was_seen_grow_by_rumors_to_a_bound() {
 
 /// This test takes minutes if any step is quadratic in the size of a frame.
 #[test]
-fn a_frame_full_of_one_thing_is_taken_in() {
+fn frame_with_many_writes_to_one_entry_is_merged() {
     const MANY: u32 = 16_000;
     let mut net = two_nodes();
     let mut mad = Mad::link(&mut net, "a");
@@ -393,7 +394,7 @@ fn a_frame_full_of_one_thing_is_taken_in() {
 }
 
 /// Sends a repair batch that introduces 60,000 forged writers.
-fn tell_of_made_up_writers(net: &mut Net, at: &str, name: &str) {
+fn send_forged_writers(net: &mut Net, at: &str, name: &str) {
     let mut mad = Mad::link(net, at);
     let writers: Vec<_> = (0..60_000).map(|n| json!({"node": name, "generation": u64::MAX - n})).collect();
     let context: Vec<_> = (0..60_000).map(|n| json!([n, {"all": [[1, 0]], "from": []}, 0])).collect();
@@ -402,10 +403,10 @@ fn tell_of_made_up_writers(net: &mut Net, at: &str, name: &str) {
 }
 
 #[test]
-fn a_newcomer_gets_everything_although_many_writers_were_made_up() {
+fn joining_node_syncs_despite_many_forged_writers() {
     let mut net = two_nodes();
-    tell_of_made_up_writers(&mut net, "a", "x");
-    tell_of_made_up_writers(&mut net, "b", "y");
+    send_forged_writers(&mut net, "a", "x");
+    send_forged_writers(&mut net, "b", "y");
     net.run_until("a and b agree", Net::agree);
     net.start(config("c", &["a"], Tuning::default()), 1);
     assert_eq!(readings(&net, "c"), readings(&net, "a"));
@@ -416,21 +417,21 @@ fn a_newcomer_gets_everything_although_many_writers_were_made_up() {
 /// Otherwise a joining node could mistake a probe response for a sync confirmation, and become ready with an
 /// empty store.
 #[test]
-fn who_is_asked_whether_he_lives_says_nothing_of_what_he_has() {
+fn probe_response_does_not_claim_to_be_in_sync() {
     let mut net = Net::joined(&["a"], Tuning::default());
     let mut mad = Mad::link(&mut net, "a");
     mad.say(&mut net, json!({"summary": {"store": null, "members": 0, "mode": "push-pull"}}));
-    let said: Vec<_> = mad.heard(&net).collect();
-    assert!(said.iter().any(|message| matches!(message, Message::Deferred)), "{said:?}");
-    assert!(!said.iter().any(|message| matches!(message, Message::InSync)), "{said:?}");
+    let received: Vec<_> = mad.heard(&net).collect();
+    assert!(received.iter().any(|message| matches!(message, Message::Deferred)), "{received:?}");
+    assert!(!received.iter().any(|message| matches!(message, Message::InSync)), "{received:?}");
 }
 
 /// The combined causal context of the two nodes no longer fits in a frame.
 #[test]
-fn an_answer_too_large_for_a_frame_is_not_asked_for_again_at_once() {
+fn oversized_response_is_not_requested_again_immediately() {
     let mut net = two_nodes();
-    tell_of_made_up_writers(&mut net, "a", &"x".repeat(NODE_ID_BYTES_MAX));
-    tell_of_made_up_writers(&mut net, "b", &"y".repeat(NODE_ID_BYTES_MAX));
+    send_forged_writers(&mut net, "a", &"x".repeat(NODE_ID_BYTES_MAX));
+    send_forged_writers(&mut net, "b", &"y".repeat(NODE_ID_BYTES_MAX));
     let sent =
         |net: &Net| -> u64 { net.engines.values().map(|engine| engine.stats().sent_total().messages).sum() };
     let before = sent(&net);

@@ -44,7 +44,7 @@ fn grown(codec: Codec) -> Net {
 }
 
 #[test]
-fn links_prune_themselves_to_a_tree_and_the_others_only_announce() {
+fn links_are_pruned_to_a_tree_and_lazy_links_only_announce() {
     for codec in Codec::ALL {
         let mut net = grown(codec);
         let before = [MessageKind::Rumor, MessageKind::Announce].map(|kind| sent(&net, kind));
@@ -59,7 +59,7 @@ fn links_prune_themselves_to_a_tree_and_the_others_only_announce() {
 }
 
 #[test]
-fn what_does_not_come_by_the_tree_is_asked_for_whichever_link_fails() {
+fn graft_recovers_write_after_any_single_link_failure() {
     let mut grafts = 0;
     for a in NAMES {
         for b in NAMES.into_iter().filter(|b| *b > a) {
@@ -87,7 +87,7 @@ fn what_does_not_come_by_the_tree_is_asked_for_whichever_link_fails() {
 }
 
 #[test]
-fn the_tree_closes_over_a_member_that_is_gone() {
+fn tree_heals_after_member_failure() {
     for gone in ["b", "d", "h"] {
         let mut net = grown(Codec::Postcard);
         net.kill(gone);
@@ -105,7 +105,7 @@ fn the_tree_closes_over_a_member_that_is_gone() {
 }
 
 #[test]
-fn a_text_is_pruned_and_grafted_too() {
+fn pruning_and_grafting_work_with_text_state() {
     let mut net: Net<Text> = Net::empty();
     for name in NAMES {
         let join: &[&str] = if name == "a" { &[] } else { &["a"] };
@@ -140,7 +140,7 @@ fn a_text_is_pruned_and_grafted_too() {
 }
 
 #[test]
-fn a_node_that_cannot_be_dialled_shares_news_with_its_host_at_once() {
+fn node_without_address_exchanges_writes_through_its_relay() {
     let mut net = grown(Codec::Postcard);
     let mut guest = config("guest", &["a"], tuning());
     guest.address = None;

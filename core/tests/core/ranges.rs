@@ -44,7 +44,7 @@ fn has(net: &Net, value: u32) -> (usize, u64) {
 }
 
 #[test]
-fn a_write_is_told_once_to_each() {
+fn write_is_sent_once_to_each_member() {
     let mut net = joined(&[]);
     for at in [0, 13, COUNT - 1] {
         let before = has(&net, at).1;
@@ -54,7 +54,7 @@ fn a_write_is_told_once_to_each() {
 }
 
 #[test]
-fn whoever_comes_next_tells_those_whom_one_that_is_gone_was_to_tell() {
+fn range_of_failed_forwarder_is_reassigned() {
     let mut net = joined(&[]);
     let all: Vec<String> = (0..COUNT).map(name).collect();
     let told_others = (1..COUNT).find(|at| {
@@ -71,7 +71,7 @@ fn whoever_comes_next_tells_those_whom_one_that_is_gone_was_to_tell() {
 }
 
 #[test]
-fn all_tell_along_the_tree_until_a_minute_after_the_last_released_node_has_gone() {
+fn tree_fallback_ends_a_minute_after_last_old_node_stops() {
     let mut net = joined(&[7, 20]);
     for at in [0, 7, 13] {
         let before = has(&net, at).1;
@@ -96,7 +96,7 @@ fn all_tell_along_the_tree_until_a_minute_after_the_last_released_node_has_gone(
 }
 
 #[test]
-fn a_write_crosses_once_to_each_other_zone() {
+fn write_crosses_once_to_each_other_zone() {
     let mut net = joined(&[]);
     let zone = |at: u32| {
         if at < 5 {

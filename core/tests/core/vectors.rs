@@ -24,7 +24,7 @@ fn vector(clock: &Value) -> VersionVector {
 }
 
 #[test]
-fn the_tree_is_the_references() {
+fn tree_matches_riak_core() {
     let mut compared = 0;
     for line in lines(include_str!("../vectors/build_tree.jsonl")) {
         let n = line["n"].as_u64().expect("a count") as u32;
@@ -59,7 +59,7 @@ fn counts_zero(clock: &Value) -> bool {
 }
 
 #[test]
-fn version_vectors_compare_and_merge_as_the_references_clocks() {
+fn version_vector_compare_and_merge_match_riak_core() {
     let (mut compared, mut zeros) = (0, 0);
     for line in lines(include_str!("../vectors/vclock.jsonl")) {
         let (a, b) = (vector(&line["a"]), vector(&line["b"]));
@@ -92,7 +92,7 @@ fn version_vectors_compare_and_merge_as_the_references_clocks() {
 }
 
 #[test]
-fn version_vectors_increment_as_the_references_clocks() {
+fn version_vector_increment_matches_riak_core() {
     let mut compared = 0;
     for line in lines(include_str!("../vectors/vclock_increment.jsonl")) {
         let mut clock = vector(&line["vclock"]);
@@ -107,7 +107,7 @@ fn version_vectors_increment_as_the_references_clocks() {
 /// Riak Core prunes old entries, which can make a descendant look like an ancestor. `VersionVector` never
 /// prunes, and a merge restores the entries that a pruned clock has lost.
 #[test]
-fn what_the_reference_prunes_ours_keeps() {
+fn version_vector_keeps_entries_that_riak_core_prunes() {
     let mut pruned = 0;
     for line in lines(include_str!("../vectors/vclock_prune.jsonl")) {
         let (full, mut rest) = (vector(&line["vclock"]), vector(&line["result"]));

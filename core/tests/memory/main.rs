@@ -11,10 +11,10 @@ use rumormill_core::wire::{FRAME_BYTES_MAX, MessageKind, decode_frame};
 static MEMORY: PeakAlloc = PeakAlloc;
 
 /// Maximum number of bytes that decoding may allocate for each byte of the frame.
-const TIMES: usize = 10;
+const BYTES_PER_BYTE: usize = 10;
 
 /// Additional allowance per frame, in bytes, for lists that are limited by length.
-const MORE: usize = 16 * 1024 * 1024;
+const BYTES_PER_FRAME: usize = 16 * 1024 * 1024;
 
 /// Encodes an integer as a postcard varint.
 fn number(mut number: usize) -> Vec<u8> {
@@ -74,16 +74,16 @@ fn member(accusers: &[u8], metadata: &[u8]) -> Vec<u8> {
 
 /// Decodes frames that are filled with minimal items, both at the maximum size and at a smaller size.
 #[test]
-fn no_frame_takes_much_more_memory_than_it_has_bytes() {
-    let mut dear = Vec::new();
+fn decoding_memory_is_bounded_by_frame_size() {
+    let mut violations = Vec::new();
     let mut measure_in = |codec, what: &str, bytes: Vec<u8>| {
         assert!(bytes.len() <= FRAME_BYTES_MAX, "frame with {what} is too long: {}", bytes.len());
         let before = MEMORY.current_usage();
         MEMORY.reset_peak_usage();
         let _frame = decode_frame::<Question, Delta>(&bytes, codec);
         let taken = MEMORY.peak_usage() - before;
-        if taken > TIMES * bytes.len() + MORE {
-            dear.push(format!("{what}: {taken} bytes for {}", bytes.len()));
+        if taken > BYTES_PER_BYTE * bytes.len() + BYTES_PER_FRAME {
+            violations.push(format!("{what}: {taken} bytes for {}", bytes.len()));
         }
     };
     for size in [500_000, FRAME_BYTES_MAX - 100] {
@@ -130,5 +130,5 @@ fn no_frame_takes_much_more_memory_than_it_has_bytes() {
         let members = many(&member(&[0], &[&[0, 0, 0, 26][..], &services].concat()));
         measure("members with services", message(MessageKind::Members, &[&members]));
     }
-    assert!(dear.is_empty(), "{}", dear.join("\n"));
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
