@@ -1,9 +1,12 @@
-//! The gossip engine, as a state machine that performs no input or output.
+//! The Rumormill gossip engine: a deterministic state machine that performs no I/O.
 //!
-//! A driver (a native node, a browser's worker, a simulator) owns the clock and
-//! the network. It hands what happened to [`Engine::handle`], does what
-//! [`Engine::poll`] returns, and comes back no later than [`Engine::deadline`].
-//! Here the driver is a loop with two nodes in it, and the network a match:
+//! A driver, such as a native node, a Web Worker or the simulator, owns the clock and the network. It passes
+//! inputs to [`Engine::handle`], executes the outputs returned by [`Engine::poll`], and calls the engine
+//! again no later than [`Engine::deadline`].
+//!
+//! # Example
+//!
+//! This driver runs two nodes in one loop and passes frames directly between them:
 //!
 //! ```
 //! use rumormill_core::store::{Key, Store, Value};
@@ -23,7 +26,7 @@
 //! let key = Key::new("greeting").unwrap();
 //! nodes[0].set(&key, Value::text("hello").unwrap(), None, now).unwrap();
 //!
-//! // A link has two ends. The one that dialled and the one that accepted it have a name for it each.
+//! // The dialling node and the accepting node each have their own ID for a link.
 //! let other_end = |link| match link {
 //!     LinkId::Dialed(number) => LinkId::Accepted(number),
 //!     LinkId::Accepted(number) => LinkId::Dialed(number),
@@ -47,17 +50,18 @@
 //!             }
 //!         }
 //!     }
-//!     // Nothing more happens until somebody's time has come.
+//!     // Advance the clock to the earliest deadline.
 //!     now = nodes.iter().filter_map(|node| node.deadline()).min().unwrap().max(now);
 //!     nodes.iter_mut().for_each(|node| node.handle(Input::Timeout, now));
 //! }
 //! assert_eq!(nodes[1].state().register(&key), Value::text("hello").ok().as_ref());
 //! ```
 //!
-//! Each folder is a room that owns its data and uses only those above it in this
-//! list: the vocabulary ([`time`], [`id`], [`config`], …), [`state`], [`store`],
-//! [`membership`], [`broadcast`], [`wire`], [`transport`], `sync`, and the
-//! [`engine`] that joins them.
+//! # Modules
+//!
+//! The crate is layered. Each module owns its state and depends only on modules that precede it in this list:
+//! the basic types ([`time`], [`id`], [`config`], …), [`state`], [`store`], [`membership`], [`broadcast`],
+//! [`wire`], [`transport`], `sync`, and [`engine`], which connects them.
 
 #![no_std]
 #![forbid(unsafe_code)]

@@ -1,12 +1,31 @@
-//! The causal context: which writes of whom this replica has seen. That is one
-//! set of dots for the whole store and not a history in every key. (Gonçalves
-//! et al., "DottedDB", 2017; Almeida et al., "Delta State Replicated Data
-//! Types", 2018, §7.)
+//! The causal context: the set of writes that this replica has seen.
 //!
-//! In the middle of a repair a store knows more of the keys that the repair has
-//! passed than of the rest. So what was seen of a writer may differ by key
-//! range; normally it does not. To have seen a write of a key is to have what
-//! came of it: it stands under the key, or something else seen has replaced it.
+//! Each write is identified by a *dot*, which is a writer and a sequence number. The store keeps one set of
+//! dots for all keys, instead of a version vector in each key. A dot in the context means that the replica
+//! has applied the write: either the write is still stored, or it has been superseded or deleted. (Gonçalves
+//! et al., "DottedDB", 2017; Almeida et al., "Delta State Replicated Data Types", 2018, §7.)
+//!
+//! The context lets a merge distinguish a new write from a removed one. Suppose that this replica stores
+//! write `a:3` under `color`, and that a peer's entry for `color` contains only `b:1`:
+//!
+//! - If the peer's context contains `a:3`, the peer has superseded that write, so it is removed here too.
+//! - Otherwise the two writes are concurrent, and both are kept.
+//!
+//! # Key ranges
+//!
+//! Anti-entropy repair transfers entries in key order, so a partly repaired store has seen more writes for
+//! the keys that the repair has passed. The context of a writer can therefore differ by key range. For
+//! example, a replica that has seen `a:1..=4` merges a batch that ends at key `m` from a peer that has seen
+//! `a:1..=9`. Its context for `a` becomes:
+//!
+//! ```text
+//! keys before "m"    1..=9
+//! keys from "m" on   1..=4
+//! ```
+//!
+//! Claiming `1..=9` for all keys would be wrong: if `a:7` wrote to key `z`, the replica would treat that
+//! write as deleted. Adjacent ranges are merged when they become equal, so a writer normally has a single
+//! range.
 
 use super::place::Place;
 use super::runs::Runs;
@@ -21,25 +40,26 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use serde::{Deserialize, Serialize};
 
-/// Most runs in all that two stores have seen of the writers of one message,
-/// where each part is cut at the places of both. So many take a gigabyte.
+/// Maximum number of runs that one message may cause the store to process, after splitting both contexts at
+/// each other's range boundaries. At this limit, a merged context can use about a gigabyte.
 pub(super) const SEEN_MAX: u64 = 1 << 24;
 
-/// Most writers of whom one message tells, where each place counts from which on something
-/// else was seen. A guess: five times as many past lives as a frame must have room for.
+/// Maximum number of writers in one message, where each additional key range counts as a writer. This is
+/// about five times the number of generations that a frame is expected to carry.
 pub(super) const WRITERS_MAX: usize = 1 << 18;
 
-/// What was seen of one writer.
+/// The causal context for one writer: the sequence numbers seen in each key range.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Parts")]
 pub(super) struct Seen {
-    /// Under all keys, or under those before the first of the places below.
+    /// The numbers seen in the first key range, which covers all keys if `from` is empty.
     all: Runs,
-    /// From each of these places on, up to the next. No two neighbours are equal.
+    /// The remaining key ranges, each with its inclusive start. A range ends where the next one starts.
+    /// Adjacent ranges have different numbers.
     from: Vec<(Arc<str>, Runs)>,
 }
 
-/// As it comes, before it is known to be in order.
+/// A deserialized `Seen` whose ranges have not been validated yet.
 #[derive(Deserialize)]
 struct Parts {
     all: Runs,
@@ -57,11 +77,11 @@ impl TryFrom<Parts> for Seen {
     }
 }
 
-/// What was seen of someone unknown.
+/// The context for an unknown writer.
 pub(super) static NOTHING: Seen = Seen { all: Runs::EMPTY, from: Vec::new() };
 
 impl Seen {
-    /// What was seen at a place.
+    /// Returns the numbers seen in the key range that contains `place`.
     pub(super) fn at(&self, place: &str) -> &Runs {
         match self.from.partition_point(|(start, _)| **start <= *place) {
             0 => &self.all,
@@ -69,18 +89,18 @@ impl Seen {
         }
     }
 
-    /// Was nothing seen?
+    /// Returns `true` if no write has been seen.
     pub(super) fn is_empty(&self) -> bool {
         self.all.is_empty() && self.from.is_empty()
     }
 
-    /// The greatest number seen under any key; 0 if none was.
+    /// Returns the highest number seen in any key range, or 0 if there is none.
     pub(super) fn last(&self) -> u32 {
         let parts = self.from.iter().map(|(_, runs)| runs);
         parts.chain([&self.all]).filter_map(Runs::last).max().unwrap_or(0)
     }
 
-    /// Up to which number all were seen, under every key; 0 if the first was not.
+    /// Returns the highest `n` such that `1..=n` has been seen in every key range, or 0 if there is none.
     pub(super) fn up_to(&self) -> u32 {
         let parts = self.from.iter().map(|(_, runs)| runs).chain([&self.all]);
         let up_to =
@@ -88,22 +108,23 @@ impl Seen {
         parts.map(up_to).min().unwrap_or(0)
     }
 
-    /// How many were seen of the first keys; normally that is all.
+    /// Returns the number of writes seen in the first key range, which is normally the only one.
     pub(super) fn count(&self) -> u64 {
         self.all.count()
     }
 
-    /// How many runs there are in all parts. Most work with them takes as long.
+    /// Returns the total number of runs in all key ranges. Most operations take time proportional to it.
     pub(super) fn len(&self) -> usize {
         self.all.len() + self.from.iter().map(|(_, runs)| runs.len()).sum::<usize>()
     }
 
-    /// In how many parts it differs.
+    /// Returns the number of key ranges.
     pub(super) fn parts(&self) -> usize {
         1 + self.from.len()
     }
 
-    /// How many runs there are in all parts of the two, where each is cut at the places of both.
+    /// Returns the total number of runs in both contexts, after splitting each at the other's range
+    /// boundaries. This bounds the cost of joining or comparing them.
     #[inline(never)]
     pub(super) fn len_with(&self, other: &Self) -> u64 {
         let len_at = |place: &str| (self.at(place).len() + other.at(place).len()) as u64;
@@ -111,28 +132,29 @@ impl Seen {
         len_at("") + places.map(|(place, _)| len_at(place)).sum::<u64>()
     }
 
-    /// Adds one number, whose key is known: so it was seen wherever one looks.
+    /// Adds one number to all key ranges. This is valid once the write has been applied to its own entry,
+    /// because it cannot affect any other entry.
     pub(super) fn add_one(&mut self, sequence: u32) {
         self.all.insert(sequence, sequence);
         self.from.iter_mut().for_each(|(_, runs)| runs.insert(sequence, sequence));
         self.unite();
     }
 
-    /// Adds numbers whose keys are known.
+    /// Adds the numbers of applied writes to all key ranges.
     pub(super) fn add(&mut self, runs: &Runs) {
         self.all.join(runs);
         self.from.iter_mut().for_each(|(_, seen)| seen.join(runs));
         self.unite();
     }
 
-    /// Takes numbers out again, under all keys.
+    /// Removes numbers from all key ranges.
     pub(super) fn remove(&mut self, runs: &Runs) {
         self.all = self.all.without(runs);
         self.from.iter_mut().for_each(|(_, seen)| *seen = seen.without(runs));
         self.unite();
     }
 
-    /// Adds what another replica has seen of the keys from `start` on, up to `end`.
+    /// Adds the numbers that `other` has seen for the keys in `start..end`. An `end` of `None` is unbounded.
     #[inline(never)]
     pub(super) fn join(&mut self, other: &Self, start: &str, end: Option<&str>) {
         if self.from.is_empty() && other.from.is_empty() && start.is_empty() && end.is_none() {
@@ -157,13 +179,13 @@ impl Seen {
         *self = joined;
     }
 
-    /// The next place at which something else was seen.
+    /// Returns the first range boundary after `place`.
     fn after(&self, place: &str) -> Option<&str> {
         let at = self.from.partition_point(|(start, _)| **start <= *place);
         self.from.get(at).map(|(start, _)| &**start)
     }
 
-    /// Makes one of neighbours that are equal.
+    /// Merges adjacent key ranges that have the same numbers.
     fn unite(&mut self) {
         self.from.dedup_by(|next, before| next.1 == before.1);
         if self.from.first().is_some_and(|(_, runs)| *runs == self.all) {
@@ -171,10 +193,10 @@ impl Seen {
         }
     }
 
-    /// What was seen here and not there, under any key from `start` on.
+    /// Returns the numbers that `self` has seen and `other` has not, in any key range from `start` onwards.
     pub(super) fn without(&self, other: &Self, start: &str) -> Runs {
         let mut rest = self.at(start).without(other.at(start));
-        // All at once: one after the other, each would cost as much as all before it.
+        // Collect the runs and join them once. Joining range by range would be quadratic.
         let mut more = Vec::new();
         for (place, _) in self.from.iter().chain(&other.from).filter(|(place, _)| **place > *start) {
             more.extend(self.at(place).without(other.at(place)).iter());
@@ -185,13 +207,13 @@ impl Seen {
         rest
     }
 
-    /// Was the same seen there of all keys from `start` on? What was seen there
-    /// is known from `start` on only.
+    /// Returns `true` if both contexts are equal for the keys from `start` onwards. `there` must already be
+    /// restricted to those keys.
     pub(super) fn is_same(&self, there: &Self, start: &str) -> bool {
         if self.from.is_empty() { *self == *there } else { self.between(start, None) == *there }
     }
 
-    /// The same, but only for the keys from `start` on, up to `end`.
+    /// Returns this context restricted to the keys in `start..end`.
     pub(super) fn between(&self, start: &str, end: Option<&str>) -> Self {
         let within = |place: &str| place > start && end.is_none_or(|end| place < end);
         let from = self.from.iter().filter(|(place, _)| within(place));
@@ -207,57 +229,59 @@ impl Seen {
     }
 }
 
-/// What was seen of everyone. Writers have numbers here, in the order in which
-/// this replica heard of them, so that a dot takes eight bytes.
+/// The causal context for all writers.
+///
+/// Each writer gets a local ID in the order in which this replica learns of it, so that a dot takes only
+/// eight bytes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Context {
     writers: Vec<Known>,
     ids: BTreeMap<Writer, u32>,
     last_lives: BTreeMap<NodeId, u32>,
     hash: u64,
-    /// How many writes were seen.
+    /// The total number of writes seen.
     count: u64,
 }
 
-/// One writer, as known here.
+/// The state that this replica keeps for one writer.
 #[derive(Debug, Clone)]
 pub(super) struct Known {
-    /// Who.
+    /// The node name and generation.
     pub(super) writer: Writer,
-    /// A hash of its name, the same in any replica.
+    /// A hash of `writer`, which is the same on all replicas.
     pub(super) identity: u64,
-    /// Is no later life of its node known?
+    /// Whether this is the latest known generation of its node.
     pub(super) is_last_life: bool,
-    /// Which of its writes were seen.
+    /// The writes that have been seen.
     pub(super) seen: Seen,
-    /// When more of it was last seen.
+    /// The last time that `seen` was updated.
     pub(super) seen_at: Instant,
-    /// Did a question leave it out, since when nothing more of it was seen?
+    /// Whether a sync request has omitted this writer since `seen` was last updated.
     pub(super) is_left_out: bool,
-    /// The last of its deletes that may have left no trace here. Whoever has
-    /// not seen all up to it may still hold what they deleted.
+    /// The highest sequence number whose tombstone may have been purged. A peer that is missing any write up
+    /// to this number may still store deleted values.
     pub(super) purged: u32,
 }
 
 impl Known {
-    /// A hash of who it is and what was seen of it; 0 if that is nothing.
+    /// Returns a hash of the writer and its context, or 0 if none of its writes has been seen.
     pub(super) fn hash(&self) -> u64 {
         self.seen.hash(self.identity)
     }
 }
 
 impl Context {
-    /// A hash of a writer's name.
+    /// Returns a hash of the writer's node name and generation.
     pub(super) fn identity(writer: &Writer) -> u64 {
         part(writer.node.as_str(), &[writer.generation.0])
     }
 
-    /// How many writers there are.
+    /// Returns the number of known writers.
     pub(super) fn len(&self) -> u32 {
         self.writers.len() as u32
     }
 
-    /// The number of a writer, which it gets now if it is new.
+    /// Returns the local ID of `writer`, and assigns one if the writer is new.
     pub(super) fn id(&mut self, writer: &Writer) -> u32 {
         if let Some(id) = self.ids.get(writer) {
             return *id;
@@ -277,42 +301,43 @@ impl Context {
         id
     }
 
-    /// The number of a writer, if it has one.
+    /// Returns the local ID of `writer`, if it is known.
     pub(super) fn find(&self, writer: &Writer) -> Option<u32> {
         self.ids.get(writer).copied()
     }
 
-    /// The greatest generation of a node that is known to have written.
+    /// Returns the highest known generation of `node`.
     pub(super) fn last_life(&self, node: &NodeId) -> Option<Generation> {
         self.last_lives.get(node).map(|id| self.writer(*id).generation)
     }
 
-    /// A writer by its number.
+    /// Returns the state of the writer with the local ID `id`.
     pub(super) fn get(&self, id: u32) -> &Known {
         &self.writers[id as usize]
     }
 
-    /// A writer's name by its number.
+    /// Returns the writer with the local ID `id`.
     pub(super) fn writer(&self, id: u32) -> &Writer {
         &self.get(id).writer
     }
 
-    /// All writers with their numbers.
+    /// Returns all writers with their local IDs.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &Known)> {
         (0..).zip(&self.writers)
     }
 
-    /// Was the write of a place seen?
+    /// Returns `true` if `dot` has been seen in the key range that contains `place`.
     pub(super) fn contains(&self, dot: Dot, place: &Place) -> bool {
         self.get(dot.writer).seen.at(place.as_str()).contains(dot.sequence)
     }
 
-    /// A question leaves these writers out.
+    /// Records that a sync request omits these writers.
     pub(super) fn leave_out(&mut self, ids: &[u32]) {
         ids.iter().for_each(|id| self.writers[*id as usize].is_left_out = true);
     }
 
-    /// Changes what was seen of a writer. True if a question had left it out.
+    /// Applies `record` to the context of a writer, and updates the total hash and count. Returns `true` if a
+    /// sync request has omitted the writer since its previous update.
     pub(super) fn record(&mut self, id: u32, now: Instant, record: impl FnOnce(&mut Seen)) -> bool {
         let known = &mut self.writers[id as usize];
         known.seen_at = now;
@@ -325,34 +350,36 @@ impl Context {
         was_left_out
     }
 
-    /// Notes that a delete which stood here leaves no trace, be it in doubt or not.
+    /// Records that a stored tombstone has been purged. Unlike `note_purged`, this also covers an unconfirmed
+    /// write.
     pub(super) fn note_forgotten(&mut self, dot: Dot) {
         let purged = &mut self.writers[dot.writer as usize].purged;
         *purged = dot.sequence.max(*purged);
     }
 
-    /// Notes that deletes of a writer, up to this one, may have left no trace.
+    /// Records that tombstones of a writer up to `upto` may have been purged. `upto` is capped at the highest
+    /// number seen.
     pub(super) fn note_purged(&mut self, id: u32, upto: u32) {
         let Known { purged, seen, .. } = &mut self.writers[id as usize];
         *purged = upto.min(seen.last()).max(*purged);
     }
 
-    /// How many writes were seen.
+    /// Returns the total number of writes seen.
     pub(super) fn count(&self) -> u64 {
         self.count
     }
 
-    /// A hash that replicas share if they have seen the same.
+    /// Returns a hash of the context. Replicas that have seen the same writes have the same hash.
     pub(super) fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// A hash of one write, the same in any replica.
+    /// Returns a hash of `dot` that is the same on all replicas.
     pub(super) fn hash_dot(&self, dot: Dot) -> u64 {
         chain(self.get(dot.writer).identity, u64::from(dot.sequence))
     }
 
-    /// An order of dots that is the same in any replica.
+    /// Compares two dots in an order that is the same on all replicas.
     pub(super) fn compare(&self, a: Dot, b: Dot) -> Ordering {
         let writer = |dot: Dot| &self.get(dot.writer).writer;
         writer(a).cmp(writer(b)).then(a.sequence.cmp(&b.sequence))
@@ -366,7 +393,7 @@ mod tests {
     use alloc::collections::BTreeSet;
     use alloc::string::ToString;
 
-    /// Against a plain set of numbers for each of a few places.
+    /// Compares with a model that has one `BTreeSet` for each key range.
     #[test]
     fn what_was_seen_is_right_at_every_place() {
         let mut rng = Rng::new(1);

@@ -1,6 +1,8 @@
-//! The comparison of two member lists: hashes of their parts first, then one for each
-//! member of those parts that differ, then the records that one of the two lacks. So
-//! what it costs follows from what differs, not from how long the lists are.
+//! Anti-entropy for member lists.
+//!
+//! Two nodes first exchange a hash for each part (bucket) of their lists, then a hash for each member in the
+//! parts that differ, and finally the records that either side is missing. The cost therefore depends mainly
+//! on the size of the difference, not on the length of the lists.
 
 use crate::base::record::Record;
 use crate::id::NodeId;
@@ -11,29 +13,30 @@ use crate::wire::{self, Cause, Compare, MemberUpdate};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// How much of a member list goes into one frame, in bytes; the last record may
-/// pass it. A guess: about two thousand plain records; at 10 Mbit/s they take
-/// 100 ms, so other messages never wait long behind them.
+/// Target size of the member records in one frame, in bytes. The last record may exceed it. At 10 Mbit/s such
+/// a frame takes at most about 100 ms, so it does not delay other messages for long.
 const FRAME_BYTES: usize = 128 * 1024;
 
-/// Most member records in a frame that comes in: twice as many as a node puts
-/// into one, since it allows 256 bytes or more for each.
+/// Maximum number of member records accepted in one frame. This is twice the number that a node sends,
+/// because it budgets at least 256 bytes for each record.
 pub(crate) const RECORDS_MAX: usize = FRAME_BYTES / 128;
 
-/// What a peer is to be told of the member list, where its own differs.
+/// The next message to send in a member list comparison.
 #[derive(Debug, Clone)]
 pub(crate) enum List {
-    /// Hashes of its parts, or of the members of a short one.
+    /// The hash of each part, or of each member if the list has only one part.
     Parts,
-    /// Hashes of the members of these parts of so many.
+    /// The hashes of the members in the given parts. The first field is the total number of parts.
     Members(usize, Vec<u16>),
-    /// Hashes of the records that this node lacks.
+    /// A request for the records with these hashes.
     Wanted(Vec<u32>),
 }
 
 impl List {
-    /// The answer to the hashes of a peer's list: the parts that differ, if any do.
-    /// To one whose list is much shorter the hashes of more parts are of more use.
+    /// Returns the response to a peer's part hashes, or `None` if all parts match.
+    ///
+    /// If the peer uses far fewer parts because its list is much shorter, the response is this node's finer
+    /// part hashes.
     pub(crate) fn differing(members: &Members, theirs: &[u32]) -> Option<Self> {
         let of = theirs.len();
         let ours = members.part_hashes(of);
@@ -43,7 +46,7 @@ impl List {
         (!parts.is_empty()).then_some(if is_too_coarse { Self::Parts } else { Self::Members(of, parts) })
     }
 
-    /// The same as it travels.
+    /// Builds the wire message from the current member list.
     pub(crate) fn told(self, members: &Members) -> Compare {
         let (of, parts) = match self {
             Self::Parts if members.parts() > 1 => {
@@ -58,7 +61,7 @@ impl List {
     }
 }
 
-/// Takes as many records out of those that are owed as one message has room for.
+/// Removes as many members from `owed` as fit in one frame, and returns their records.
 pub(crate) fn take_records(
     owed: &mut BTreeMap<NodeId, Cause>,
     members: &Members,
@@ -75,8 +78,10 @@ pub(crate) fn take_records(
     records
 }
 
-/// Of the members in some parts: those whose record a peer lacks that has records with
-/// `theirs` as hashes, and the hashes of those that are lacking here.
+/// Compares the members in the given `parts` with the peer's record hashes `theirs`.
+///
+/// Returns the members whose records the peer is missing, and the hashes of the records that this node is
+/// missing.
 pub(crate) fn differences(
     members: &Members,
     of: usize,
@@ -110,7 +115,8 @@ mod tests {
         names.map(|n| Member::new(id(n), Generation(1), Status::Alive, Some(address.clone()))).collect()
     }
 
-    /// Hashes go one way, those of the members in parts that differ the other, and records only of what differs.
+    /// Part hashes are sent first, then the member hashes of differing parts, and finally only the differing
+    /// records.
     #[test]
     fn two_lists_find_out_what_each_lacks_and_name_little_else() {
         let (ours, theirs) = (list(0..1_000), list((0..1_001).filter(|n| *n != 500)));

@@ -1,7 +1,8 @@
-//! What is owed to one peer, as intents rather than messages: however long a peer
-//! cannot be sent to (no link, a slow link, no tokens), it costs little memory,
-//! and what goes out in the end is the newest. Why something is owed is decided
-//! elsewhere.
+//! The per-peer send queue.
+//!
+//! An outbox records pending work instead of encoded messages, and the engine builds each message at send
+//! time. If a peer cannot be sent to, because its link is down or busy or the rate limit is reached, pending
+//! items are coalesced. Memory use therefore stays small, and the peer eventually receives current data.
 
 use super::lists::List;
 use crate::broadcast::{NEWS_MAX, ranges};
@@ -14,23 +15,24 @@ use crate::wire::Cause;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// A summary to be sent.
+/// A pending summary message.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PendingSummary {
-    /// Compare states, or only see whether the peer lives?
+    /// Whether to include the state hash. Without it, the peer only responds and compares member lists.
     pub(crate) store: bool,
     pub(crate) cause: Cause,
 }
 
 impl PendingSummary {
-    /// Is a member that does not answer held to be silent? What asks for other
-    /// reasons comes in bursts and may be lost with them.
+    /// Returns `true` if a missing response counts as a failed probe. Summaries with other causes are sent in
+    /// bursts and may be lost together.
     fn probes(self) -> bool {
         matches!(self.cause, Cause::Round | Cause::Reconnect | Cause::Silence)
     }
 }
 
-/// A delta to be sent.
+/// A pending response to the peer's digest `theirs`. `push` sends the writes that the peer is missing, and
+/// `pull` sends this node's digest.
 #[derive(Debug, Clone)]
 pub(crate) struct PendingDelta<S: State> {
     pub(crate) theirs: S::Digest,
@@ -38,38 +40,38 @@ pub(crate) struct PendingDelta<S: State> {
     pub(crate) pull: bool,
 }
 
-/// News to be sent.
+/// Pending updates, coalesced into one delta.
 #[derive(Debug, Clone)]
 struct News<S: State> {
-    /// Up to when its times to live are right.
+    /// The time to which the remaining TTLs in `part` refer.
     at: Instant,
     part: Part<S::Delta>,
-    /// Up to which member the peer tells others; along the tree, if none.
+    /// The end of the peer's forwarding range, or `None` if no range is assigned.
     until: Option<NodeId>,
 }
 
-/// Everything owed to one peer.
+/// All pending work for one peer.
 #[derive(Debug, Clone)]
 pub(crate) struct Outbox<S: State> {
     ask: Option<PendingSummary>,
-    /// Is the ask a probe, besides whatever else it is for?
+    /// Whether the pending summary also serves as a probe.
     is_probe: bool,
     pub(crate) digest: Option<Mode>,
     pub(crate) delta: Option<PendingDelta<S>>,
     pub(crate) members: BTreeMap<NodeId, Cause>,
-    /// What the comparison of member lists takes next.
+    /// The next step of the member list comparison.
     pub(crate) list: Option<List>,
     news: Option<News<S>>,
-    /// Up to which member the peer tells others of these records.
+    /// The end of the peer's forwarding range for the records in `members`.
     pub(crate) members_until: Option<NodeId>,
-    /// News that the peer is told of, and not sent.
+    /// The IDs of writes to announce without their contents.
     pub(crate) announce: Vec<WriteId>,
-    /// Is the peer to be told that a rumor was lost?
+    /// Whether to notify the peer that a rumor was lost.
     pub(crate) loss: bool,
-    /// What the peer announced and is asked for.
+    /// The IDs of announced writes to request from the peer.
     pub(crate) graft: Vec<WriteId>,
     pub(crate) survey: bool,
-    /// Waits for a token, and for what.
+    /// The kind of rate-limiter token that this outbox is waiting for, if any.
     pub(super) blocked: Option<Purpose>,
 }
 
@@ -98,7 +100,7 @@ impl<S: State> Outbox<S> {
         !self.owes_repair() && !self.owes_eager() && !self.survey
     }
 
-    /// Owes a summary; one that compares states stands for one that does not.
+    /// Queues a summary. A summary with the state hash supersedes one without it.
     pub(crate) fn ask(&mut self, ask: PendingSummary) {
         self.is_probe |= ask.probes();
         match &mut self.ask {
@@ -107,7 +109,10 @@ impl<S: State> Outbox<S> {
         }
     }
 
-    /// Owes news, besides what waits already. The peer tells others up to `until`, or along the tree.
+    /// Queues an update, and coalesces it with any pending updates.
+    ///
+    /// `until` contains this peer's name and the end of its forwarding range, or is `None` if no range is
+    /// assigned.
     pub(crate) fn push(&mut self, more: &Part<S::Delta>, until: Option<(&NodeId, &NodeId)>, now: Instant) {
         let Some(News { at, part, until: waiting }) = &mut self.news else {
             let until = until.map(|(_, until)| until.clone());
@@ -117,12 +122,12 @@ impl<S: State> Outbox<S> {
         S::join(&mut part.delta, now.since(*at), Some(more.delta.clone()));
         part.writes.extend(&more.writes);
         *at = now;
-        // What was joined on the way goes as far as what goes furthest.
+        // The coalesced update gets the larger range, or no range if either update has none.
         *waiting =
             waiting.take().zip(until).map(|(waiting, (peer, until))| ranges::further(peer, waiting, until));
     }
 
-    /// Owes records of members. The peer tells others up to `until`.
+    /// Queues member records for broadcast. `until` has the same meaning as in `push`.
     pub(crate) fn tell(&mut self, ids: &[NodeId], until: Option<(&NodeId, &NodeId)>) {
         self.members.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
         if let Some((peer, until)) = until {
@@ -131,30 +136,31 @@ impl<S: State> Outbox<S> {
         }
     }
 
-    /// Takes the summary that is owed.
+    /// Removes and returns the pending summary.
     pub(crate) fn take_ask(&mut self) -> Option<PendingSummary> {
         self.is_probe = false;
         self.ask.take()
     }
 
-    /// Takes the news that is owed, as it reads now.
+    /// Removes and returns the pending updates and their range end. The time spent in the queue is subtracted
+    /// from their TTLs.
     pub(crate) fn take_news(&mut self, now: Instant) -> Option<(Part<S::Delta>, Option<NodeId>)> {
         let News { at, mut part, until } = self.news.take()?;
         S::join(&mut part.delta, now.since(at), None);
         Some((part, until))
     }
 
-    /// Drops the news that is owed. False if there is none.
+    /// Discards the pending updates. Returns `false` if there were none.
     pub(crate) fn drop_news(&mut self) -> bool {
         self.news.take().is_some()
     }
 
-    /// Is a probe among what is owed?
+    /// Returns `true` if a probe is pending.
     pub(crate) fn is_probe(&self) -> bool {
         self.is_probe
     }
 
-    /// Owes nothing but records that go to all?
+    /// Returns `true` if the only pending items are member records that are being broadcast.
     pub(crate) fn only_tells(&self) -> bool {
         let tells = self.members.values().all(|cause| *cause == Cause::Tree) && !self.members.is_empty();
         tells && !self.owes_exchange() && !self.survey && !self.owes_eager()
@@ -165,12 +171,12 @@ impl<S: State> Outbox<S> {
         *self = Self { blocked, ..Self::default() };
     }
 
-    /// What for it waits for a token, if it does.
+    /// Returns the kind of rate-limiter token that this outbox is waiting for, if any.
     pub(crate) fn blocked(&self) -> Option<Purpose> {
         self.blocked
     }
 
-    /// Owes something that carries state?
+    /// Returns `true` if updates or a repair batch are pending.
     pub(crate) fn owes_payload(&self) -> bool {
         self.news.is_some() || self.owes_page()
     }
@@ -179,13 +185,15 @@ impl<S: State> Outbox<S> {
         self.delta.as_ref().is_some_and(|owed| owed.push)
     }
 
-    /// Owes what may not take from the limiter's reserve? Pages of a repair are
-    /// among it: they and news wait in one line, so neither holds up the other.
+    /// Returns `true` if a pending message may not use the rate limiter's reserve.
+    ///
+    /// This includes repair batches. They share a queue with updates, so that neither can starve the other.
     pub(crate) fn owes_eager(&self) -> bool {
         self.owes_payload() || !self.announce.is_empty() || self.loss
     }
 
-    /// Does more wait than is worth its memory? Then it is dropped.
+    /// Discards all pending updates, announcements and grafts if any of these lists exceeds `NEWS_MAX`.
+    /// Returns `true` if it did.
     pub(crate) fn overflows(&mut self) -> bool {
         let overflows = self.news.as_ref().is_some_and(|news| news.part.writes.len() > NEWS_MAX)
             || self.announce.len() > NEWS_MAX
@@ -200,7 +208,7 @@ impl<S: State> Outbox<S> {
         self.owes_exchange() || !self.members.is_empty()
     }
 
-    /// Owes any repair but single member records and pages?
+    /// Returns `true` if an anti-entropy message other than member records or a repair batch is pending.
     fn owes_exchange(&self) -> bool {
         self.ask.is_some()
             || !self.graft.is_empty()

@@ -1,5 +1,7 @@
-//! Pending sync: the outboxes of all peers, which of them have something new, and
-//! which wait for a token. The only place where the limiter is asked.
+//! Schedules the outboxes of all peers.
+//!
+//! It tracks the outboxes that have changed and those that are waiting for a rate-limiter token. All use of
+//! the rate limiter goes through this module.
 
 use super::outbox::{Outbox, PendingSummary};
 use crate::config::LimiterConfig;
@@ -11,13 +13,13 @@ use crate::transport::limiter::{Limiter, Purpose};
 use crate::wire::Cause;
 use alloc::collections::VecDeque;
 
-/// What is owed to all peers.
+/// The outboxes of all peers, and the rate limiter that they share.
 #[derive(Debug, Clone)]
 pub(crate) struct Pending<S: State> {
     outboxes: Map<NodeId, Outbox<S>>,
-    /// Peers whose outbox or link changed since they were last looked at.
+    /// Peers whose outbox or link has changed since their last flush.
     changed: Set<NodeId>,
-    /// Peers that wait for a token, oldest first, by what for.
+    /// Peers that are waiting for a token, in one FIFO queue for each purpose.
     waiting: [VecDeque<NodeId>; 2],
     limiter: Limiter,
 }
@@ -32,7 +34,7 @@ impl<S: State> Pending<S> {
         }
     }
 
-    /// A peer's outbox, to put something in: it is looked at soon.
+    /// Returns the outbox of `peer`, creating it if necessary, and schedules it to be flushed.
     pub(crate) fn outbox(&mut self, peer: &NodeId) -> &mut Outbox<S> {
         if !self.changed.contains(peer) {
             self.changed.insert(peer.clone());
@@ -48,19 +50,19 @@ impl<S: State> Pending<S> {
         self.outboxes.get_mut(peer)
     }
 
-    /// Nothing is owed to the peer any more.
+    /// Discards all pending work for `peer`.
     pub(crate) fn clear(&mut self, peer: &NodeId) {
         if let Some(outbox) = self.outboxes.get_mut(peer) {
             outbox.clear();
         }
     }
 
-    /// The member is forgotten.
+    /// Removes the outbox of `peer`.
     pub(crate) fn forget(&mut self, peer: &NodeId) {
         self.outboxes.remove(peer);
     }
 
-    /// Those to whom news is owed are to compare states instead.
+    /// Replaces all pending updates with summaries, so that anti-entropy repair delivers those writes.
     pub(crate) fn compare_instead(&mut self) {
         for (id, outbox) in self.outboxes.iter_mut() {
             if outbox.drop_news() {
@@ -70,31 +72,31 @@ impl<S: State> Pending<S> {
         }
     }
 
-    /// Nothing is owed to anybody any more.
+    /// Discards the pending work for all peers.
     pub(crate) fn clear_all(&mut self) {
         self.outboxes.clear();
         self.changed.clear();
     }
 
-    /// The peer's link may have become able to take more.
+    /// Schedules a flush for `peer`, whose link may now accept more data.
     pub(crate) fn on_link(&mut self, peer: &NodeId) {
         self.changed.insert(peer.clone());
     }
 
-    /// Looks at all again to whom something is owed, and drops the outboxes of
-    /// the others, but for those with a link.
+    /// Schedules a flush for every non-empty outbox, and removes the empty outboxes of peers without a link.
     pub(crate) fn retry(&mut self, is_linked: impl Fn(&NodeId) -> bool) {
         let owed = self.outboxes.iter().filter(|(_, outbox)| !outbox.is_empty());
         self.changed.extend(owed.map(|(id, _)| id.clone()));
         self.outboxes.retain(|id, outbox| !outbox.is_empty() || is_linked(id));
     }
 
-    /// The next peer whose outbox or link changed.
+    /// Removes and returns the next peer that is scheduled to be flushed.
     pub(crate) fn take_changed(&mut self) -> Option<NodeId> {
         self.changed.pop_first()
     }
 
-    /// The peer that has waited longest for a token that there is now.
+    /// Unblocks and returns the longest-waiting peer for which a token is now available. Peers that wait for
+    /// a repair token have priority.
     pub(crate) fn take_waiting(&mut self, now: Instant) -> Option<NodeId> {
         for purpose in [Purpose::Repair, Purpose::Eager] {
             while !self.waiting[queue(purpose)].is_empty()
@@ -110,25 +112,26 @@ impl<S: State> Pending<S> {
         None
     }
 
-    /// Takes a token, if there is one.
+    /// Takes a token from the rate limiter. Returns `false` if none is available.
     pub(crate) fn take_token(&mut self, purpose: Purpose, now: Instant) -> bool {
         self.limiter.take(purpose, now)
     }
 
-    /// The peer waits for a token from now on. False if it did already.
+    /// Queues `peer` to wait for a token. Returns `false` if it has no outbox, or is already waiting for the
+    /// same purpose.
     pub(crate) fn block(&mut self, peer: &NodeId, purpose: Purpose) -> bool {
         let Some(outbox) = self.outboxes.get_mut(peer) else { return false };
         let before = outbox.blocked.replace(purpose);
         let is_new = before != Some(purpose);
         if is_new {
-            // Nobody waits at two places.
+            // A peer is in at most one queue.
             before.into_iter().for_each(|before| self.waiting[queue(before)].retain(|id| id != peer));
             self.waiting[queue(purpose)].push_back(peer.clone());
         }
         is_new
     }
 
-    /// Nobody waits for a token any more: all are looked at again.
+    /// Unblocks all waiting peers and schedules them to be flushed.
     pub(crate) fn unblock(&mut self) {
         for queue in &mut self.waiting {
             for id in queue.drain(..) {
@@ -140,7 +143,7 @@ impl<S: State> Pending<S> {
         }
     }
 
-    /// Another limit is in force.
+    /// Replaces the rate limiter and unblocks all waiting peers.
     pub(crate) fn limit(&mut self, config: LimiterConfig, now: Instant) {
         self.limiter = Limiter::new(config, now);
         self.unblock();
@@ -150,25 +153,25 @@ impl<S: State> Pending<S> {
         &self.limiter
     }
 
-    /// When a token comes for which someone waits.
+    /// Returns the earliest time at which a token becomes available for a waiting peer.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let waited_for = |purpose: &Purpose| !self.waiting[queue(*purpose)].is_empty();
         let purposes = [Purpose::Repair, Purpose::Eager].into_iter().filter(waited_for);
         purposes.filter_map(|purpose| self.limiter.ready_at(purpose)).min()
     }
 
-    /// To how many something is owed.
+    /// Returns the number of peers with pending work.
     pub(crate) fn count(&self) -> u32 {
         self.outboxes.values().filter(|outbox| !outbox.is_empty()).count() as u32
     }
 
-    /// Is news or a delta owed to anyone?
+    /// Returns `true` if updates or a repair batch are pending for any peer.
     pub(crate) fn owes_payload(&self) -> bool {
         self.outboxes.values().any(Outbox::owes_payload)
     }
 }
 
-/// Index of a purpose in [`Pending::waiting`].
+/// Returns the index of the queue for `purpose` in [`Pending::waiting`].
 fn queue(purpose: Purpose) -> usize {
     match purpose {
         Purpose::Repair => 0,
