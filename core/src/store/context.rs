@@ -73,7 +73,7 @@ impl TryFrom<Parts> for Seen {
     fn try_from(Parts { all, from }: Parts) -> Result<Self, Self::Error> {
         let ascends =
             from.first().is_none_or(|(start, _)| !start.is_empty()) && from.is_sorted_by(|a, b| a.0 < b.0);
-        if ascends { Ok(Self { all, from }) } else { Err("places must ascend") }
+        if ascends { Ok(Self { all, from }) } else { Err("key ranges must be in ascending order") }
     }
 }
 
@@ -432,7 +432,7 @@ mod tests {
                 let expected = if within { &in_a[n] | &in_b[n] } else { in_a[n].clone() };
                 assert_eq!(numbers(joined.at(places[n])), expected);
             }
-            assert!(joined.from.windows(2).all(|pair| pair[0].1 != pair[1].1), "neighbours differ");
+            assert!(joined.from.windows(2).all(|pair| pair[0].1 != pair[1].1), "adjacent ranges differ");
         }
     }
 }

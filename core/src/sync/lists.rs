@@ -121,11 +121,11 @@ mod tests {
     fn two_lists_find_out_what_each_lacks_and_name_little_else() {
         let (ours, theirs) = (list(0..1_000), list((0..1_001).filter(|n| *n != 500)));
         let Compare::Parts(hashes) = List::Parts.told(&theirs) else {
-            panic!("a long list is told by its parts first");
+            panic!("a long list starts with part hashes");
         };
-        let differing = List::differing(&ours, &hashes).expect("they differ");
+        let differing = List::differing(&ours, &hashes).expect("the lists differ");
         let Compare::Members { of, parts, hashes } = differing.told(&ours) else {
-            panic!("then the members of those that differ");
+            panic!("the response has the member hashes of differing parts");
         };
         assert!(parts.len() <= 2 && hashes.len() < 30, "{} hashes", hashes.len());
         let (missing, wanted) = differences(&theirs, usize::from(of), &parts, hashes);

@@ -194,20 +194,20 @@ mod tests {
         for name in ["b", "a", "c"] {
             pending.outbox(&id(name)).ask(PendingSummary { store: true, cause: Cause::Round });
         }
-        assert_eq!(pending.take_changed(), Some(id("a")), "by name");
+        assert_eq!(pending.take_changed(), Some(id("a")), "peers are flushed in name order");
         assert!(pending.take_token(Purpose::Repair, at(0)));
         pending.clear(&id("a"));
         for name in ["b", "c"] {
             assert_eq!(pending.take_changed(), Some(id(name)));
             assert!(!pending.take_token(Purpose::Repair, at(0)));
             assert!(pending.block(&id(name), Purpose::Repair));
-            assert!(!pending.block(&id(name), Purpose::Repair), "it waits already");
+            assert!(!pending.block(&id(name), Purpose::Repair), "already waiting");
         }
         assert_eq!((pending.take_waiting(at(0)), pending.deadline()), (None, Some(at(1))));
-        assert_eq!(pending.take_waiting(at(1)), Some(id("b")), "the first that was put off");
+        assert_eq!(pending.take_waiting(at(1)), Some(id("b")), "the peer that was throttled first");
         assert_eq!(pending.count(), 2);
         pending.retry(|_| false);
-        assert!(pending.get(&id("a")).is_none(), "nothing is owed to it, and it has no link");
+        assert!(pending.get(&id("a")).is_none(), "an empty outbox without a link is removed");
     }
 
     #[test]
