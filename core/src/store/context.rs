@@ -137,21 +137,21 @@ impl Seen {
     pub(super) fn add_one(&mut self, sequence: u32) {
         self.all.insert(sequence, sequence);
         self.from.iter_mut().for_each(|(_, runs)| runs.insert(sequence, sequence));
-        self.unite();
+        self.merge_equal_ranges();
     }
 
     /// Adds the numbers of applied writes to all key ranges.
     pub(super) fn add(&mut self, runs: &Runs) {
         self.all.join(runs);
         self.from.iter_mut().for_each(|(_, seen)| seen.join(runs));
-        self.unite();
+        self.merge_equal_ranges();
     }
 
     /// Removes numbers from all key ranges.
     pub(super) fn remove(&mut self, runs: &Runs) {
         self.all = self.all.without(runs);
         self.from.iter_mut().for_each(|(_, seen)| *seen = seen.without(runs));
-        self.unite();
+        self.merge_equal_ranges();
     }
 
     /// Adds the numbers that `other` has seen for the keys in `start..end`. An `end` of `None` is unbounded.
@@ -175,7 +175,7 @@ impl Seen {
             let bounds = [Some(start), end].map(|bound| bound.filter(|bound| *bound > place));
             next = [self.after(place), other.after(place)].into_iter().chain(bounds).flatten().min();
         }
-        joined.unite();
+        joined.merge_equal_ranges();
         *self = joined;
     }
 
@@ -186,7 +186,7 @@ impl Seen {
     }
 
     /// Merges adjacent key ranges that have the same numbers.
-    fn unite(&mut self) {
+    fn merge_equal_ranges(&mut self) {
         self.from.dedup_by(|next, before| next.1 == before.1);
         if self.from.first().is_some_and(|(_, runs)| *runs == self.all) {
             self.from.remove(0);
@@ -395,7 +395,7 @@ mod tests {
 
     /// Compares with a model that has one `BTreeSet` for each key range.
     #[test]
-    fn what_was_seen_is_right_at_every_place() {
+    fn key_range_operations_match_the_model() {
         let mut rng = Rng::new(1);
         let places = ["", "a", "b", "c", "d"];
         for _ in 0..500 {

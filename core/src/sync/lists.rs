@@ -118,7 +118,7 @@ mod tests {
     /// Part hashes are sent first, then the member hashes of differing parts, and finally only the differing
     /// records.
     #[test]
-    fn two_lists_find_out_what_each_lacks_and_name_little_else() {
+    fn comparison_finds_missing_records_with_few_hashes() {
         let (ours, theirs) = (list(0..1_000), list((0..1_001).filter(|n| *n != 500)));
         let Compare::Parts(hashes) = List::Parts.told(&theirs) else {
             panic!("a long list starts with part hashes");

@@ -85,8 +85,8 @@ impl<S: State> Pending<S> {
 
     /// Schedules a flush for every non-empty outbox, and removes the empty outboxes of peers without a link.
     pub(crate) fn retry(&mut self, is_linked: impl Fn(&NodeId) -> bool) {
-        let owed = self.outboxes.iter().filter(|(_, outbox)| !outbox.is_empty());
-        self.changed.extend(owed.map(|(id, _)| id.clone()));
+        let non_empty = self.outboxes.iter().filter(|(_, outbox)| !outbox.is_empty());
+        self.changed.extend(non_empty.map(|(id, _)| id.clone()));
         self.outboxes.retain(|id, outbox| !outbox.is_empty() || is_linked(id));
     }
 
@@ -186,7 +186,7 @@ mod tests {
     use crate::time::Duration;
 
     #[test]
-    fn who_waits_for_a_token_is_served_in_turn_and_nothing_is_lost() {
+    fn throttled_peers_are_served_in_order_and_keep_their_work() {
         let at = |s| Instant::ZERO + Duration::from_secs(s);
         let id = |name| NodeId::new(name).expect("valid");
         let limit = LimiterConfig::Window { tokens: 1, period_us: Duration::from_secs(1), reserve: 0 };
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_to_wait_for_another_token_waits_for_that_one_only() {
+    fn peer_waits_in_only_one_token_queue() {
         let mut pending = Pending::<Text>::new(LimiterConfig::default(), Instant::ZERO);
         let id = NodeId::new("a").expect("valid");
         pending.outbox(&id).ask(PendingSummary { store: true, cause: Cause::Round });
