@@ -1,8 +1,8 @@
-//! What is gossiped: the operations that any shared state must offer, so that
-//! the engine can spread and repair it without knowing what it means: version,
-//! compare, merge and marshal. Two states implement them: [`text::Text`], one
-//! string, and [`Store`](crate::store::Store). Nothing here knows of peers or
-//! messages.
+//! The [`State`] trait, through which the engine replicates data without interpreting it.
+//!
+//! A state reports its version, compares itself with a digest, produces and merges deltas, and serializes
+//! itself. There are two implementations: [`text::Text`], a single string, and
+//! [`Store`](crate::store::Store). This module is independent of peers and messages.
 
 pub mod hlc;
 pub mod key;
@@ -18,22 +18,22 @@ use key::{Key, Kind};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// How one state relates to another, by what writes each has seen.
+/// The causal order of two states, based on the writes that each has seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Comparison {
-    /// Both have seen the same writes.
+    /// Both states have seen the same writes.
     Equal,
-    /// This one has seen all that the other has, and more.
+    /// This state has seen all writes of the other, and more.
     Newer,
-    /// The other has seen all that this one has, and more.
+    /// The other state has seen all writes of this one, and more.
     Older,
-    /// Each has seen something that the other has not.
+    /// The states are concurrent: each has seen a write that the other has not.
     Conflict,
 }
 
 impl Comparison {
-    /// From whether each of the two covers the other.
+    /// Derives the order from whether each state includes all writes of the other.
     pub(crate) fn of(covers: bool, is_covered: bool) -> Self {
         match (covers, is_covered) {
             (true, true) => Self::Equal,
@@ -44,59 +44,59 @@ impl Comparison {
     }
 }
 
-/// Which version of itself a state is.
+/// A compact summary of a state, used to detect differences between replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Version {
-    /// Equal where the same writes were seen and the same is read.
+    /// A hash that is equal on replicas that have seen the same writes and have the same contents.
     pub hash: StateHash,
-    /// How many writes this state has seen: it grows with every one.
+    /// The number of writes that the state has seen.
     pub writes: u64,
 }
 
-/// A write's identity: the same at every node.
+/// Identifies a write. The ID is the same on every node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct WriteId(pub u64);
 
-/// A piece of state, with the writes that it tells of.
+/// A delta, together with the IDs of the writes that it covers.
 #[derive(Debug, Clone)]
 pub struct Part<D> {
-    /// The piece.
+    /// The delta.
     pub delta: D,
-    /// Which writes.
+    /// The IDs of the writes.
     pub writes: Vec<WriteId>,
 }
 
-/// A key whose value is not what it was.
+/// A notification that the value of a key has changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// The key.
+    /// The key that changed.
     pub key: Key,
-    /// What kind of value stands under it.
+    /// The kind of the value that changed.
     pub kind: Kind,
 }
 
-/// How far a repair has come.
+/// The progress of an anti-entropy repair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// How many values are here.
+    /// The number of values in the local state.
     pub here: u64,
-    /// How many the peer has that repairs this state.
+    /// The number of values in the peer's state.
     pub there: u64,
 }
 
-/// What a write or a merge did to a state.
+/// The result of a local write or a merge.
 #[derive(Debug, Clone)]
 pub struct Merged<D> {
-    /// What came for the first time and is to be passed on; none if nothing did.
+    /// The new writes that should be forwarded to other nodes, if any.
     pub news: Option<Part<D>>,
-    /// The writes that a repair brought.
+    /// The writes that were delivered by anti-entropy repair.
     pub repaired: Vec<WriteId>,
-    /// The keys that read differently now, in the order of the change.
+    /// The keys whose visible values changed, in the order of the changes.
     pub changes: Vec<Change>,
-    /// Set if the peer has more to give: this state's digest fetches it.
+    /// Set if the peer has more data. Send it this state's digest to fetch the next batch.
     pub more: Option<Progress>,
-    /// How many writes came with a stamp too far in the future to be believed.
+    /// The number of received writes whose timestamps were more than [`hlc::AHEAD_MAX`] in the future.
     pub ahead: u32,
 }
 
@@ -116,30 +116,29 @@ pub struct Batch {
     pub is_progress: bool,
 }
 
-/// A delta that breaks the rules of its type (a number that no writer has, a
-/// key or value over the limit). The state is as it was.
+/// The error returned for a malformed delta, such as one with an out-of-range sequence number or an oversized
+/// value. The state is unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the delta is not valid: {0}")]
 pub struct InvalidDelta(pub &'static str);
 
-/// Bytes that do not decode to a state.
+/// The error returned when bytes cannot be decoded as a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("these bytes are not a saved state of this type")]
 pub struct DecodeError;
 
-/// State that many nodes write and that merges to the same everywhere.
+/// Replicated state that any node can write and that converges on all nodes (a delta-state CRDT).
 ///
-/// Merging is commutative, associative and idempotent, and never makes a new
-/// version: a merge of two divergent states knows exactly what the two knew.
-/// (Shapiro et al., "Conflict-Free Replicated Data Types", 2011, §3; deltas:
-/// Almeida et al., "Delta State Replicated Data Types", 2018.)
+/// Merging must be commutative, associative and idempotent. A merge is not itself a write: the result has
+/// seen exactly the writes that the two inputs had seen. (Shapiro et al., "Conflict-Free Replicated Data
+/// Types", 2011, §3; for deltas, Almeida et al., "Delta State Replicated Data Types", 2018.)
 pub trait State: Sized {
-    /// What a state has seen, as far as a peer must know to tell what it lacks.
+    /// A description of the writes that a state has seen, from which a peer can compute the missing ones.
     type Digest: Clone + Debug + Serialize + DeserializeOwned;
-    /// A piece of state that merges into another state.
+    /// A set of changes that can be merged into another state.
     type Delta: Clone + Debug + Serialize + DeserializeOwned;
 
-    /// Which version this is.
+    /// Returns the current version.
     fn version(&self) -> Version;
 
     /// Returns the writers whose writes this state has seen, or an empty list if the state contains no data.
@@ -150,32 +149,42 @@ pub trait State: Sized {
         Vec::new()
     }
 
-    /// What this state has seen: a question for what it lacks. To answer a
-    /// peer's digest it may have to tell more.
+    /// Returns a digest, which requests the writes that this state is missing.
+    ///
+    /// `theirs` is the peer's digest, if it is known. The state can use it to add detail where the two may
+    /// differ.
     fn digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest;
 
-    /// The same for a peer that understands digests which do not name those of whom nothing is new.
+    /// Like [`digest`](Self::digest), but may omit idle writers. The engine calls it only for peers that
+    /// support such digests.
     fn brief_digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest {
         self.digest(theirs)
     }
 
-    /// What this state is, seen from a state with that digest.
+    /// Returns the causal order of this state relative to the state that produced `theirs`.
     fn compare(&self, theirs: &Self::Digest) -> Comparison;
 
-    /// What a state with that digest lacks, or as much of it as one message
-    /// should carry. None if the digest tells too little: then this state's own
-    /// digest is the answer.
+    /// Returns the writes that the state with the digest `theirs` is missing, up to the size of one message.
+    ///
+    /// Returns `None` if the digest has too little detail. The engine then responds with this state's own
+    /// digest.
     fn delta(&self, theirs: &Self::Digest, now: Instant) -> Option<Part<Self::Delta>>;
 
-    /// Of how many keys a state with that digest lacks something; without one, how many there are. Deletes count where
-    /// somebody may still hold what they deleted.
+    /// Returns the number of keys for which the state with the digest `theirs` is missing a write, or the
+    /// total number of keys if `theirs` is `None`.
+    ///
+    /// Deleted keys count if `with_deletes` is set, which is appropriate if a peer may still store their
+    /// values.
+    #[doc(alias = "missing")]
     fn lacking(&self, theirs: Option<&Self::Digest>, with_deletes: bool) -> u64 {
         let _ = (theirs, with_deletes);
         0
     }
 
-    /// Takes in a delta from another node, whenever and however often it comes. If one writer is named, only what he wrote:
-    /// whoever sent it may speak for himself only.
+    /// Merges a delta from another node. Deltas may be delayed, reordered or duplicated.
+    ///
+    /// If `only` is set, the sender is a restricted client, and only the writes of that writer may be
+    /// accepted.
     fn merge(
         &mut self,
         delta: Self::Delta,
@@ -211,45 +220,54 @@ pub trait State: Sized {
     /// Discards the unreached targets.
     fn clear_deficit(&mut self) {}
 
-    /// Does this delta answer a digest that a later one has replaced? Then the repair goes on with the answer to that one.
+    /// Returns `true` if `delta` responds to a digest that has been superseded. The repair then continues
+    /// only from the response to the newer digest.
     fn is_outdated(&self, delta: &Self::Delta) -> bool {
         let _ = delta;
         false
     }
 
-    /// News has waited to be sent for so long, and more may come to it.
+    /// Updates a queued delta: accounts for the time `waited`, for example in its TTLs, and then coalesces
+    /// `more` into it.
     fn join(waiting: &mut Self::Delta, waited: Duration, more: Option<Self::Delta>);
 
-    /// The whole state as bytes.
+    /// Serializes the whole state.
     fn marshal(&self) -> Vec<u8>;
 
-    /// A state from its bytes. It goes on as a writer that has never written.
+    /// Restores a state from the output of [`marshal`](Self::marshal). `writer` must not have written before.
     fn unmarshal(bytes: &[u8], writer: Writer) -> Result<Self, DecodeError>;
 
-    /// A peer was heard; `anew` if the links broke over which any was heard before. Then the node may have been set back
-    /// to an old copy of itself, whose writes others do not know, or know otherwise. True if this state has written
-    /// something since a peer was last heard: it is to be compared, and not told write by write.
+    /// Called when a message arrives from a peer.
+    ///
+    /// `anew` means that all links that previously delivered messages have broken. The node may then have
+    /// been restored from a snapshot, and its recent writes may reuse sequence numbers.
+    ///
+    /// Returns `true` if writes made since the previous contact must be sent by anti-entropy repair instead
+    /// of being broadcast.
+    #[doc(alias = "on receive")]
     fn on_heard(&mut self, anew: bool, now: Instant) -> bool {
         let _ = (anew, now);
         false
     }
 
-    /// A peer has said what it has seen; none, if that is the same as here.
+    /// Called with the digest of a peer, or with `None` if the peer's state equals this one.
     fn on_compared(&mut self, theirs: Option<&Self::Digest>) {
         let _ = theirs;
     }
 
-    /// May single writes be told, or only compared?
+    /// Returns `true` if local writes may be broadcast. Otherwise they spread only through anti-entropy
+    /// repair.
+    #[doc(alias = "may broadcast")]
     fn may_tell(&self) -> bool {
         true
     }
 
-    /// When something in it next ends by itself; never, if none.
+    /// Returns the next time at which [`expire`](Self::expire) must be called, if any.
     fn deadline(&self) -> Option<Instant> {
         None
     }
 
-    /// Ends what is over. Returns what reads differently now.
+    /// Expires the data that is due at `now`, and returns the visible changes.
     fn expire(&mut self, now: Instant) -> Vec<Change> {
         let _ = now;
         Vec::new()

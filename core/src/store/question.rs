@@ -1,9 +1,12 @@
-//! What a question tells of what was seen. In a cluster that has run for long
-//! most writers have been quiet for long, and everyone has seen the same of them.
-//! So a question names those of whom something was seen lately, with hashes of all
-//! others in groups. Who finds that a group differs asks in turn, and then its
-//! writers are named as well. Peers that do not understand this are told the last
-//! life of each node by name, and only past lives in groups.
+//! Building and interpreting sync requests, which describe a replica's causal context.
+//!
+//! In a long-running cluster, most writers are idle and all replicas have seen the same writes from them. A
+//! request therefore lists only recently active writers explicitly. It divides the others into buckets, and
+//! sends one hash per bucket. If a bucket differs and the receiver cannot work out why, it responds with its
+//! own request, which lists the writers of that bucket.
+//!
+//! For peers that do not support this brief form, a request always lists the latest generation of every node,
+//! and hashes only earlier generations.
 
 use super::Store;
 use super::context::{Context, Known, NOTHING, SEEN_MAX, Seen};
@@ -19,26 +22,28 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Where a question begins that is about all keys, but not about the contents: no place comes before it.
+/// A start position that precedes every entry key. It requests all keys, like an empty start, but disables
+/// the comparison of content hashes.
 pub(super) const FIRST: &str = "\u{1}";
 
-/// How long a writer is named after something of it was last seen. A guess: by then everyone has seen it, who is not away.
+/// How long a writer is listed explicitly after its context last changed. By then, its writes should have
+/// reached all connected replicas.
 const NAMED_FOR: Duration = Duration::from_secs(60);
 
-/// The questions that may still be answered, oldest first.
+/// The outstanding sync requests, oldest first.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Questions {
     last_number: u32,
     asked: VecDeque<Arc<Asked>>,
 }
 
-/// What was told of oneself in a question.
+/// A record of a sync request. It is needed to interpret the response, which contains only differences.
 #[derive(Debug)]
 pub(super) struct Asked {
     number: u32,
     start: Arc<str>,
     named: Map<u32, Seen>,
-    /// How many writers were known then.
+    /// The number of writers that were known when the request was made.
     writers: u32,
 }
 
@@ -47,23 +52,23 @@ impl Questions {
         self.asked.iter().find(|asked| asked.number == number).cloned()
     }
 
-    /// May a question still be answered that was asked after this one?
+    /// Returns `true` if a request that was made after `number` is outstanding.
     pub(super) fn has_later(&self, number: u32) -> bool {
         self.asked.iter().any(|asked| asked.number > number)
     }
 
-    /// How many there are.
+    /// Returns the number of outstanding requests.
     #[cfg(test)]
     pub(super) fn len(&self) -> usize {
         self.asked.len()
     }
 
-    /// No answer is taken any more.
+    /// Discards all outstanding requests, so that their responses are ignored.
     pub(super) fn forget(&mut self) {
         self.asked.clear();
     }
 
-    /// Forgets the oldest.
+    /// Discards the oldest requests until the limits are met.
     fn limit(&mut self, limits: &Limits) {
         let asked_of =
             |asked: &VecDeque<Arc<Asked>>| asked.iter().map(|asked| asked.named.len()).sum::<usize>();
@@ -74,68 +79,74 @@ impl Questions {
         }
     }
 
-    /// More was seen of a writer. Where one was not named the answer relies on
-    /// what was seen of it then, so such a question must be asked again.
+    /// Discards the requests that covered writer `id` only by a hash, because its context has changed. Their
+    /// responses could not be interpreted without the previous context.
     fn on_seen(&mut self, id: u32) {
         self.asked.retain(|asked| asked.named.contains_key(&id) || id >= asked.writers);
     }
 }
 
 impl Asked {
-    /// From which place on it asks; empty at the first.
+    /// Returns the entry key at which the request starts, or an empty string for the start of the store.
     pub(super) fn start(&self) -> &str {
         if *self.start == *FIRST { "" } else { &self.start }
     }
 
-    /// What someone has seen of a writer of whom it has seen the same as the asker.
+    /// Returns the context for writer `id` at the time of the request. The responder has the same context for
+    /// every writer that its response omits.
     pub(super) fn seen<'a>(&'a self, id: u32, now: &'a Known) -> &'a Seen {
         self.named.get(&id).unwrap_or(if id < self.writers { &now.seen } else { &NOTHING })
     }
 }
 
-/// What the one that asks has seen, by the numbers that writers have here.
+/// The requester's context, reconstructed from its request and indexed by local writer ID.
 #[derive(Default)]
 pub(super) struct Theirs<'a> {
-    /// Of these writers; of all others the same as was seen here.
+    /// The requester's context for these writers. For all other writers, it is assumed to equal the local
+    /// context.
     pub(super) seen: Map<u32, &'a Seen>,
-    /// It has also seen writes of somebody who is unknown here.
+    /// Whether the requester has seen writes from a writer that is unknown here.
     pub(super) is_ahead: bool,
-    /// A group of the others differs: the question tells too little.
+    /// Whether a bucket hash differs for an unknown reason, which makes the request ambiguous.
     pub(super) is_unclear: bool,
-    /// Writers by whose names the one that asked would learn enough.
+    /// The writers in buckets that differ, or that contain a listed writer that is unknown here.
     to_name: Set<u32>,
-    /// Those among them whose group differs.
+    /// The writers in buckets that differ.
     differing: Set<u32>,
-    /// Writers that are named there and unknown here.
+    /// Writers that the request lists and that are unknown here.
     strangers: Vec<&'a Writer>,
 }
 
-/// The group of a writer among so many.
+/// Returns the bucket of a writer, given the number of buckets.
 fn group(identity: u64, groups: usize) -> usize {
     (identity % groups as u64) as usize
 }
 
 impl Store {
-    /// What has this store missed? The answer may come late, or never. Where the
-    /// peer has asked before, this names all that the two may differ in.
+    /// Creates a sync request and records it as outstanding. The response may be delayed or lost.
+    ///
+    /// If `peer` is the peer's own request, the result lists every writer for which the two stores may
+    /// differ.
     pub(super) fn ask(&mut self, peer: Option<&Question>) -> Question {
         self.ask_with(peer, false)
     }
 
-    /// The same. It may leave out writers that have been quiet, where the peer understands that.
+    /// Like `ask`, but omits idle writers if `leaves_out` is set. The peer must support the brief form.
     pub(super) fn ask_with(&mut self, peer: Option<&Question>, leaves_out: bool) -> Question {
         let is_first = self.repair.cursor.is_empty();
-        // What is in doubt has replaced what the peer may still hold, and that is no defect.
+        // Unconfirmed writes make the contents differ from what the context implies. The peer must not treat
+        // that as corruption.
         let start = if is_first && self.doubt.is_any() { FIRST.into() } else { self.repair.cursor.clone() };
         let theirs = peer.map(|question| self.theirs(question));
         let past_lives = self.context.iter().filter(|(_, known)| !known.is_last_life).count();
-        // In the middle of a repair the last question told enough.
+        // During a repair, keep listing the writers that the previous request listed.
         let before = self.questions.asked.back().filter(|_| !is_first).cloned();
         let is_needed = |id: u32, known: &Known| {
             let differs = |theirs: &Theirs<'_>| {
                 let from = peer.map_or("", |question| &question.start);
                 let seen = theirs.seen.get(&id);
-                // From the middle of a repair it says nothing of the keys before.
+                // A request from the middle of a repair does not cover earlier keys, so assume that its
+                // writers differ.
                 let is_other = |seen: &&Seen| !from.is_empty() || !known.seen.is_same(seen, from);
                 theirs.differing.contains(&id) || seen.is_some_and(is_other)
             };
@@ -167,9 +178,11 @@ impl Store {
         let groups = match peer.map_or(0, |question| question.others.len()) {
             _ if left_out.is_empty() => 0,
             _ if !leaves_out => self.limits.groups as usize,
-            // A group takes ten bytes, and naming its writers thirty each: so many take least in all.
+            // A bucket hash adds about 10 bytes to every request, and a bucket that differs costs about 30
+            // bytes per writer. A square root balances the two.
             0 => (left_out.len() / 4).isqrt().min(self.limits.groups as usize).max(1),
-            // What differs in their groups is named here, and must be all of a group here as well.
+            // Use the peer's number of buckets, so that a differing bucket contains the same writers on both
+            // sides.
             theirs => theirs,
         };
         let mut others = vec![0; groups];
@@ -188,7 +201,8 @@ impl Store {
         let is_same =
             |asked: &Arc<Asked>| asked.writers == writers && asked.start == start && asked.named == named;
         let questions = &mut self.questions;
-        // Who asks the same again takes the same answer, or an answer that is slow would always come too late.
+        // An identical request reuses its number. Otherwise new requests could evict it before a slow
+        // response arrives.
         let asked_before = questions.asked.iter().position(is_same).and_then(|at| questions.asked.remove(at));
         let asked = asked_before.unwrap_or_else(|| {
             questions.last_number = questions.last_number.wrapping_add(1);
@@ -209,11 +223,11 @@ impl Store {
         }
     }
 
-    /// What this store is, seen from the one that asks: by what writes each has
-    /// seen of the keys that are asked for.
+    /// Returns the causal order of this store relative to the sender of `question`.
     pub(super) fn compare_with(&self, question: &Question) -> Comparison {
         let theirs = self.theirs(question);
-        // A question from the middle of a repair says nothing of the keys before, on either side.
+        // A request from the middle of a repair does not cover earlier keys, so either side may have writes
+        // that the other is missing.
         let is_part = theirs.is_unclear || !question.start.is_empty();
         let mut is_older = is_part || theirs.is_ahead;
         let mut is_newer = is_part;
@@ -228,13 +242,14 @@ impl Store {
         Comparison::of(!is_older, !is_newer)
     }
 
-    /// Do the contents differ although the same was seen?
+    /// Returns `true` if the contexts are equal (`is_same`) but the contents differ, which indicates
+    /// corruption.
     pub(super) fn is_defective(&self, question: &Question, is_same: bool) -> bool {
         let differ = question.start.is_empty() && question.contents != self.contents.0;
         is_same && !self.doubt.is_any() && (question.mends || differ)
     }
 
-    /// What the one that asks has seen, as far as it can be told from its question.
+    /// Reconstructs the requester's context from `question`, as far as the bucket hashes allow.
     pub(super) fn theirs<'a>(&self, question: &'a Question) -> Theirs<'a> {
         let mut theirs = Theirs::default();
         let mut others = question.others.clone();
@@ -253,7 +268,8 @@ impl Store {
         let named = named.filter_map(|(_, id, seen)| {
             let id = id?;
             room = room.saturating_sub(self.context.get(id).seen.len_with(seen));
-            // Who claims too much to be compared is told everything.
+            // If the contexts are too large to compare, assume that the requester has seen nothing from this
+            // writer.
             Some((id, if room == 0 { &NOTHING } else { seen }))
         });
         let named: Map<u32, &Seen> = named.collect();
@@ -277,7 +293,8 @@ impl Store {
         if others.iter().any(|hash| *hash != 0) {
             for (id, known) in self.context.iter().filter(|(id, _)| !named.contains_key(id)) {
                 let rest = &mut others[group(known.identity, count)];
-                // All that the group lacks there is this one.
+                // The difference equals this writer's hash, so this is the only writer of the bucket that the
+                // requester is missing.
                 if *rest != 0 && *rest == known.hash() {
                     *rest = 0;
                     unseen.push((id, &NOTHING));
@@ -295,12 +312,12 @@ impl Store {
         theirs
     }
 
-    /// Notes that a single write was seen.
+    /// Adds one write to the context.
     pub(super) fn see(&mut self, dot: Dot) {
         self.record(dot.writer, |seen| seen.add_one(dot.sequence));
     }
 
-    /// Notes that more was seen of a writer.
+    /// Updates the context of a writer, and discards the outstanding requests that the update invalidates.
     pub(super) fn record(&mut self, id: u32, record: impl FnOnce(&mut Seen)) {
         self.unsaved.note_writer(id);
         if self.context.record(id, self.now, record) {

@@ -1,10 +1,43 @@
-//! Repair: all that rumors did not bring, in pages. The asker tells what it has
-//! seen and from which place on it wants to hear; a page answers with what it
-//! lacks from there on, and with all that the sender has seen of these keys.
-//! Nothing is claimed that is not there. So a repair goes on with any peer after
-//! a lost link or a crash, and writes may happen meanwhile. A small difference
-//! is one page. A page names its question, so that what was seen travels as the
-//! difference from that. What is too large for any page is left out, and not claimed.
+//! Anti-entropy repair, which transfers the writes that rumors did not deliver.
+//!
+//! The requester sends a sync request (`Question`) with its causal context and a cursor. The responder walks
+//! its entries in key order from that cursor, and returns a batch (`Page`) of limited size. The batch
+//! contains the entries in which the requester is missing a write, and the responder's context for each
+//! writer that differs from the request. The requester then:
+//!
+//! 1. stores the writes that it has not seen;
+//! 2. removes its own writes to those entries that the responder has seen but no longer stores;
+//! 3. adds the responder's context to its own, but only for the key range of the batch;
+//! 4. advances its cursor to the end of the batch.
+//!
+//! After each batch, the context claims only writes that have been applied. The responder keeps no session
+//! state, so a repair can continue with any peer after a lost link or a crash, and both stores can accept
+//! writes in the meantime. A small difference needs only one batch. An entry that is too large for any batch
+//! is skipped, and is not marked as seen.
+//!
+//! # Example
+//!
+//! The requester has seen `a:1..=3`, and the responder has seen `a:1..=5`. Each batch has room for one entry.
+//!
+//! ```text
+//! key      requester   responder
+//! apple    a:1         a:4
+//! kiwi     a:2         a:2
+//! pear     a:3         a:5
+//! ```
+//!
+//! The first batch contains `apple` and ends before `pear`. It omits `kiwi`, where nothing is missing. The
+//! requester stores `a:4`, and removes `a:1` because the responder has seen it and does not list it. Its
+//! context becomes `a:1..=5` for the keys before `pear`, and remains `a:1..=3` for the rest. The second
+//! request starts at `pear`. Its response replaces `a:3` with `a:5` and reaches the end of the store, so the
+//! context becomes `a:1..=5` for all keys.
+//!
+//! # Purged tombstones
+//!
+//! If `a:5` had been a delete whose tombstone the responder has purged, there would be no entry to send.
+//! Whenever the requester may have missed such a tombstone, the batch therefore also lists the dots of all
+//! other live writes in its range (`Page::others`). The requester finds that `a:3` is in the responder's
+//! context but not in that list, and removes it.
 
 use super::context::{NOTHING, Seen};
 use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table};
@@ -22,25 +55,25 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-/// How far this store's repair has come.
+/// The progress of this store's repair.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Repair {
-    /// Where the next question begins; empty at the first place.
+    /// The entry key at which the next request starts. Empty for the start of the store.
     pub(super) cursor: Arc<str>,
     /// See [`Page::mends`].
     pub(super) mends: bool,
-    /// How many writes were written again for that.
+    /// The number of values that were written again because a peer had lost them.
     pub(super) mended: u64,
 }
 
-/// What someone lacks, by writer.
+/// Sets of sequence numbers by writer ID, usually the writes that the requester is missing.
 type Lacking = Map<u32, Runs>;
 
 fn lacks(lacking: &Lacking, dot: Dot) -> bool {
     lacking.get(&dot.writer).is_some_and(|runs| runs.contains(dot.sequence))
 }
 
-/// The numbers of each writer.
+/// Groups `dots` by writer.
 pub(super) fn by_writer(mut dots: Vec<Dot>) -> Vec<(u32, Runs)> {
     sort(&mut dots);
     let mut all: Vec<(u32, Runs)> = Vec::new();
@@ -54,8 +87,9 @@ pub(super) fn by_writer(mut dots: Vec<Dot>) -> Vec<(u32, Runs)> {
 }
 
 impl Store {
-    /// What the one that asks has missed, or the first page of it. None if the
-    /// question does not tell enough: then this store asks in turn.
+    /// Returns the next batch of writes that the sender of `question` is missing.
+    ///
+    /// Returns `None` if the request is ambiguous. The caller then sends this store's own request instead.
     pub(super) fn answer(&self, question: &Question, now: Instant) -> Option<Part<Delta>> {
         let (start, theirs) = (&*question.start, self.theirs(question));
         if theirs.is_unclear {
@@ -63,7 +97,7 @@ impl Store {
         }
         let (mut lacking, mut differing, mut may_lack_purged) = (Lacking::new(), Vec::new(), false);
         for (id, seen) in theirs.seen {
-            // What is in doubt here is told as well: it has replaced what the asker may still have.
+            // Include unconfirmed writes, because they may supersede writes that the requester still has.
             let known = self.seen_of(id);
             if known.is_same(seen, start) {
                 continue;
@@ -96,9 +130,10 @@ impl Store {
         Some(Part { delta: self.address(page, question), writes })
     }
 
-    /// Lists what is missed, as far as there is room.
+    /// Adds entries with missing writes to `page` until a size or scan limit is reached, and sets the end of
+    /// its range.
     fn fill(&self, page: &mut Page, start: &str, lacking: &Lacking, context_bytes: usize, now: Instant) {
-        // What was seen always travels whole, so a large context wants large pages.
+        // The context cannot be split across batches, so scale the batch with it to limit the overhead.
         let room = (self.limits.page_bytes as usize).max(4 * context_bytes);
         let few = if page.others.is_none() { self.find_few(lacking, start) } else { None };
         let places: Box<dyn Iterator<Item = (&Place, &Siblings)>> = match &few {
@@ -143,7 +178,8 @@ impl Store {
         page.others = page.others.take().map(|_| by_writer(others));
     }
 
-    /// The places of what is missed, if it is little; else a walk is as good.
+    /// Looks up the entries of the missing writes in the dot index. Returns `None` if there are so many that
+    /// scanning the entries is as fast.
     fn find_few(&self, lacking: &Lacking, start: &str) -> Option<Set<&Place>> {
         let most = self.limits.looked_at as usize / 10;
         let (mut places, mut looked_at) = (Vec::new(), 0);
@@ -164,8 +200,10 @@ impl Store {
         Some(places.into_iter().collect())
     }
 
-    /// Names the writers of a page as they are known elsewhere. The sender says
-    /// also of whom it has seen nothing at all.
+    /// Wraps `page` in a delta, and converts local writer IDs to indices in its writer table.
+    ///
+    /// Also adds an empty context for each listed writer that is unknown here, because omitting a writer
+    /// would mean that both contexts are equal.
     fn address(&self, mut page: Page, question: &Question) -> Delta {
         let mut table = Table::default();
         let mut number = |id: &mut u32| *id = table.number(*id, self.context.writer(*id));
@@ -185,7 +223,7 @@ impl Store {
         Delta { writers, rumors: Vec::new(), page: Some(page) }
     }
 
-    /// Has the repair moved on since this page was asked for?
+    /// Returns `true` if the repair has advanced since `page` was requested.
     pub(super) fn is_outdated_page(&self, page: &Page) -> bool {
         page.asker == *self.writer()
             && match self.questions.find(page.number) {
@@ -194,12 +232,14 @@ impl Store {
             }
     }
 
-    /// Takes in a page, whenever it comes; if one writer is named, only what he wrote.
+    /// Merges a repair batch, which may be delayed or duplicated. If `only` is set, accepts only the writes
+    /// of that writer.
     pub(super) fn take(&mut self, page: Page, only: Option<u32>, merged: &mut Merged, news: &mut Vec<Rumor>) {
         let is_taken = |writer: u32| only.is_none_or(|only| writer == only);
         let asked = self.questions.find(page.number).filter(|_| page.asker == *self.writer());
         let Some(asked) = asked else {
-            // More was seen here since, so this may claim too much. There is something to fetch all the same.
+            // The request is no longer outstanding, so the batch cannot be interpreted safely. Report that
+            // there is more to fetch, so that the caller sends a new request.
             merged.more = only.is_none().then_some(Progress { here: self.len as u64, there: page.len });
             return;
         };
@@ -219,8 +259,9 @@ impl Store {
             seen.at(place.as_str()).contains(dot.sequence)
         };
 
-        // A delete that does not stand there was replaced or forgotten, and so was a value that ended there. Nobody can tell
-        // which, so it is forgotten here as well: who has not heard of it is told of all that stands.
+        // A tombstone or expiring value that the sender no longer stores was either superseded or purged.
+        // These cases cannot be distinguished, so record it as purged. Peers that have missed it then receive
+        // a listing of all live writes.
         let mut forgotten: Vec<Dot> = Vec::new();
         let mut gone_from = |place: &Place, here: &[Write], stands_there: &dyn Fn(Dot) -> bool| -> Vec<Dot> {
             let mut gone = Vec::new();
@@ -296,7 +337,7 @@ impl Store {
             self.context.note_purged(writer, sequence);
         }
         if only.is_some() {
-            // It is no part of the repair: another one says what else there is.
+            // A batch from a restricted sender is incomplete, so it does not advance the repair.
             return;
         }
         self.see_passed();

@@ -1,6 +1,8 @@
-//! How nodes come to hold the same: what is owed to each peer until it can be sent,
-//! repair of the state in pages, and the comparison of member lists part by part.
-//! What is said here follows from what two nodes hold, not from when it was new.
+//! Synchronisation with peers: the per-peer send queues, the scheduling of anti-entropy repair, and the
+//! comparison of member lists.
+//!
+//! Anti-entropy works from the difference between two nodes' current states, so it does not depend on when or
+//! how a write was first broadcast.
 
 pub(crate) mod first_sync;
 pub(crate) mod lists;
