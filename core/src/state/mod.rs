@@ -119,12 +119,12 @@ pub struct Batch {
 /// The error returned for a malformed delta, such as one with an out-of-range sequence number or an oversized
 /// value. The state is unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the delta is not valid: {0}")]
+#[error("invalid delta: {0}")]
 pub struct InvalidDelta(pub &'static str);
 
 /// The error returned when bytes cannot be decoded as a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("these bytes are not a saved state of this type")]
+#[error("the saved state is corrupt or has a different type")]
 pub struct DecodeError;
 
 /// Replicated state that any node can write and that converges on all nodes (a delta-state CRDT).

@@ -81,7 +81,7 @@ pub(super) fn by_writer(mut dots: Vec<Dot>) -> Vec<(u32, Runs)> {
         if all.last().is_none_or(|(last, _)| *last != writer) {
             all.push((writer, Runs::default()));
         }
-        all.last_mut().expect("it was pushed if there was none").1.insert(sequence, sequence);
+        all.last_mut().expect("pushed above").1.insert(sequence, sequence);
     }
     all
 }
