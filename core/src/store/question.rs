@@ -114,7 +114,7 @@ pub(super) struct Theirs<'a> {
     /// The writers in buckets that differ.
     differing: Set<u32>,
     /// Writers that the request lists and that are unknown here.
-    strangers: Vec<&'a Writer>,
+    unknown_writers: Vec<&'a Writer>,
 }
 
 /// Returns the bucket of a writer, given the number of buckets.
@@ -190,8 +190,8 @@ impl Store {
             others[group(known.identity, groups)] ^= known.hash();
         }
         if leaves_out {
-            let strangers = theirs.iter().flat_map(|theirs| &theirs.strangers);
-            seen.extend(strangers.map(|writer| ((*writer).clone(), NOTHING.clone())));
+            let unknown_writers = theirs.iter().flat_map(|theirs| &theirs.unknown_writers);
+            seen.extend(unknown_writers.map(|writer| ((*writer).clone(), NOTHING.clone())));
         }
         left_out.retain(|id| !self.context.get(*id).is_left_out);
         if !left_out.is_empty() {
@@ -259,11 +259,11 @@ impl Store {
         let named = question.seen.iter().map(|(writer, seen)| (writer, self.context.find(writer), seen));
         let lives: Map<(&NodeId, Generation), ()> =
             named.clone().map(|(writer, ..)| ((&writer.node, writer.generation), ())).collect();
-        let strange = named.clone().filter(|(_, id, _)| id.is_none());
-        theirs.strangers = strange.clone().map(|(writer, ..)| writer).collect();
-        theirs.is_ahead = strange.clone().any(|(.., seen)| !seen.is_empty());
-        let strange: Set<usize> =
-            strange.map(|(writer, ..)| group(Context::identity(writer), count)).collect();
+        let unknown = named.clone().filter(|(_, id, _)| id.is_none());
+        theirs.unknown_writers = unknown.clone().map(|(writer, ..)| writer).collect();
+        theirs.is_ahead = unknown.clone().any(|(.., seen)| !seen.is_empty());
+        let unknown: Set<usize> =
+            unknown.map(|(writer, ..)| group(Context::identity(writer), count)).collect();
         let mut room = SEEN_MAX;
         let named = named.filter_map(|(_, id, seen)| {
             let id = id?;
@@ -304,7 +304,7 @@ impl Store {
         theirs.seen = named.into_iter().chain(unseen).collect();
         theirs.is_unclear = others.iter().any(|hash| *hash != 0);
         let differs = |known: &Known| others[group(known.identity, count)] != 0;
-        let is_to_name = |known: &Known| differs(known) || strange.contains(&group(known.identity, count));
+        let is_to_name = |known: &Known| differs(known) || unknown.contains(&group(known.identity, count));
         let ids = |is_one: &dyn Fn(&Known) -> bool| -> Set<u32> {
             self.context.iter().filter(|(_, known)| is_one(known)).map(|(id, _)| id).collect()
         };

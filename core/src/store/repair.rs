@@ -125,8 +125,8 @@ impl Store {
         let end = page.end.clone().filter(|_| !start.is_empty());
         let context = |id| (id, self.seen_of(id).between(start, end.as_deref()), self.context.get(id).purged);
         page.context = differing.into_iter().map(context).collect();
-        let told = page.entries.iter().flat_map(|(_, told)| told).map(PageWrite::dot);
-        let writes = told.filter(|dot| lacks(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
+        let item = page.entries.iter().flat_map(|(_, item)| item).map(PageWrite::dot);
+        let writes = item.filter(|dot| lacks(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
         Some(Part { delta: self.address(page, question), writes })
     }
 
@@ -165,11 +165,11 @@ impl Store {
             bytes += size;
             writes += more;
             if is_missed {
-                let told = entry.iter().map(|write| match lacks(lacking, write.dot) {
+                let item = entry.iter().map(|write| match lacks(lacking, write.dot) {
                     true => PageWrite::Missed(write.sent(now)),
                     false => PageWrite::Known(write.dot),
                 });
-                page.entries.push((place.clone(), told.collect()));
+                page.entries.push((place.clone(), item.collect()));
             } else if page.others.is_some() {
                 others.extend(entry.iter().map(|write| write.dot));
                 bytes += 3 * entry.len();
@@ -209,8 +209,8 @@ impl Store {
         let mut number = |id: &mut u32| *id = table.number(*id, self.context.writer(*id));
         page.context.iter_mut().for_each(|(id, ..)| number(id));
         page.others.iter_mut().flatten().for_each(|(id, _)| number(id));
-        for told in page.entries.iter_mut().flat_map(|(_, told)| told) {
-            match told {
+        for item in page.entries.iter_mut().flat_map(|(_, item)| item) {
+            match item {
                 PageWrite::Missed(sent) => number(&mut sent.dot.writer),
                 PageWrite::Known(dot) => number(&mut dot.writer),
             }
@@ -247,9 +247,9 @@ impl Store {
         let context: Map<u32, (Seen, u32)> =
             page.context.into_iter().map(|(id, seen, purged)| (id, (seen, purged))).collect();
         if self.doubt.is_open() {
-            let told =
-                page.entries.iter().flat_map(|(place, told)| told.iter().map(move |told| (place, told)));
-            let missed = told.filter_map(|(place, told)| told.missed(place));
+            let item =
+                page.entries.iter().flat_map(|(place, item)| item.iter().map(move |item| (place, item)));
+            let missed = item.filter_map(|(place, item)| item.missed(place));
             self.weigh_own(missed, &mut merged.changes);
         }
         let known = self.context.clone();
@@ -305,9 +305,9 @@ impl Store {
                 merged.changes.extend(self.change(&place, &gone, Vec::new()));
             }
         }
-        for (place, told) in listed.into_iter().filter(|(place, _)| is_within(place)) {
-            let standing = sorted(told.iter().map(PageWrite::dot).collect());
-            let came: Vec<Sent> = told.into_iter().filter_map(PageWrite::into_missed).collect();
+        for (place, item) in listed.into_iter().filter(|(place, _)| is_within(place)) {
+            let standing = sorted(item.iter().map(PageWrite::dot).collect());
+            let came: Vec<Sent> = item.into_iter().filter_map(PageWrite::into_missed).collect();
             if self.doubt.is_end_open() && !page.doubts_ends {
                 self.weigh_ends(&place, &came, &mut merged.changes);
             }
