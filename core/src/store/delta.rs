@@ -103,7 +103,8 @@ pub(super) struct Page {
     /// The number of values in the sender's store.
     pub(super) len: u64,
     /// For each writer whose context differs from the requester's: the writer's index, the sender's context
-    /// for this range, and the highest sequence number of a tombstone that the sender may have purged.
+    /// for this range, and the highest sequence number of a tombstone that the sender may have purged. In the
+    /// first batch, the context covers all keys.
     #[serde(deserialize_with = "read::context")]
     pub(super) context: Vec<(u32, Seen, u32)>,
     /// The entries in which the requester is missing a write, each with all of its live writes.
