@@ -62,15 +62,15 @@ fn main() {
     assert_eq!(loaded.version(), full.version());
     drop(loaded);
 
-    let (mut newcomer, mut pages, start) = (store("b"), 0, cpu_time());
+    let (mut replica, mut pages, start) = (store("b"), 0, cpu_time());
     loop {
         pages += 1;
-        let question = newcomer.digest(None);
+        let question = replica.digest(None);
         let page = full.delta(&question, NOW).expect("the request is unambiguous").delta;
-        if newcomer.merge(page, None, NOW).expect("a valid delta").more.is_none() {
+        if replica.merge(page, None, NOW).expect("a valid delta").more.is_none() {
             break;
         }
     }
     println!("synced an empty replica in {pages} batches and {:.2} s", (cpu_time() - start));
-    assert_eq!(newcomer.version(), full.version());
+    assert_eq!(replica.version(), full.version());
 }

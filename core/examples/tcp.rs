@@ -88,9 +88,9 @@ impl Driver {
                 }
             }
             let left = self.engine.deadline().map_or(u64::MAX, |at| at.since(self.now()).as_micros());
-            let wakeups = self.wakeups.recv_timeout(Duration::from_micros(left));
+            let wakeup = self.wakeups.recv_timeout(Duration::from_micros(left));
             let now = self.now();
-            match wakeups {
+            match wakeup {
                 Err(_) => self.engine.handle(Input::Timeout, now),
                 Ok(Wakeup::ForEngine(input)) => self.engine.handle(input, now),
                 Ok(Wakeup::Connected(link, stream)) => {

@@ -226,8 +226,11 @@ fn long_handoff_uses_its_time_limit_and_reports_the_remainder() {
         left_behind.push((net.engine("b").left_behind(), u64::from(count) - taken));
     }
     assert_eq!(left_behind[0], (0, 0), "the handoff completed");
-    let (said, lacked) = left_behind[1];
-    assert!(said > 0 && said >= lacked && said < u64::from(count), "{said} reported, {lacked} missing");
+    let (reported, missing) = left_behind[1];
+    assert!(
+        reported > 0 && reported >= missing && reported < u64::from(count),
+        "{reported} reported, {missing} missing"
+    );
 }
 
 /// Attempts to reconnect to a member that has left must eventually stop.

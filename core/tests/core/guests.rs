@@ -9,24 +9,24 @@ use rumormill_core::{CloseCode, Duration, EngineConfig, Input, Status, Tuning};
 use serde_json::json;
 
 /// Returns the configuration of a browser client, which has no address.
-fn page(name: &str, join: &[&str]) -> EngineConfig {
+fn client(name: &str, join: &[&str]) -> EngineConfig {
     EngineConfig { address: None, ..config(name, join, Tuning::default()) }
 }
 
 #[test]
 fn browser_client_writes_replicate_and_supersede_values() {
     let mut net = two_nodes();
-    net.start(page("tab-1", &["a"]), 1);
+    net.start(client("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
-    net.command("tab-1", |engine, now| engine.set(&key("r1"), text("by the page"), None, now))
+    net.command("tab-1", |engine, now| engine.set(&key("r1"), text("by the client"), None, now))
         .expect("a valid write");
-    net.command("tab-1", |engine, now| engine.put(&key("m1"), text("by the page"), None, now))
+    net.command("tab-1", |engine, now| engine.put(&key("m1"), text("by the client"), None, now))
         .expect("a valid write");
     net.command("tab-1", |engine, now| engine.increment(&key("count"), 1, None, now)).expect("in range");
     net.command("tab-1", |engine, now| engine.remove(&key("set"), &text("3"), now)).expect("a valid write");
     assert!(net.command("tab-1", |engine, now| engine.delete(&key("r2"), now)));
     net.run_until("all agree", Net::agree);
-    assert_eq!(net.engine("b").state().register(&key("r1")), Some(&text("by the page")));
+    assert_eq!(net.engine("b").state().register(&key("r1")), Some(&text("by the client")));
     assert_eq!(net.engine("b").state().counter(&key("count")), Some(11));
     assert_eq!(net.engine("b").state().register(&key("r2")), None);
     assert_eq!(readings(&net, "tab-1"), readings(&net, "b"));
@@ -37,7 +37,7 @@ fn browser_client_writes_replicate_and_supersede_values() {
 #[test]
 fn offline_writes_of_browser_client_are_repaired() {
     let mut net = two_nodes();
-    net.start(page("tab-1", &["a"]), 1);
+    net.start(client("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
     net.cut(&["tab-1"], &["a", "b"]);
     for n in 0..5 {
@@ -60,7 +60,7 @@ fn offline_writes_of_browser_client_are_repaired() {
 #[test]
 fn browser_client_keeps_writing_after_all_nodes_restart() {
     let mut net = two_nodes();
-    net.start(page("tab-1", &["a"]), 1);
+    net.start(client("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
     net.kill("a");
     net.kill("b");
@@ -83,7 +83,7 @@ fn browser_client_keeps_writing_after_all_nodes_restart() {
 #[test]
 fn leaving_node_hands_off_to_node_not_browser_client() {
     let mut net = two_nodes();
-    net.start(page("tab-1", &["a"]), 1);
+    net.start(client("tab-1", &["a"]), 1);
     net.run_until("the client is synced", |net| readings(net, "tab-1") == readings(net, "a"));
     net.command("a", |engine, now| {
         engine.set(&key("last"), text("word"), None, now).expect("a valid write");
@@ -103,8 +103,8 @@ fn browser_client_needs_its_authenticated_name_and_no_address() {
         ("tab-1", "tab-1", None, true),
     ] {
         let end = net.guest_socket("a", proved);
-        let page = Mad::greet(&mut net, end, name, at);
-        assert_eq!(page.is_linked(&net), is_in, "{name}");
+        let client = Mad::greet(&mut net, end, name, at);
+        assert_eq!(client.is_linked(&net), is_in, "{name}");
     }
     assert_eq!(
         net.engine("a").members().member(&id("b")).and_then(|b| b.address.clone()),
@@ -117,23 +117,23 @@ fn browser_client_claims_about_other_nodes_are_ignored() {
     let mut net = two_nodes();
     let before = readings(&net, "a");
     let end = net.guest_socket("a", "tab-1");
-    let mut page = Mad::greet(&mut net, end, "tab-1", None);
+    let mut client = Mad::greet(&mut net, end, "tab-1", None);
     for status in ["suspect", "down", "left"] {
-        page.say(&mut net, claim("b", &json!({ "status": status })));
+        client.say(&mut net, claim("b", &json!({ "status": status })));
     }
-    page.say(&mut net, json!({"probe-reply": {"target": "b", "heard": false}}));
-    page.answer(&mut net, json!([]), json!({"others": []}));
+    client.say(&mut net, json!({"probe-reply": {"target": "b", "heard": false}}));
+    client.answer(&mut net, json!([]), json!({"others": []}));
     let writer = |node: &str| json!({"node": node, "generation": 1});
     let all = json!({"all": [[1, SEQUENCE_MAX - 1]], "from": []});
     let context = json!([[0, all, SEQUENCE_MAX], [1, all, SEQUENCE_MAX]]);
-    page.answer(&mut net, json!([writer("a"), writer("b")]), json!({"context": context, "others": []}));
+    client.answer(&mut net, json!([writer("a"), writer("b")]), json!({"context": context, "others": []}));
     // Send a write that impersonates another node, and a write to a reserved key.
-    page.say(&mut net, news(&["b".into()], rumor(0, [].into_iter())));
+    client.say(&mut net, news(&["b".into()], rumor(0, [].into_iter())));
     let mut own = rumor(0, [].into_iter());
     own["place"] = json!("rumormill:x\u{0}0");
     own["writes"][0]["content"] = json!({"Value": {"json": 1}});
-    page.say(&mut net, news(&["tab-1".into()], own));
-    assert!(page.is_linked(&net));
+    client.say(&mut net, news(&["tab-1".into()], own));
+    assert!(client.is_linked(&net));
     assert_eq!(net.engine("a").members().status(&id("b")), Some(Status::Alive));
     assert!(["a", "b"].iter().all(|at| readings(&net, at) == before));
     for node in ["a", "b"] {
@@ -161,7 +161,7 @@ fn browser_clients_do_not_exhaust_node_links() {
     let mut net = two_nodes();
     let tuning = Tuning { links_max: 4, ..Tuning::default() };
     net.command("a", |engine, now| engine.tune(tuning, now)).expect("valid");
-    let pages: Vec<Mad> = (0..20)
+    let clients: Vec<Mad> = (0..20)
         .map(|number| {
             let name = format!("tab-{number}");
             let end = net.guest_socket("a", &name);
@@ -169,7 +169,7 @@ fn browser_clients_do_not_exhaust_node_links() {
         })
         .collect();
     assert_eq!(
-        pages.iter().filter(|page| page.is_linked(&net)).count(),
+        clients.iter().filter(|client| client.is_linked(&net)).count(),
         8,
         "browser clients have a separate link limit"
     );
@@ -182,7 +182,7 @@ fn browser_clients_do_not_exhaust_node_links() {
 #[test]
 fn closed_browser_client_is_marked_left_after_relay_restart() {
     let mut net = two_nodes();
-    net.start(page("tab-1", &["a"]), 1);
+    net.start(client("tab-1", &["a"]), 1);
     net.run_until("b knows the client", |net| net.engine("b").members().is_active(&id("tab-1")));
     net.kill("a");
     net.kill("tab-1");

@@ -57,7 +57,7 @@ fn write_is_sent_once_to_each_member() {
 fn range_of_failed_forwarder_is_reassigned() {
     let mut net = joined(&[]);
     let all: Vec<String> = (0..COUNT).map(name).collect();
-    let told_others = (1..COUNT).find(|at| {
+    let forwarder = (1..COUNT).find(|at| {
         let others: Vec<&str> = all.iter().map(String::as_str).filter(|other| *other != name(*at)).collect();
         net.cuts.clear();
         // The node receives nothing, but its links appear to be open.
@@ -65,7 +65,7 @@ fn range_of_failed_forwarder_is_reassigned() {
         write(&mut net, 0, *at);
         has(&net, *at).0 < COUNT as usize - 1
     });
-    let at = told_others.expect("the writer uses at least one forwarder");
+    let at = forwarder.expect("the writer uses at least one forwarder");
     net.kill(&name(at));
     assert_eq!(has(&net, at).0, COUNT as usize - 1, "without delay");
 }
