@@ -1,7 +1,8 @@
-//! The other end of a node's HTTP API, for command lines and tests: one
-//! request, one connection; TLS where there is a key, and then nothing is asked
-//! before the node has proved that it has it too. It knows how requests fail;
-//! what the answers mean is its caller's business.
+//! A client for a node's HTTP API, used by the CLI and by tests.
+//!
+//! Each request uses its own connection. With a cluster key, the client uses TLS and sends the request only
+//! after the node has proved that it has the key too. The client classifies failures and leaves the
+//! interpretation of responses to the caller.
 
 use crate::address::is_loopback;
 use crate::resolver;
@@ -24,37 +25,38 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long a node may take to answer. A guess; nodes answer in milliseconds.
+/// Time limit for a response. Nodes normally respond within milliseconds.
+#[doc(alias = "response timeout")]
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Largest answer that is taken in, in bytes. A guess: a million small entries.
+/// Maximum size of a response in bytes. It is enough for about a million small entries.
 pub const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// Longest answer to the question whether a node is well.
+/// Maximum size of a `/healthz` response in bytes.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
-/// How often a node shows those who watch it that it is there, if nothing changes. A guess.
+/// Interval at which a node sends keep-alives on an idle event stream.
 pub(crate) const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
 
-/// How long a watched node may be silent. A guess: two signs may be late or lost.
+/// Time limit for an event stream without any data. It tolerates two late or lost keep-alives.
 const SILENCE_MAX: Duration = Duration::from_secs(3 * SIGN_OF_LIFE.as_secs());
 
-/// Why a request came to nothing.
+/// An error from a request to a node.
 #[non_exhaustive]
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The URL is not one that a node can have.
+    /// The URL is not a valid node URL.
     #[error("'{url}' is not the URL of a node: {why}; write it like http://127.0.0.1:7700")]
     Url {
-        /// The URL.
+        /// The rejected URL.
         url: String,
-        /// What is wrong with it.
+        /// The reason that it is invalid.
         why: &'static str,
     },
-    /// The token is none that a request can carry.
+    /// The token is empty or contains characters that are not allowed.
     #[error("the token is empty, or holds something other than letters, digits and -._~+/=")]
     Token,
-    /// The token would be seen by whoever reads along.
+    /// The token would be sent to another machine in plaintext.
     #[error(
         "a token would travel to {url} in plain text; ask with the key file, or through a tunnel to the node's machine"
     )]
@@ -62,59 +64,60 @@ pub enum ClientError {
         /// The node's URL.
         url: String,
     },
-    /// Nobody answers there.
+    /// The connection failed or timed out.
     #[error("cannot reach {url}: {why}")]
     Unreachable {
         /// The node's URL.
         url: String,
-        /// What the system said.
+        /// The cause of the failure.
         why: String,
     },
-    /// Somebody answers, but it is not a Rumormill node, or not of this version.
+    /// The server is not a Rumormill node, or has an incompatible version.
     #[error("{url} is not a Rumormill node that this program understands: {why}")]
     UnexpectedResponse {
-        /// The URL.
+        /// The server's URL.
         url: String,
-        /// What was strange.
+        /// A description of the unexpected response.
         why: String,
     },
-    /// Whoever answers there has none of the keys. It was told nothing.
+    /// The server did not prove that it has a cluster key. The request was not sent.
     #[error("{url} {why}")]
     Untrusted {
-        /// The URL.
+        /// The server's URL.
         url: String,
-        /// How that showed.
+        /// The cause and a suggested fix.
         why: &'static str,
     },
-    /// The node refuses, and says why.
+    /// The node rejected the request with this problem description.
     #[error("{}", .0.detail)]
     Refused(Problem),
 }
 
-/// A node's API, by its URL. Nothing is connected until a request is made.
+/// A client for one node's HTTP API. It connects only when a request is made.
 #[derive(Debug, Clone)]
 pub struct Client {
     url: String,
     host: String,
     port: u16,
-    /// The `Authorization` header of every request.
+    /// The `Authorization` header for every request.
     authorization: Option<HeaderValue>,
-    /// The name of the node that is meant.
+    /// The name of the node that requests are intended for.
     node: Option<HeaderValue>,
-    /// What the two prove themselves with.
+    /// The keys for mutual authentication.
     proofs: Option<Arc<Proofs>>,
-    /// What it wants to do with a key.
+    /// The role to request when authenticating with a key.
     role: Role,
 }
 
-/// The header by which a request names the node that it is meant for. Another one that answers at its address refuses.
+/// The header that names the node that a request is intended for. Any other node at that address rejects the
+/// request.
 pub(crate) const NODE: HeaderName = HeaderName::from_static("rumormill-node");
 
 impl Client {
-    /// The node at `http://host:port`.
+    /// Creates a client for the node at `http://host:port`.
     ///
     /// # Errors
-    /// When the URL has another scheme, a path, or no host.
+    /// Fails if the URL has another scheme, has a path, or has no host.
     pub fn new(url: &str) -> Result<Self, ClientError> {
         let invalid = |why| ClientError::Url { url: url.to_owned(), why };
         let full = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
@@ -143,10 +146,10 @@ impl Client {
         })
     }
 
-    /// The node whose gossip socket is at this address: its API stands beside that.
+    /// Creates a client from a node's gossip address. The API uses the same host and port.
     ///
     /// # Errors
-    /// As [`Client::new`].
+    /// See [`Client::new`].
     pub(crate) fn of_member(address: &str) -> Result<Self, ClientError> {
         let (scheme, place) = address.split_once("://").unwrap_or(("ws", address));
         let authority = place.split(['/', '#', '?']).next().unwrap_or_default();
@@ -154,45 +157,45 @@ impl Client {
         Self::new(&format!("{scheme}://{authority}"))
     }
 
-    /// Another member, by its gossip address, asked with the same key or token.
+    /// Returns a client with the same credentials for the member with the given gossip address.
     ///
     /// # Errors
-    /// As [`Client::new`], and as [`Client::with_token`] where there is a token.
+    /// See [`Client::new`], and [`Client::with_token`] if this client has a token.
     pub fn at_member(&self, address: &str) -> Result<Self, ClientError> {
         let Self { url, host, port, .. } = Self::of_member(address)?;
         let other = Self { url, host, port, ..self.clone() };
         if other.authorization.is_some() { other.unexposed() } else { Ok(other) }
     }
 
-    /// A token is for this machine only.
+    /// Fails unless the host is a loopback address, because tokens are sent in plaintext.
     fn unexposed(self) -> Result<Self, ClientError> {
         if is_loopback(&self.host) { Ok(self) } else { Err(ClientError::Exposed { url: self.url }) }
     }
 
-    /// Means a node of this name: no other one is to answer.
+    /// Restricts requests to the node with this name. Any other node rejects them.
     #[must_use]
     pub fn meant_for(mut self, node: &NodeId) -> Self {
         self.node = Some(node.as_str().parse().expect("names are of such characters"));
         self
     }
 
-    /// Asks over TLS, and only a node that has one of these keys, in a cluster of this name.
+    /// Uses TLS, and requires the node to have one of `keys` and the cluster name `cluster`.
     #[must_use]
     pub fn with_keys(self, keys: &Keys, cluster: &str) -> Self {
         self.with_proofs(Some(Arc::new(Proofs::new(keys, cluster))), Role::Admin)
     }
 
-    /// Asks for somebody who may do no more than this.
+    /// Sets the keys, and limits requests to the permissions of `role`.
     pub(crate) fn with_proofs(mut self, proofs: Option<Arc<Proofs>>, role: Role) -> Self {
         (self.proofs, self.role) = (proofs, role);
         self
     }
 
-    /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). That is plain text, so only
-    /// this machine is asked.
+    /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). The token is
+    /// sent in plaintext, so the node must be on this machine.
     ///
     /// # Errors
-    /// When the token is empty, or holds what a header cannot carry, or the node is on another machine.
+    /// Fails if the token is empty or contains invalid characters, or if the host is not a loopback address.
     pub fn with_token(mut self, token: &str) -> Result<Self, ClientError> {
         let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
         if token.is_empty() || !token.bytes().all(is_token) {
@@ -205,23 +208,23 @@ impl Client {
         self.unexposed()
     }
 
-    /// The node's URL.
+    /// Returns the node's URL.
     pub fn url(&self) -> &str {
         &self.url
     }
 
-    /// `GET /api/v1/{path}`.
+    /// Sends `GET /api/v1/{path}` and decodes the JSON response.
     ///
     /// # Errors
-    /// As [`ClientError`] says.
+    /// See [`ClientError`].
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
         self.send(Method::GET, path, None::<&()>).await
     }
 
-    /// A request to `/api/v1/{path}` with a JSON body or none.
+    /// Sends a request to `/api/v1/{path}` with an optional JSON body, and decodes the JSON response.
     ///
     /// # Errors
-    /// As [`ClientError`] says.
+    /// See [`ClientError`].
     pub async fn send<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -231,10 +234,10 @@ impl Client {
         self.send_with(method, path, &[], body).await
     }
 
-    /// As [`Client::send`], with further headers.
+    /// Like [`Client::send`], but with additional headers.
     ///
     /// # Errors
-    /// As [`ClientError`] says.
+    /// See [`ClientError`].
     pub async fn send_with<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -249,10 +252,10 @@ impl Client {
             .map_err(|error| self.stranger(format!("its answer reads badly: {error}")))
     }
 
-    /// Is the node ready (`GET /readyz`)? If not, why.
+    /// Checks the node's readiness (`GET /readyz`). The inner error is the reason that it is not ready.
     ///
     /// # Errors
-    /// As [`ClientError`] says.
+    /// See [`ClientError`].
     pub async fn readiness(&self) -> Result<Result<(), String>, ClientError> {
         match self.answer(Method::GET, "/readyz", &[], None).await {
             Ok(_) => Ok(Ok(())),
@@ -263,19 +266,20 @@ impl Client {
         }
     }
 
-    /// Follows `GET /api/v1/watch?prefix=`, after the event with an id if one
-    /// is given.
+    /// Watches the keys that start with `prefix` (`GET /api/v1/watch`). If `after` is given, the watch
+    /// resumes after the event with that ID.
     ///
     /// # Errors
-    /// As [`ClientError`] says.
+    /// See [`ClientError`].
     pub async fn watch(&self, prefix: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
         self.follow(&format!("watch?prefix={}", query_value(prefix)), after).await
     }
 
-    /// The same for any `GET /api/v1/{path}` that sends events. [`WatchStream::next_as`] reads them.
+    /// Subscribes to the server-sent events of `GET /api/v1/{path}`. Read them with [`WatchStream::next_as`].
     ///
     /// # Errors
-    /// As [`ClientError`] says.
+    /// See [`ClientError`].
+    #[doc(alias = "subscribe")]
     pub async fn follow(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
         let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
         let response = self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
@@ -290,7 +294,7 @@ impl Client {
         })
     }
 
-    /// A successful answer, or the error that stands for it.
+    /// Sends a request, and converts a response without a success status to an error.
     async fn answer(
         &self,
         method: Method,
@@ -332,7 +336,7 @@ impl Client {
     async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Incoming>, ClientError> {
         let host = self.host.trim_matches(['[', ']']);
         let stream = resolver::connect(host, self.port).await.map_err(|error| self.unreachable(&error))?;
-        // The proof of the key and the request are small, and neither waits for the other's receipt.
+        // The key proof and the request are small, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true).map_err(|error| self.unreachable(&error))?;
         let broken = |error: hyper::Error| self.stranger(format!("it does not speak HTTP ({error})"));
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
@@ -340,7 +344,7 @@ impl Client {
             if trust::speaks_no_tls(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
         })?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
-        // How the connection ends shows in the answer.
+        // Connection errors are reported through the response.
         tokio::spawn(async move { connection.await.ok() });
         if let Some(offer) = introduction.offer() {
             let first = Request::get("/healthz").header(header::HOST, self.authority()).header(KEY, &offer);
@@ -412,7 +416,7 @@ impl Client {
 }
 
 impl ClientError {
-    /// The HTTP status, if the node refused.
+    /// Returns the HTTP status if the node rejected the request.
     pub fn status(&self) -> Option<StatusCode> {
         match self {
             Self::Refused(problem) => StatusCode::from_u16(problem.status).ok(),
@@ -421,29 +425,28 @@ impl ClientError {
     }
 }
 
-/// What a watched stream tells.
+/// An item of a watch stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WatchItem {
-    /// The node cannot say what was missed: all that is there follows, and
-    /// whatever else was known is gone.
+    /// The node cannot replay the missed events. The client must discard its state. A full snapshot follows.
     Reset,
-    /// A key reads differently, or is gone.
+    /// A key was changed, was deleted or has expired.
     Event(Box<WatchEvent>),
 }
 
-/// A watched stream of changes.
+/// A resumable stream of server-sent events.
 #[derive(Debug)]
 pub struct WatchStream {
     client: Client,
     path: String,
-    /// The id of the last event, or of the moment at which it began.
+    /// The ID of the last event, or of the position at which the stream started.
     place: Option<String>,
     body: Incoming,
     buffer: Vec<u8>,
     fields: Fields,
 }
 
-/// The event whose lines are being read.
+/// The fields of the event that is being parsed.
 #[derive(Debug, Default)]
 struct Fields {
     is_reset: bool,
@@ -452,34 +455,35 @@ struct Fields {
 }
 
 impl WatchStream {
-    /// The id from which it would resume.
+    /// Returns the event ID from which [`resume`](Self::resume) would continue.
     pub fn last_event_id(&self) -> Option<&str> {
         self.place.as_deref()
     }
 
-    /// Asks again, for what has come since it broke off.
+    /// Reconnects and continues after the last received event.
     ///
     /// # Errors
-    /// As [`ClientError`] says. It can be tried again.
+    /// See [`ClientError`]. The call can be retried.
     pub async fn resume(&mut self) -> Result<(), ClientError> {
         *self = self.client.follow(&self.path, self.place.as_deref()).await?;
         Ok(())
     }
 
-    /// What comes next; none when the node ends the stream.
+    /// Waits for the next item. Returns `None` when the node ends the stream.
     ///
     /// # Errors
-    /// When the connection breaks, the node shows no sign of life, or what comes is no event of a watch.
+    /// Fails if the connection breaks, if keep-alives stop arriving, or if an event is malformed.
     pub async fn next(&mut self) -> Result<Option<WatchItem>, ClientError> {
         let next = self.next_as().await?;
         Ok(next.map(|told| told.map_or(WatchItem::Reset, WatchItem::Event)))
     }
 
-    /// The same, as a type of one's own: nothing inside where [`WatchItem::Reset`] comes. With
-    /// [`exact::WatchEvent`](rumormill_api::exact::WatchEvent) numbers keep every digit.
+    /// Like [`next`](Self::next), but deserialises the event as `T`. `Some(None)` represents
+    /// [`WatchItem::Reset`]. Use [`exact::WatchEvent`](rumormill_api::exact::WatchEvent) to preserve the full
+    /// precision of numbers.
     ///
     /// # Errors
-    /// As [`next`](Self::next).
+    /// See [`next`](Self::next).
     pub async fn next_as<T: DeserializeOwned>(&mut self) -> Result<Option<Option<T>>, ClientError> {
         let mut searched = 0;
         loop {
@@ -507,7 +511,7 @@ impl WatchStream {
         }
     }
 
-    /// A node's events have one line of data, and end with an empty line.
+    /// Parses one line. A node's events have a single data line and end with an empty line.
     fn line<T: DeserializeOwned>(&mut self, line: &[u8]) -> Result<Option<Option<T>>, ClientError> {
         if let Some(kind) = line.strip_prefix(b"event:") {
             self.fields.is_reset = kind.trim_ascii() == b"reset";
@@ -531,12 +535,12 @@ impl WatchStream {
     }
 }
 
-/// A key as part of a path: everything that could mean something else in a URL is escaped.
+/// Percent-encodes a key for use in a URL path. Slashes are preserved.
 pub fn key_path(key: &str) -> String {
     escape(key, true)
 }
 
-/// A value of a query.
+/// Percent-encodes a query parameter value.
 pub fn query_value(value: &str) -> String {
     escape(value, false)
 }

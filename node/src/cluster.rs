@@ -1,5 +1,6 @@
-//! Members and services as one snapshot, and following whatever is computed from them. Nothing is queued: a slow follower
-//! gets the newest state when it asks.
+//! Snapshots of members and services, and streams of values derived from them.
+//!
+//! Updates are not queued. A slow subscriber receives the latest state when it polls.
 
 use crate::convert;
 use crate::handle::{NodeHandle, Stopped};
@@ -14,28 +15,30 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-/// Least time between two readings for one follower. A guess: while a thousand nodes join, it costs a few percent.
+/// Minimum interval between two snapshots for one subscriber. It bounds the cost while many nodes join.
 const READ_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
-/// Longest host name, without a dot at its end. RFC 1035, section 2.3.4.
+/// Maximum length of a host name in bytes, without the trailing dot (RFC 1035, section 2.3.4).
 const HOST_BYTES_MAX: usize = 253;
 
-/// Longest label of a name. From the same section.
+/// Maximum length of a DNS label in bytes (RFC 1035, section 2.3.4).
 const LABEL_BYTES_MAX: usize = 63;
 
-/// A value as it is now, and again whenever it has changed: [`Updates::next`], or as a [`Stream`]. Ends with the node.
+/// A stream that yields a current value and then each change to it. Use [`Updates::next`] or the [`Stream`]
+/// implementation. The stream ends when the node stops.
 pub struct Updates<T>(BoxStream<'static, T>);
 
 impl NodeHandle {
     /// Waits until the node is [ready](Self::ready), then watches the members, their tags and their services.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// Fails if the node has stopped.
     pub async fn watch_cluster(&self) -> Result<Updates<ClusterView>, Stopped> {
         self.updates(snapshot).await
     }
 
-    /// Follows what `read` makes of the member list.
+    /// Calls `read` after each change to the member list, and yields the results that differ from the
+    /// previous one.
     pub(crate) async fn updates<T: Clone + PartialEq + Send + 'static>(
         &self,
         read: impl Fn(&StoreDriver) -> T + Clone + Send + 'static,
@@ -59,40 +62,42 @@ impl NodeHandle {
     }
 }
 
-/// The instances of a service to send work to; upper and lower case in its name are the same. Among those that have a
-/// [`host`] and a node that takes part, these are the ones with the best health: so a check that fails everywhere, perhaps
-/// by mistake, does not take the whole service away. Port 0 counts as none.
+/// Returns the instances of a service that should receive requests. The name is case-insensitive.
+///
+/// Only instances with a valid [`host`] on an active node are considered. Of these, the ones with the best
+/// health are returned, so a faulty check that fails everywhere does not remove the whole service. Port 0 is
+/// treated as no port.
 pub fn instances(name: &str, cluster: &ClusterView) -> Vec<ServiceView> {
     let named = cluster.services.iter().filter(|service| service.name.eq_ignore_ascii_case(name));
     healthiest(named.filter_map(usable).collect(), cluster)
 }
 
-/// The IP address, without brackets, or the host name that a text is. None for any other text, which the address of a
-/// service may be.
+/// Returns `text` if it is a valid host name, or the IP address without brackets if it is one. Returns `None`
+/// otherwise, which is possible because a service's address is free-form.
 pub fn host(text: &str) -> Option<&str> {
     let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
     if bare.parse::<IpAddr>().is_ok() {
         return Some(bare);
     }
     let name = text.strip_suffix('.').unwrap_or(text);
-    // That is a port or a mistyped IP address.
+    // A name of only digits and dots is a port or a mistyped IP address.
     let is_numeric = name.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     (!is_numeric && name.len() <= HOST_BYTES_MAX && name.split('.').all(is_label)).then_some(text)
 }
 
-/// Can this stand between two dots of a name?
+/// Returns `true` if `text` is a valid DNS label.
 pub(crate) fn is_label(text: &str) -> bool {
     (1..=LABEL_BYTES_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
 }
 
-/// An instance as DNS and templates give it out; none if its address is no [`host`].
+/// Normalises an instance for DNS and templates. Returns `None` if its address is not a valid [`host`].
 pub(crate) fn usable(service: &ServiceView) -> Option<ServiceView> {
     let address = Some(host(service.address.as_deref()?)?.to_owned());
     Some(ServiceView { address, port: service.port.filter(|port| *port != 0), ..service.clone() })
 }
 
-/// Of the instances on nodes that take part, those with the best health.
+/// Keeps the instances that have the best health among those on active nodes.
 pub(crate) fn healthiest(mut all: Vec<ServiceView>, cluster: &ClusterView) -> Vec<ServiceView> {
     all.retain(|service| {
         let found = cluster.members.binary_search_by(|member| member.id.cmp(&service.node));
@@ -109,7 +114,7 @@ pub(crate) fn snapshot(driver: &StoreDriver) -> ClusterView {
 }
 
 impl<T> Updates<T> {
-    /// The next value; none when the node has stopped.
+    /// Waits for the next value. Returns `None` when the node has stopped.
     pub async fn next(&mut self) -> Option<T> {
         self.0.next().await
     }

@@ -1,4 +1,4 @@
-//! From the bytes of a query to those of its response.
+//! Parses a DNS query and encodes the response.
 
 use super::zone::{APEX, SERVICES, Zone};
 use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode};
@@ -8,10 +8,10 @@ use hickory_proto::serialize::binary::{BinDecodable, BinEncodable, BinEncoder};
 use rand::seq::SliceRandom;
 use std::collections::HashSet;
 
-/// Longest response over UDP, with EDNS: it fits the smallest packet of IPv6.
+/// Maximum size of a UDP response with EDNS, in bytes. It fits in the minimum IPv6 MTU.
 const UDP_BYTES_MAX: u16 = 1_232;
 
-/// Most aliases within the zone that are followed. A guess.
+/// Maximum length of a CNAME chain within the zone.
 const ALIASES_MAX: usize = 8;
 
 #[derive(Clone, Copy)]
@@ -20,7 +20,7 @@ pub(super) enum Transport {
     Tcp,
 }
 
-/// What is answered from.
+/// The data that queries are answered from.
 pub(super) struct Source<'a> {
     pub(super) zone: &'a Zone,
     pub(super) ttl_s: u32,
@@ -28,7 +28,8 @@ pub(super) struct Source<'a> {
     pub(super) is_ready: bool,
 }
 
-/// None for what is no query: two servers must not answer each other for ever.
+/// Returns the response to a query. Returns `None` if the message is not a query, so that two servers cannot
+/// respond to each other in a loop.
 pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -> Option<Vec<u8>> {
     let asked =
         Header::from_bytes(bytes).ok().filter(|it| it.metadata.message_type == MessageType::Query)?.metadata;
@@ -75,7 +76,7 @@ impl Source<'_> {
             let alias = match found.first().map(|record| &record.data) {
                 first if !self.is_ready && (first.is_none() || SERVICES.zone_of(&name)) => break,
                 None => {
-                    // It says for how long the absence may be cached (RFC 2308).
+                    // The SOA record sets the TTL for negative caching (RFC 2308).
                     response.authorities = self.select(&APEX, RecordType::SOA);
                     return self
                         .zone
@@ -98,11 +99,12 @@ impl Source<'_> {
         ResponseCode::ServFail
     }
 
-    /// A name's records of one type in random order, or else one of its aliases.
+    /// Returns a name's records of the given type in random order. If there are none, returns one of its
+    /// CNAME records.
     fn select(&self, name: &Name, wanted: RecordType) -> Vec<Record> {
         let record = |data: &RData| Record::from_rdata(name.clone(), self.ttl_s, data.clone());
         if wanted == RecordType::SOA && *name == *APEX {
-            // The zone is never transferred, so its serial number and the three times after it mean nothing.
+            // The zone is never transferred, so the serial, refresh, retry and expire values are arbitrary.
             return vec![record(&RData::SOA(SOA::new(
                 APEX.clone(),
                 Name::root(),
@@ -133,13 +135,14 @@ impl Source<'_> {
     }
 }
 
-/// Additional records that do not fit are left out without the flag for truncation (RFC 2181, section 9).
+/// Encodes a response in at most `limit` bytes. Additional records that do not fit are omitted without
+/// setting the truncation flag (RFC 2181, section 9).
 fn encode(mut response: Message, limit: u16) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     let mut encoder = BinEncoder::new(&mut bytes);
     encoder.set_max_size(limit);
     response.emit(&mut encoder).ok()?;
-    // Half a record may stand after the last one that fits.
+    // The encoder may leave a partial record after the last one that fits.
     encoder.trim();
     if Header::from_bytes(&bytes).ok()?.metadata.truncation && !response.additionals.is_empty() {
         response.additionals.clear();

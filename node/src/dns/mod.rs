@@ -1,5 +1,7 @@
-//! An authoritative name server for the zone `rumormill.`, over UDP and TCP. `zone` makes records of members and services,
-//! and `message` answers from them; this file has the sockets. It never asks another server.
+//! An authoritative DNS server for the zone `rumormill.`, over UDP and TCP.
+//!
+//! `zone` builds records from the members and services, `message` answers queries from them, and this file
+//! manages the sockets. The server never forwards or recurses.
 
 mod message;
 mod zone;
@@ -20,23 +22,24 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use zone::Zone;
 
-/// Most TCP connections; a new one closes the oldest. A guess.
+/// Maximum number of TCP connections. Beyond it, the oldest is closed.
 const CONNECTIONS_MAX: usize = 128;
 
-/// How long one exchange over TCP may take, waiting included. RFC 7766, section 6.2.3, asks for some seconds.
+/// Time limit for one TCP exchange, including idle time. RFC 7766, section 6.2.3, recommends a value in the
+/// order of seconds.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The pause after a socket's error, such as too many open files. A guess.
+/// Delay after a socket error, such as too many open files.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 
 /// How long after startup queries wait for the node instead of failing. This covers the start of a node that has
 /// little to fetch. The deadline is shared, because UDP queries are answered one at a time.
 const STARTUP_WAIT: Duration = Duration::from_secs(2);
 
-/// Longest query over UDP. As RFC 6891, section 6.2.5, suggests.
+/// Maximum size of a UDP query in bytes, as RFC 6891, section 6.2.5, suggests.
 const QUERY_BYTES_MAX: usize = 4_096;
 
-/// A name server that has its port, and does not answer yet.
+/// A DNS server that is bound to its port but not yet started.
 #[derive(Debug)]
 pub struct DnsServer {
     udp: UdpSocket,
@@ -45,25 +48,27 @@ pub struct DnsServer {
 }
 
 impl DnsServer {
-    /// Takes an address and port, for UDP and TCP. Whoever reaches it may ask: DNS knows no key.
+    /// Binds UDP and TCP sockets to `listen`. DNS has no authentication, so any client that can reach the
+    /// address can query it.
     ///
     /// # Errors
-    /// When the port is in use, or the address is not this machine's.
+    /// Fails if the port is in use or the address is not local.
     pub async fn bind(listen: &str) -> io::Result<Self> {
         let tcp = TcpListener::bind(listen).await?;
         let local = tcp.local_addr()?;
         Ok(Self { udp: UdpSocket::bind(local).await?, tcp, local })
     }
 
-    /// Where it listens.
+    /// Returns the address that the server is bound to.
     pub fn local_addr(&self) -> SocketAddr {
         self.local
     }
 
-    /// Answers from what the node knows, until that stops. Answers may be cached for `ttl_s` seconds.
+    /// Serves the members and services of `node` in the background until the node stops. `ttl_s` is the TTL
+    /// of the records in seconds.
     ///
     /// # Errors
-    /// When the node has stopped.
+    /// Fails if the node has stopped.
     pub async fn start(self, node: &NodeHandle, ttl_s: u32) -> Result<(), Stopped> {
         let changes = node.call(|driver| driver.listener.watch_cluster()).await?;
         let responder = Arc::new(Responder {
@@ -84,7 +89,7 @@ impl DnsServer {
     }
 }
 
-/// How the node's name server does; none if it has none.
+/// Returns the status of the node's DNS server, or `None` if it is not enabled.
 pub(crate) async fn status(node: &NodeHandle) -> Result<Option<DnsView>, Stopped> {
     let Some(listen) = node.0.dns.get() else { return Ok(None) };
     let zone = Zone::new(&node.call(|driver| snapshot(driver)).await?);
@@ -99,8 +104,8 @@ struct Responder {
     cache: Mutex<Cache>,
 }
 
-/// The zone is built at the first query after a change. So no answer is older than the member list, and a server that
-/// nobody asks does no work.
+/// The cached zone. It is rebuilt on the first query after a change, so responses are never staler than the
+/// member list and an idle server does no work.
 struct Cache {
     changes: watch::Receiver<(u64, usize)>,
     zone: Option<Zone>,
@@ -129,7 +134,7 @@ async fn serve_udp(socket: &UdpSocket, responder: &Responder) {
             continue;
         };
         if let Some(response) = responder.respond(&query[..length], Transport::Udp).await {
-            // A client that gets nothing asks again.
+            // A client retries if it gets no response.
             let _ = socket.send_to(&response, client).await;
         }
     }
@@ -154,7 +159,7 @@ async fn serve_tcp(listener: &TcpListener, responder: &Arc<Responder>) {
     }
 }
 
-/// One query and its response, each after its length (RFC 1035, section 4.2.2). None ends the connection.
+/// Handles one length-prefixed query (RFC 1035, section 4.2.2). Returns `None` to close the connection.
 async fn exchange(stream: &mut TcpStream, responder: &Responder) -> Option<()> {
     let mut query = vec![0; stream.read_u16().await.ok()?.into()];
     stream.read_exact(&mut query).await.ok()?;

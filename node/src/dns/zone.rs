@@ -1,4 +1,4 @@
-//! The records that members and services make. Pure: it knows neither queries nor sockets.
+//! Builds DNS records from members and services. This module performs no I/O.
 
 use crate::cluster::{self, healthiest, is_label, usable};
 use data_encoding::HEXLOWER;
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-/// The zone's own name.
+/// The name of the zone.
 pub(super) static APEX: LazyLock<Name> = LazyLock::new(|| name(&[]).expect("it is one label"));
 
 /// The parent of all service names.
@@ -18,9 +18,9 @@ pub(super) static SERVICES: LazyLock<Name> = LazyLock::new(|| name(&["service"])
 
 #[derive(Default)]
 pub(super) struct Zone {
-    /// Every name that exists, also those that only have names below them (RFC 8020).
+    /// The records by name. Empty non-terminals are included (RFC 8020).
     records: HashMap<Name, HashSet<RData>>,
-    /// What DNS cannot express, in words.
+    /// Descriptions of the nodes, services and addresses that DNS cannot represent.
     pub(super) left_out: BTreeSet<String>,
 }
 
@@ -46,7 +46,7 @@ impl Zone {
         zone
     }
 
-    /// None if there is no such name. Upper and lower case are the same.
+    /// Returns the records of a name, or `None` if it does not exist. Names are case-insensitive.
     pub(super) fn records(&self, name: &Name) -> Option<&HashSet<RData>> {
         self.records.get(name)
     }
@@ -68,18 +68,19 @@ impl Zone {
             }
             hosts.push(host);
         }
-        // A name has addresses or is an alias, never both.
+        // A name has either address records or a CNAME, never both.
         if hosts.iter().any(|host| host.ip_addr().is_some()) {
             hosts.retain(|host| host.ip_addr().is_some());
         }
-        // The form of RFC 2782, which libraries ask for.
+        // The RFC 2782 form, which client libraries query.
         for name in ["_tcp", "_udp"].iter().filter_map(|it| name(&[&format!("_{label}"), it, "service"])) {
             self.add(name, ports.clone());
         }
         self.add(name(&[label, "service"]).expect("the label was checked"), hosts.into_iter().chain(ports));
     }
 
-    /// A name for an SRV record to point at, which must not be an alias: the host's, the node's, or one made of the address.
+    /// Returns the target of an SRV record, which must not be an alias. It is the instance's host name, the
+    /// node's name, or a name generated from the IP address.
     fn target(&mut self, instance: &ServiceView, host: &RData) -> Option<Name> {
         if let RData::CNAME(CNAME(name)) = host {
             return Some(name.clone());
@@ -101,7 +102,7 @@ impl Zone {
     }
 }
 
-/// A name in the zone; none if one of the texts is no label.
+/// Returns a name in the zone, or `None` if a label is invalid.
 fn name(labels: &[&str]) -> Option<Name> {
     absolute(&[labels, &["rumormill"]].concat())
 }
@@ -111,7 +112,7 @@ fn absolute(labels: &[&str]) -> Option<Name> {
     Name::from_labels(labels.iter().map(|label| label.as_bytes())).ok().filter(|_| is_plain)
 }
 
-/// The A, AAAA or CNAME record for a host.
+/// Returns the A, AAAA or CNAME record for a host.
 fn host(text: &str) -> Option<RData> {
     let text = cluster::host(text)?;
     if let Ok(address) = text.parse::<IpAddr>() {

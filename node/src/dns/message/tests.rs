@@ -1,7 +1,8 @@
 use super::*;
 use serde_json::json;
 
-/// One node, `n00` and so on, for each service: its name, address, health, and the status of the node.
+/// Builds a zone with one node (`n00`, `n01`, …) per service. Each row is the service's name, address and
+/// health, and the node's status.
 fn zone(services: &[[&str; 4]]) -> Zone {
     let (members, services): (Vec<_>, Vec<_>) = services
         .iter()
