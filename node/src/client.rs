@@ -249,7 +249,7 @@ impl Client {
         let response = self.answer(method, &format!("/api/v1/{path}"), headers, body).await?;
         let bytes = self.whole(response).await?;
         serde_json::from_slice(&bytes)
-            .map_err(|error| self.stranger(format!("its answer reads badly: {error}")))
+            .map_err(|error| self.unexpected(format!("its answer reads badly: {error}")))
     }
 
     /// Checks the node's readiness (`GET /readyz`). The inner error is the reason that it is not ready.
@@ -321,7 +321,7 @@ impl Client {
         }
         let request = request
             .body(Full::new(Bytes::from(body.unwrap_or_default())))
-            .map_err(|_| self.stranger("the path cannot be asked for".to_owned()))?;
+            .map_err(|_| self.unexpected("the path cannot be asked for".to_owned()))?;
         let response = self.in_time(self.exchange(request)).await?;
         if response.status().is_success() {
             return Ok(response);
@@ -338,7 +338,7 @@ impl Client {
         let stream = resolver::connect(host, self.port).await.map_err(|error| self.unreachable(&error))?;
         // The key proof and the request are small, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true).map_err(|error| self.unreachable(&error))?;
-        let broken = |error: hyper::Error| self.stranger(format!("it does not speak HTTP ({error})"));
+        let broken = |error: hyper::Error| self.unexpected(format!("it does not speak HTTP ({error})"));
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
             let no_tls = "does not speak TLS, so it has no key; start it with the cluster's key file, or ask it with --insecure";
             if trust::speaks_no_tls(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
@@ -357,7 +357,7 @@ impl Client {
             };
             introduction.check(answer.headers()).map_err(no_key)?;
             let said = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
-            said.map_err(|error| self.stranger(format!("its answer breaks off ({error})")))?;
+            said.map_err(|error| self.unexpected(format!("its answer breaks off ({error})")))?;
             sender.ready().await.map_err(broken)?;
             request.headers_mut().insert(KEY, offer);
             request.headers_mut().insert(ROLE, HeaderValue::from_static(self.role.as_str()));
@@ -374,10 +374,10 @@ impl Client {
         };
         match serde_json::from_slice::<Problem>(&body) {
             Ok(problem) if is_problem => ClientError::Refused(problem),
-            _ if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => self.stranger(
+            _ if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => self.unexpected(
                 format!("it answers HTTP {status}, as a proxy does that wants a (or another) token"),
             ),
-            _ => self.stranger(format!("it answers HTTP {status}")),
+            _ => self.unexpected(format!("it answers HTTP {status}")),
         }
     }
 
@@ -385,7 +385,7 @@ impl Client {
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
         self.in_time(async {
             let whole =
-                body.await.map_err(|error| self.stranger(format!("its answer breaks off ({error})")))?;
+                body.await.map_err(|error| self.unexpected(format!("its answer breaks off ({error})")))?;
             Ok(whole.to_bytes())
         })
         .await
@@ -410,7 +410,7 @@ impl Client {
         ClientError::Untrusted { url: self.url.clone(), why }
     }
 
-    fn stranger(&self, why: String) -> ClientError {
+    fn unexpected(&self, why: String) -> ClientError {
         ClientError::UnexpectedResponse { url: self.url.clone(), why }
     }
 }
@@ -496,7 +496,7 @@ impl WatchStream {
             }
             searched = self.buffer.len();
             if searched > ANSWER_BYTES_MAX {
-                return Err(self.client.stranger("an event is too long".to_owned()));
+                return Err(self.client.unexpected("an event is too long".to_owned()));
             }
             let why = match timeout(SILENCE_MAX, self.body.frame()).await {
                 Ok(None) => return Ok(None),
@@ -530,7 +530,7 @@ impl WatchStream {
             return Ok(Some(None));
         }
         let event = serde_json::from_slice(&data);
-        let strange = |error| self.client.stranger(format!("an event reads badly: {error}"));
+        let strange = |error| self.client.unexpected(format!("an event reads badly: {error}"));
         event.map(|event| Some(Some(event))).map_err(strange)
     }
 }
@@ -564,7 +564,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     #[tokio::test]
-    async fn a_watch_on_a_node_that_falls_silent_ends_with_an_error() {
+    async fn watch_fails_when_keep_alives_stop() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let client = Client::new(&listener.local_addr().expect("bound").to_string()).expect("a URL");
         let node = async {
@@ -581,7 +581,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_of_nodes() {
+    fn node_urls_are_normalised_or_rejected() {
         for (text, expected) in [
             ("http://127.0.0.1:7700", "http://127.0.0.1:7700"),
             ("localhost:1/", "http://localhost:1"),
@@ -595,7 +595,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_keep_their_slashes_and_nothing_else() {
+    fn key_path_escapes_everything_but_slashes() {
         assert_eq!(key_path("a/b c?#%é"), "a/b%20c%3F%23%25%C3%A9");
         assert_eq!(query_value("a/b"), "a%2Fb");
     }

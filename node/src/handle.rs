@@ -398,8 +398,8 @@ impl NodeHandle {
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
         let limit = rumormill_core::Duration::from_micros(limit.as_micros().try_into().unwrap_or(u64::MAX));
         self.call(move |driver| {
-            let (now, goodbye) = (driver.now(), LEAVE_GRACE * 5 / 4);
-            let handover = limit.as_micros().saturating_sub(goodbye.as_micros());
+            let (now, grace) = (driver.now(), LEAVE_GRACE * 5 / 4);
+            let handover = limit.as_micros().saturating_sub(grace.as_micros());
             // If the node is already leaving, only wait for it to finish.
             let _ = driver.engine.leave_within(rumormill_core::Duration::from_micros(handover), now);
         })
@@ -558,7 +558,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_long_list_keeps_nobody_waiting() {
+    async fn listing_many_keys_does_not_block_other_calls() {
         let node = start().await;
         fill(&node, 3 * SLICE, None).await;
         let (list, status) = (pin!(node.keys("")), pin!(node.status()));
@@ -571,7 +571,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn values_that_end_together_keep_nobody_waiting() {
+    async fn mass_expiry_is_interleaved_with_calls() {
         let node = start().await;
         let slice = Limits::default().ended_at_once as usize;
         fill(&node, 20 * slice, Some(rumormill_core::Duration::from_millis(1))).await;
@@ -584,7 +584,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_says_whether_it_was_stopped_or_failed() {
+    async fn exit_reason_distinguishes_shutdown_from_failure() {
         let stopped = start().await;
         stopped.shutdown().await;
         assert_eq!(stopped.left().await, ExitReason::ShutDown);

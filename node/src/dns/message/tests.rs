@@ -35,7 +35,7 @@ fn ask(query: &Message, transport: Transport, zone: &Zone) -> Message {
 }
 
 #[test]
-fn names_have_the_records_of_their_healthiest_instances() {
+fn names_resolve_to_healthiest_instances() {
     use ResponseCode::{NXDomain, NoError, Refused, ServFail};
     let long = "x".repeat(64);
     let zone = zone(&[
@@ -97,7 +97,7 @@ fn long_answers_are_shuffled_and_truncated() {
 }
 
 #[test]
-fn broken_queries_and_a_node_that_is_not_ready() {
+fn malformed_query_gets_formerr_and_unready_node_servfail() {
     let source = Source { zone: &zone(&[]), ttl_s: 0, is_ready: false };
     let code = |bytes: &[u8]| {
         let response = respond(bytes, Transport::Udp, &source)?;
