@@ -46,7 +46,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(3 * SIGN_OF_LIFE.as_secs());
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// The URL is not a valid node URL.
-    #[error("'{url}' is not the URL of a node: {why}; write it like http://127.0.0.1:7700")]
+    #[error("invalid node URL '{url}': {why}; use the form http://127.0.0.1:7700")]
     Url {
         /// The rejected URL.
         url: String,
@@ -54,11 +54,12 @@ pub enum ClientError {
         why: &'static str,
     },
     /// The token is empty or contains characters that are not allowed.
-    #[error("the token is empty, or holds something other than letters, digits and -._~+/=")]
+    #[error("the token is empty or contains characters other than letters, digits and -._~+/=")]
     Token,
     /// The token would be sent to another machine in plaintext.
     #[error(
-        "a token would travel to {url} in plain text; ask with the key file, or through a tunnel to the node's machine"
+        "refusing to send a token to {url} in plain text; use the key file, or a tunnel to the node's \
+         machine"
     )]
     Exposed {
         /// The node's URL.
@@ -73,7 +74,7 @@ pub enum ClientError {
         why: String,
     },
     /// The server is not a Rumormill node, or has an incompatible version.
-    #[error("{url} is not a Rumormill node that this program understands: {why}")]
+    #[error("{url} is not a Rumormill node, or has an incompatible version: {why}")]
     UnexpectedResponse {
         /// The server's URL.
         url: String,
@@ -124,16 +125,16 @@ impl Client {
         let uri: Uri = full.parse().map_err(|_| invalid("it is not a URL"))?;
         if uri.scheme_str() == Some("https") {
             return Err(invalid(
-                "nodes speak TLS by their key and not by the URL, so it begins with http://",
+                "https:// is not supported, because TLS is used automatically if a cluster key is set",
             ));
         }
         if uri.scheme_str() != Some("http") {
             return Err(invalid("it does not start with http://"));
         }
         if !matches!(uri.path(), "" | "/") || uri.query().is_some() {
-            return Err(invalid("it holds a path, but a node's URL has none"));
+            return Err(invalid("it must not have a path"));
         }
-        let host = uri.host().ok_or_else(|| invalid("it names no host"))?.to_owned();
+        let host = uri.host().ok_or_else(|| invalid("it has no host"))?.to_owned();
         let port = uri.port_u16().unwrap_or(80);
         Ok(Self {
             url: format!("http://{host}:{port}"),
@@ -175,7 +176,7 @@ impl Client {
     /// Restricts requests to the node with this name. Any other node rejects them.
     #[must_use]
     pub fn meant_for(mut self, node: &NodeId) -> Self {
-        self.node = Some(node.as_str().parse().expect("names are of such characters"));
+        self.node = Some(node.as_str().parse().expect("node names are valid in headers"));
         self
     }
 
@@ -248,8 +249,7 @@ impl Client {
         let body = body.map(|body| serde_json::to_vec(body).expect("request bodies always encode"));
         let response = self.answer(method, &format!("/api/v1/{path}"), headers, body).await?;
         let bytes = self.whole(response).await?;
-        serde_json::from_slice(&bytes)
-            .map_err(|error| self.unexpected(format!("its answer reads badly: {error}")))
+        serde_json::from_slice(&bytes).map_err(|error| self.unexpected(format!("invalid response: {error}")))
     }
 
     /// Checks the node's readiness (`GET /readyz`). The inner error is the reason that it is not ready.
@@ -321,7 +321,7 @@ impl Client {
         }
         let request = request
             .body(Full::new(Bytes::from(body.unwrap_or_default())))
-            .map_err(|_| self.unexpected("the path cannot be asked for".to_owned()))?;
+            .map_err(|_| self.unexpected("invalid request path".to_owned()))?;
         let response = self.in_time(self.exchange(request)).await?;
         if response.status().is_success() {
             return Ok(response);
@@ -338,9 +338,10 @@ impl Client {
         let stream = resolver::connect(host, self.port).await.map_err(|error| self.unreachable(&error))?;
         // The key proof and the request are small, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true).map_err(|error| self.unreachable(&error))?;
-        let broken = |error: hyper::Error| self.unexpected(format!("it does not speak HTTP ({error})"));
+        let broken = |error: hyper::Error| self.unexpected(format!("HTTP protocol error ({error})"));
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
-            let no_tls = "does not speak TLS, so it has no key; start it with the cluster's key file, or ask it with --insecure";
+            let no_tls = "does not use TLS, so it has no cluster key; start it with the cluster's key file, or \
+                 connect with --insecure";
             if trust::speaks_no_tls(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
         })?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
@@ -352,12 +353,13 @@ impl Client {
             let answer = sender.send_request(first).await.map_err(broken)?;
             let no_key = |NoKey| {
                 self.untrusted(
-                    "has none of the keys that this program has for the cluster; one without any key is asked with --insecure",
+                    "has none of the keys in this client's key file; to connect to a node without a key, \
+                     use --insecure",
                 )
             };
             introduction.check(answer.headers()).map_err(no_key)?;
             let said = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
-            said.map_err(|error| self.unexpected(format!("its answer breaks off ({error})")))?;
+            said.map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
             sender.ready().await.map_err(broken)?;
             request.headers_mut().insert(KEY, offer);
             request.headers_mut().insert(ROLE, HeaderValue::from_static(self.role.as_str()));
@@ -375,17 +377,18 @@ impl Client {
         match serde_json::from_slice::<Problem>(&body) {
             Ok(problem) if is_problem => ClientError::Refused(problem),
             _ if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => self.unexpected(
-                format!("it answers HTTP {status}, as a proxy does that wants a (or another) token"),
+                format!("it responded with HTTP {status}; a proxy may require a token, or a different one"),
             ),
-            _ => self.unexpected(format!("it answers HTTP {status}")),
+            _ => self.unexpected(format!("it responded with HTTP {status}")),
         }
     }
 
     async fn whole(&self, response: Response<Incoming>) -> Result<Bytes, ClientError> {
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
         self.in_time(async {
-            let whole =
-                body.await.map_err(|error| self.unexpected(format!("its answer breaks off ({error})")))?;
+            let whole = body
+                .await
+                .map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
             Ok(whole.to_bytes())
         })
         .await
@@ -393,14 +396,14 @@ impl Client {
 
     async fn in_time<T>(&self, work: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
         timeout(ANSWER_TIMEOUT, work).await.unwrap_or_else(|_| {
-            let why = format!("no answer within {} s", ANSWER_TIMEOUT.as_secs());
+            let why = format!("no response within {} s", ANSWER_TIMEOUT.as_secs());
             Err(ClientError::Unreachable { url: self.url.clone(), why })
         })
     }
 
     fn unreachable(&self, error: &io::Error) -> ClientError {
         let why = match error.kind() {
-            io::ErrorKind::ConnectionRefused => "nobody listens there (connection refused)".to_owned(),
+            io::ErrorKind::ConnectionRefused => "connection refused (is a node running there?)".to_owned(),
             _ => error.to_string(),
         };
         ClientError::Unreachable { url: self.url.clone(), why }
@@ -504,8 +507,8 @@ impl WatchStream {
                     self.buffer.extend(frame.data_ref().into_iter().flatten());
                     continue;
                 }
-                Ok(Some(Err(error))) => format!("the connection broke ({error})"),
-                Err(_) => format!("no sign of life for {} s", SILENCE_MAX.as_secs()),
+                Ok(Some(Err(error))) => format!("the connection failed ({error})"),
+                Err(_) => format!("no data or keep-alive for {} s", SILENCE_MAX.as_secs()),
             };
             return Err(ClientError::Unreachable { url: self.client.url.clone(), why });
         }
@@ -530,7 +533,7 @@ impl WatchStream {
             return Ok(Some(None));
         }
         let event = serde_json::from_slice(&data);
-        let strange = |error| self.client.unexpected(format!("an event reads badly: {error}"));
+        let strange = |error| self.client.unexpected(format!("invalid event: {error}"));
         event.map(|event| Some(Some(event))).map_err(strange)
     }
 }
@@ -568,16 +571,16 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let client = Client::new(&listener.local_addr().expect("bound").to_string()).expect("a URL");
         let node = async {
-            let (mut socket, _) = listener.accept().await.expect("the client comes");
-            let asked = socket.read(&mut [0; 4_096]).await.expect("it asks");
+            let (mut socket, _) = listener.accept().await.expect("the client connects");
+            let asked = socket.read(&mut [0; 4_096]).await.expect("the client sends a request");
             let head = b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n:\n";
-            socket.write_all(head).await.expect("it listens");
+            socket.write_all(head).await.expect("the client reads");
             (socket, asked)
         };
         let (watch, _open) = tokio::join!(client.watch("", None), node);
         tokio::time::pause();
         let error = watch.expect("an answer").next().await.expect_err("silence");
-        assert!(error.to_string().contains("no sign of life"), "{error}");
+        assert!(error.to_string().contains("no data or keep-alive"), "{error}");
     }
 
     #[test]

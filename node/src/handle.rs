@@ -40,7 +40,7 @@ const JOIN_PAUSE: Duration = Duration::from_millis(20);
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The value cannot be deserialised as the requested type.
-    #[error("the value is of another type: {0}")]
+    #[error("failed to deserialise the value: {0}")]
     Type(#[from] serde_json::Error),
     /// The node has stopped.
     #[error(transparent)]
@@ -76,7 +76,7 @@ pub enum ForgetNodeError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// The node was started without a [`LogControl`], so its log filter cannot change.
-    #[error("what this process logs is fixed at its start")]
+    #[error("the log filter of this process cannot be changed at run time")]
     Fixed,
     /// The filter is invalid. The message describes the expected syntax.
     #[error("{0}")]
@@ -94,7 +94,7 @@ pub enum JoinError {
     #[error(transparent)]
     Address(#[from] InvalidAddress),
     /// The host name could not be resolved.
-    #[error("'{host}' cannot be looked up: {why}; check the name, or give the node's number")]
+    #[error("failed to resolve '{host}': {why}; check the name or use an IP address")]
     NoSuchHost {
         /// The host name.
         host: String,
@@ -102,10 +102,10 @@ pub enum JoinError {
         why: String,
     },
     /// The address belongs to this node.
-    #[error("that is this very node; name another one")]
+    #[error("the address belongs to this node; specify another node")]
     Myself,
     /// The seed is on another machine and could not reach this node's advertised address.
-    #[error("{0}: start this one with an address that it can reach (--listen and --advertise)")]
+    #[error("{0}: start this node with a reachable address (--listen and --advertise)")]
     OutOfReach(#[from] OutOfReach),
     /// The node has stopped.
     #[error(transparent)]
@@ -551,7 +551,7 @@ mod tests {
             for number in 0..count {
                 let key = Key::new(&format!("k/{number}")).expect("a key");
                 let value = Value::json(&number.into()).expect("a value");
-                driver.engine.set(&key, value, ttl, now).expect("free");
+                driver.engine.set(&key, value, ttl, now).expect("the write succeeds");
             }
         });
         fill.await.expect("it runs");
@@ -563,7 +563,7 @@ mod tests {
         fill(&node, 3 * SLICE, None).await;
         let (list, status) = (pin!(node.keys("")), pin!(node.status()));
         let Either::Right((status, list)) = select(list, status).await else {
-            panic!("what was asked for after the list waited for all of it");
+            panic!("the status call waited for the whole listing");
         };
         let all = 3 * SLICE;
         assert_eq!(status.map(|status| status.store.keys as usize), Ok(all));
@@ -579,8 +579,8 @@ mod tests {
         for _ in 0..1_000 {
             seen.insert(node.call(|driver| driver.engine.state().len()).await.expect("it runs"));
         }
-        assert!(seen.len() > 2, "it answers in between: {seen:?}");
-        assert!(seen.contains(&0), "nor does whoever asks without a pause keep them from ending: {seen:?}");
+        assert!(seen.len() > 2, "calls are served between expiry batches: {seen:?}");
+        assert!(seen.contains(&0), "continuous calls do not starve expiry: {seen:?}");
     }
 
     #[tokio::test]
@@ -589,7 +589,7 @@ mod tests {
         stopped.shutdown().await;
         assert_eq!(stopped.left().await, ExitReason::ShutDown);
         let failed = start().await;
-        let outcome = failed.call(|_| panic!("a defect, to see what becomes of the node")).await;
+        let outcome = failed.call(|_| panic!("deliberate panic in the driver")).await;
         assert_eq!(outcome, Err::<(), _>(Stopped));
         assert_eq!(failed.left().await, ExitReason::Failed);
         failed.shutdown().await;
