@@ -1,5 +1,5 @@
-//! The JSON API under `/api/v1`: one function per route, each a thin cover
-//! over the node's handle. The store's part has a file of its own (`keys`).
+//! The JSON API under `/api/v1`. Each route is a thin wrapper around the node's handle. The routes for the
+//! store are in `keys`.
 
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
@@ -65,7 +65,7 @@ async fn status(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, 
     Ok(Json(node.extended_status().await?))
 }
 
-/// Lists all members that the node knows, itself included.
+/// Lists all known members, including this node.
 #[utoipa::path(get, path = "/members", tag = "cluster", responses(
     (status = 200, description = "The members, by name", body = MemberList),
 ))]
@@ -73,9 +73,10 @@ async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Fai
     Ok(Json(MemberList { members: node.members().await? }))
 }
 
-/// Lets all nodes forget a member that is down and will not come back.
+/// Removes a member that is permanently down from all nodes.
 ///
-/// It counts as one that has left, and half a minute later it is in no list. If it lives after all, it comes back by itself.
+/// The member is treated as having left, and disappears from the member lists after 30 s. If it is in fact
+/// still running, it rejoins automatically.
 #[utoipa::path(delete, path = "/members/{node}", tag = "cluster", params(
     ("node" = String, Path, description = "Its name"),
 ), responses(
@@ -91,7 +92,7 @@ async fn forget(
     members(State(node)).await
 }
 
-/// Lists all services of all members, and how they do.
+/// Lists the services of all members, with their health.
 #[utoipa::path(get, path = "/services", tag = "cluster", responses(
     (status = 200, description = "The services, by node and name", body = ServiceList),
 ))]
@@ -99,7 +100,7 @@ async fn services(State(node): State<NodeHandle>) -> Result<Json<ServiceList>, F
     Ok(Json(ServiceList { services: node.services().await? }))
 }
 
-/// Says which service the asked node offers, and how it does.
+/// Registers a service on this node, or updates it.
 #[utoipa::path(post, path = "/services", tag = "cluster", request_body = ServiceBody, responses(
     (status = 200, description = "The services, by node and name", body = ServiceList),
     (status = 409, description = "The node's configuration declares this service", body = Problem),
@@ -114,7 +115,7 @@ async fn publish(
     services(State(node)).await
 }
 
-/// Withdraws a service of the asked node.
+/// Deregisters a service from this node.
 #[utoipa::path(delete, path = "/services/{name}", tag = "cluster", params(
     ("name" = String, Path, description = "What it is called"),
 ), responses(
@@ -141,7 +142,7 @@ fn check_unreserved(name: &String, node: &NodeHandle) -> Result<(), Failure> {
     Err(problem(StatusCode::CONFLICT, "declared-service", "A declared service", detail))
 }
 
-/// Lists the times in which members were not alive and services not up, as the asked node saw them.
+/// Lists the periods in which this node saw a member not alive or a service not up.
 #[utoipa::path(get, path = "/incidents", tag = "cluster", responses(
     (status = 200, description = "The latest 256 incidents, oldest first", body = IncidentList),
 ))]
@@ -149,7 +150,7 @@ async fn incidents(State(node): State<NodeHandle>) -> Result<Json<IncidentList>,
     Ok(Json(node.call(|driver| driver.listener.incidents.list()).await?))
 }
 
-/// Shows what the node did in each minute of the last day.
+/// Returns the node's per-minute statistics for the last 24 hours.
 #[utoipa::path(get, path = "/minutes", tag = "cluster", responses(
     (status = 200, description = "The minutes, oldest first", body = MinuteList),
 ))]
@@ -157,7 +158,7 @@ async fn minutes(State(node): State<NodeHandle>) -> Result<Json<MinuteList>, Fai
     Ok(Json(MinuteList { minutes: node.call(|driver| driver.listener.minutes.all()).await? }))
 }
 
-/// Makes a code that opens the dashboard of this node once. It takes the cluster's key.
+/// Issues a one-time login code for this node's dashboard. Requires the cluster key.
 #[utoipa::path(post, path = "/codes", tag = "access", request_body = CodeBody, responses(
     (status = 200, description = "The code: the dashboard's address ends with `#code=` and it", body = CodeView),
 ))]
@@ -166,7 +167,8 @@ async fn make_code(Extension(door): Extension<Door>, Body(body): Body<CodeBody>)
     Json(CodeView { code: door.code(body.role, lifetime) })
 }
 
-/// Makes a token worth nothing, here at once and elsewhere as that spreads.
+/// Revokes a token. The revocation takes effect on this node immediately, and on other nodes as it is
+/// replicated.
 #[utoipa::path(post, path = "/revocations", tag = "access", request_body = RevokeBody, responses(
     (status = 200, description = "Which token that was", body = RevokeBody),
 ))]
@@ -175,11 +177,11 @@ async fn revoke(
     Body(body): Body<RevokeBody>,
 ) -> Result<Json<RevokeBody>, Failure> {
     let token: TokenId = body.token.parse().map_err(|why: InvalidTokenId| {
-        // The text may be a secret, so it is not repeated.
+        // The input may be a secret, so the error does not include it.
         problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-token", "Not a token", format!("the text {why}"))
     })?;
     node.revoke(&token).await?;
-    // Or the token would be good again after a power cut.
+    // Without a flush, the token could become valid again after a power failure.
     if node.disk().is_ok() {
         node.flush().await?;
     }
@@ -190,20 +192,24 @@ async fn revoke(
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct WatchQuery {
-    /// Only keys that start with this.
+    /// Watch only the keys that start with this prefix.
     #[serde(default)]
     #[param(required = false)]
     prefix: String,
-    /// As the header `Last-Event-ID`, for those who cannot send one; the header goes before.
+    /// An alternative to the `Last-Event-ID` header for clients that cannot set it. The header takes
+    /// precedence.
     last_event_id: Option<String>,
 }
 
-/// Follows changes, as server-sent events.
+/// Streams changes to keys as server-sent events.
 ///
-/// At first comes an id alone, from which the watcher can go on. Each `change` and each `gone` (deleted, or its time is over) is a `WatchEvent`. With `Last-Event-ID`, what was
-/// missed comes first, each key's newest state only. Where the node cannot tell what was missed (the id is another
-/// node's or too old; `0` is always such an id), a `reset` comes, then all that is there: whatever else the watcher
-/// knew is gone.
+/// The stream starts with an event that has only an ID, from which the client can resume. The data of each
+/// `change` event and each `gone` event (deleted or expired) is a `WatchEvent`.
+///
+/// With `Last-Event-ID`, the stream starts with the latest state of each key that changed since that event.
+/// If the node cannot determine those keys, it sends a `reset` event followed by all entries, and the client
+/// must discard its previous state. This happens if the ID is from another node or is too old, and always for
+/// the ID `0`.
 #[utoipa::path(get, path = "/watch", tag = "store", params(
     WatchQuery,
     ("Last-Event-ID" = Option<String>, Header, description = "The id of the last event that was seen"),
@@ -227,7 +233,8 @@ async fn watch(
     let first = match told {
         Preamble::Nothing => None,
         Preamble::Place(place) => Some(Event::default().id(place)),
-        // Whoever has read only this may not go on after it, unless nothing follows.
+        // A client must not resume from the middle of a snapshot, so the reset has an ID only if the snapshot
+        // is empty.
         Preamble::Everything { place, is_empty: true } => Some(reset().id(place)),
         Preamble::Everything { .. } => Some(reset()),
     };
@@ -243,9 +250,9 @@ fn line(event: exact::WatchEvent) -> Event {
     }
 }
 
-/// Makes the node join the cluster of another.
+/// Joins the cluster of another node.
 ///
-/// It waits for somebody to answer there, for 5 s at most.
+/// Waits up to 5 s for that node to respond.
 #[utoipa::path(post, path = "/join", tag = "cluster", request_body = JoinBody, responses(
     (status = 200, description = "Somebody has answered there", body = JoiningView),
     (status = 202, description = "Nobody has answered yet, and the node goes on asking", body = JoiningView),
@@ -260,9 +267,9 @@ async fn join(
     Ok((status, Json(JoiningView { found })))
 }
 
-/// Makes the node say goodbye to its cluster.
+/// Leaves the cluster gracefully.
 ///
-/// It answers when that is said. A node that was started by `rumormill run` ends then.
+/// Responds when the node has left. A node that was started with `rumormill run` then exits.
 #[utoipa::path(post, path = "/leave", tag = "cluster", responses(
     (status = 200, description = "The node, after it has left", body = StatusView),
 ))]
@@ -271,18 +278,19 @@ async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, F
     status(State(node)).await
 }
 
-/// Which part of the trace is asked for.
+/// The query parameters of the trace route.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct TraceQuery {
-    /// Only what happened after this, in microseconds of the node's clock.
+    /// Return only events after this time, in microseconds on the node's clock.
     after_us: Option<u64>,
 }
 
-/// Shows what happened lately, oldest first.
+/// Returns the node's recent events, oldest first.
 ///
-/// Messages are part of it while somebody observes, for ten seconds after this was asked for, or while the log level is `debug`.
+/// Individual messages are traced only while an observer is connected, for ten seconds after a request to
+/// this route, or while the log level is `debug`.
 #[utoipa::path(get, path = "/trace", tag = "cluster", params(TraceQuery), responses(
     (status = 200, description = "Trace records, as observers and simulations have them", body = Vec<Object>),
 ))]

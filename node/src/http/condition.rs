@@ -1,6 +1,7 @@
-//! Versions in requests and answers: `ETag`, `If-Match`, `If-None-Match`
-//! (RFC 9110, §13). A header that reads badly is refused: a write that was
-//! meant to depend on something must never happen without it.
+//! Conditional requests: `ETag`, `If-Match` and `If-None-Match` (RFC 9110, section 13).
+//!
+//! A malformed header is rejected rather than ignored, so that a conditional write never becomes
+//! unconditional.
 
 use super::problem::{Failure, problem};
 use crate::convert::Entry;
@@ -14,8 +15,8 @@ use utoipa::openapi::Required;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::schema::{ObjectBuilder, Type};
 
-/// What a write depends on: `If-Match: "VERSION"`, `If-Match: *` (something is
-/// there) or `If-None-Match: *` (nothing is there).
+/// The precondition of a write: `If-Match: "VERSION"`, `If-Match: *` (the key exists) or `If-None-Match: *`
+/// (the key does not exist).
 #[derive(Debug)]
 pub(crate) struct Wanted(Condition);
 
@@ -46,7 +47,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Wanted {
     }
 }
 
-/// The versions that allow a write. A weak tag never does (RFC 9110, section 13.1.1).
+/// Returns the versions of the strong tags. A weak tag never satisfies `If-Match` (RFC 9110, section 13.1.1).
 fn strong(tags: Vec<Tag>) -> Result<Vec<String>, Failure> {
     let strong: Vec<String> = tags.into_iter().filter(|tag| !tag.is_weak).map(|tag| tag.version).collect();
     if strong.is_empty() {
@@ -65,8 +66,8 @@ impl IntoParams for Wanted {
     }
 }
 
-/// What a reader wants to read (`If-Match`), and what it knows already: `If-None-Match: "VERSION"`. There weak tags count: a
-/// proxy that compresses answers makes them.
+/// The preconditions of a read: `If-Match` and `If-None-Match`. The latter accepts weak tags, which
+/// compressing proxies produce.
 #[derive(Debug)]
 pub(crate) struct Known {
     wanted: Option<Tags>,
@@ -74,7 +75,8 @@ pub(crate) struct Known {
 }
 
 impl Known {
-    /// The answer to who asks for an entry: all of it, or what its headers make of it (RFC 9110, section 13.2.2).
+    /// Evaluates the preconditions against `entry`, and returns `whole`, 304 or 412 (RFC 9110, section
+    /// 13.2.2).
     pub(crate) fn answer(self, entry: &Entry, whole: impl IntoResponse) -> Result<Response, Failure> {
         if let Some(Tags::These(tags)) = self.wanted
             && !strong(tags)?.contains(&entry.version)
@@ -114,7 +116,7 @@ impl IntoParams for Known {
     }
 }
 
-/// An answer about an entry, with its version as `ETag`.
+/// Adds the entry's version to a response as its `ETag`.
 pub(crate) fn tagged(entry: &Entry, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
     let tag = HeaderValue::try_from(format!("\"{}\"", entry.version));
@@ -140,21 +142,21 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, Failure>
     if lines.is_empty() {
         return Ok(None);
     }
-    // Several lines are one list.
+    // Repeated header lines form one list.
     let text = lines.join(",");
     let read = if text.trim() == "*" { Some(Tags::Any) } else { listed(&text).map(Tags::These) };
     let wrong = || invalid(&format!("{name} must be versions in quotes, as ETag gives them, or *"));
     read.map(Some).ok_or_else(wrong)
 }
 
-/// `"a", W/"b"`: one tag at least (RFC 9110, sections 8.8.3 and 5.6.1).
+/// Parses a non-empty list of entity tags such as `"a", W/"b"` (RFC 9110, sections 8.8.3 and 5.6.1).
 fn listed(text: &str) -> Option<Vec<Tag>> {
     let between = |c: char| c == ',' || c.is_ascii_whitespace();
     let (mut tags, mut rest) = (Vec::new(), text.trim_matches(between));
     while !rest.is_empty() {
         let strong = rest.strip_prefix("W/");
         let (version, after) = strong.unwrap_or(rest).strip_prefix('"')?.split_once('"')?;
-        // Some proxies that compress say so at the end of the tag.
+        // Some compressing proxies append the coding to the tag.
         let version = version.split_once('-').map_or(version, |(version, _)| version);
         tags.push(Tag { is_weak: strong.is_some(), version: version.to_owned() });
         rest = after.trim_start_matches(between);

@@ -1,6 +1,8 @@
-//! Who may do what: the role that each request takes, and the one that whoever asks has. How somebody proves who he is,
-//! `door` knows. Of the API, reading takes the role for it, and a change that is not named here the highest; everything beside
-//! the API that is not named only shows the page.
+//! Authorisation: the role that each request requires, and the permissions of the client. Authentication is
+//! in `door`.
+//!
+//! API reads require the read role. API writes that are not listed here require the admin role. Unlisted
+//! paths outside the API serve only the dashboard's files and the health probes, and require no role.
 
 use super::problem::{Failure, problem};
 use crate::address::GOSSIP_PATH;
@@ -11,20 +13,20 @@ use rumormill_api::Role;
 use rumormill_api::exact::Command;
 use std::fmt;
 
-/// What a request takes.
+/// The permission that a request requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
-    /// Nothing: probes, and the page's files.
+    /// None. Used for health probes and the dashboard's files.
     Nothing,
-    /// This role.
+    /// At least the given role.
     Role(Role),
-    /// The cluster's key.
+    /// The cluster key.
     Key,
-    /// The key, or the role of a writer: from a page that takes part, which may speak for itself only.
+    /// The cluster key, or the write role for a browser client, which may submit only its own writes.
     Member,
 }
 
-/// What a request takes, by its method and path.
+/// Returns the permission that a method and path require.
 pub(super) fn need(method: &Method, path: &str) -> Need {
     let reads = [Method::GET, Method::HEAD].contains(method);
     let Some(route) = path.strip_prefix("/api/v1/") else {
@@ -36,9 +38,10 @@ pub(super) fn need(method: &Method, path: &str) -> Need {
         };
     };
     match route.split('/').next().unwrap_or_default() {
-        // A code lets somebody in for longer than a token that asks for it may be good.
+        // A token must not be able to issue a login code, because the resulting session could outlive the
+        // token.
         "codes" => Need::Key,
-        // It is the same everywhere, and no secret.
+        // The document is public and identical on all nodes.
         "openapi.json" if reads => Need::Nothing,
         _ if reads => Need::Role(Role::Read),
         "keys" | "counters" | "sets" | "services" => Need::Role(Role::Write),
@@ -46,7 +49,7 @@ pub(super) fn need(method: &Method, path: &str) -> Need {
     }
 }
 
-/// What a command of an observer takes.
+/// Returns the role that an observer command requires.
 pub(super) fn needed_by(command: &Command) -> Role {
     match command {
         Command::Query { .. } => Role::Read,
@@ -60,38 +63,38 @@ pub(super) fn needed_by(command: &Command) -> Role {
     }
 }
 
-/// What whoever asks may do, and for how long.
+/// The permissions of a client, and the credential that limits their lifetime.
 #[derive(Clone)]
 pub(crate) struct Grant {
-    /// None where nobody has proved anything.
+    /// `None` for an unauthenticated client.
     pub(super) role: Option<Role>,
-    /// What it depends on; nothing where there is no key.
+    /// The credential that the permissions depend on. `None` if the cluster has no key.
     pub(super) bond: Option<Bond>,
-    /// Is it by the key itself?
+    /// Whether the client has the cluster key itself.
     pub(super) has_key: bool,
-    /// The token that it is by.
+    /// The client's token, if it used one.
     pub(super) token: Option<String>,
-    /// Does it take the place of the code that was used up for this?
+    /// Whether `token` was just issued in exchange for a login code.
     pub(super) is_new: bool,
 }
 
 impl fmt::Debug for Grant {
-    /// Without the token, which opens the node for whoever reads it.
+    /// Omits the token, which is a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Grant({:?})", self.role)
     }
 }
 
 impl Grant {
-    /// All there is, where nobody has to prove anything.
+    /// Full access, for a cluster without a key.
     pub(super) const ALL: Self =
         Self { role: Some(Role::Admin), bond: None, has_key: true, token: None, is_new: false };
 
-    /// Nothing but what everybody may do.
+    /// The permissions of an unauthenticated client.
     pub(super) const NOTHING: Self =
         Self { role: None, bond: None, has_key: false, token: None, is_new: false };
 
-    /// May it be?
+    /// Checks that the client has the required permission.
     pub(super) fn check(&self, need: Need) -> Result<(), Failure> {
         let needed = match need {
             Need::Nothing => return Ok(()),
@@ -115,7 +118,7 @@ impl Grant {
     }
 }
 
-/// Why a role does not do.
+/// Returns the error message for an insufficient role.
 pub(super) fn too_little(role: Role, needed: Role) -> String {
     format!(
         "this takes the role '{needed}', and the token is for '{role}'; make another one with `rumormill token`"

@@ -1,6 +1,5 @@
-//! The part of the API that reads and writes the store: keys of every kind,
-//! counters and sets. One function per route, each a thin cover over the
-//! node's handle.
+//! The API routes that read and write keys, counters and sets. Each route is a thin wrapper around the node's
+//! handle.
 
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
@@ -30,8 +29,7 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-/// Most entries of one page that is asked for by `limit`. A guess: half a
-/// megabyte of small entries.
+/// Maximum value of the `limit` parameter when listing keys.
 pub const PAGE_MAX: u32 = 10_000;
 
 pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
@@ -47,40 +45,41 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct KeysQuery {
-    /// Only keys that start with this.
+    /// List only the keys that start with this prefix.
     #[serde(default)]
     #[param(required = false)]
     prefix: String,
-    /// At most this many entries; all, if left out. Entries of one key stay together, so it may be one or two more.
+    /// Maximum number of entries. By default, all are returned. The entries of one key are never split, so a
+    /// page can exceed the limit slightly.
     #[param(minimum = 1, maximum = 10_000)]
     limit: Option<u32>,
-    /// Only keys after this one: the `next` of the page before.
+    /// List only the keys after this one. Pass the `next` field of the previous page.
     after: Option<String>,
 }
 
-/// What a write waits for before it is answered.
+/// The conditions that a write waits for before the response is sent.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct WriteQuery {
-    /// Answer only when the asked node has the write on disk.
+    /// Respond only after this node has stored the write on disk.
     #[serde(default)]
     #[param(required = false)]
     durable: bool,
-    /// Answer only when so many other nodes say that they have the write; after 2 s with 202. The header
-    /// `rumormill-acks` says how many did. The write stands either way.
+    /// Respond only after this many other nodes have acknowledged the write, or with 202 after 2 s. The
+    /// `rumormill-acks` header gives the number of acknowledgements. The write takes effect in either case.
     #[param(minimum = 1, maximum = 16)]
     acks: Option<u32>,
 }
 
-/// How many nodes a write was to wait for, and how many have it.
+/// The requested and received numbers of acknowledgements.
 #[derive(Debug, Clone, Copy)]
 struct Acks {
     wanted: u32,
     reached: u32,
 }
 
-/// An answer to a write, which says who has it if the request wanted to know.
+/// Builds the response to a write, with the acknowledgement count if the request asked for acknowledgements.
 fn answer(acks: Option<Acks>, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
     if let Some(Acks { wanted, reached }) = acks {
@@ -92,7 +91,7 @@ fn answer(acks: Option<Acks>, answer: impl IntoResponse) -> Response {
     response
 }
 
-/// Makes a change, and waits for what is to be waited for.
+/// Applies a change, then waits for the requested durability and acknowledgements.
 async fn write(
     node: &NodeHandle,
     key: &str,
@@ -105,7 +104,7 @@ async fn write(
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Not a query", detail));
     }
     if durable {
-        // Nothing is written that could not be promised.
+        // Fail before writing if the node cannot make the write durable.
         node.disk()?;
     }
     let written = node.change_checked(key, change, condition).await?;
@@ -119,7 +118,7 @@ async fn write(
     Ok((written, acks))
 }
 
-/// Lists entries by key.
+/// Lists entries, ordered by key.
 #[utoipa::path(get, path = "/keys", tag = "store", params(KeysQuery), responses(
     (status = 200, description = "The entries, sorted by the bytes of their keys", body = KeyList),
 ))]
@@ -139,7 +138,8 @@ async fn keys(
         .into_response())
 }
 
-/// The text of a [`KeyList`] of all keys, while they are read: beginning with these, and going on after the last of them.
+/// Streams a [`KeyList`] of all matching keys as JSON, starting with `keys` and continuing from the cursor
+/// `next`.
 fn all(
     node: NodeHandle,
     prefix: String,
@@ -162,13 +162,13 @@ fn all(
     begun.chain(rest)
 }
 
-/// Entries as they stand in a list, after what comes before them.
+/// Encodes entries as JSON array items without the brackets, preceded by `before`.
 fn text(keys: &[Entry], before: &str) -> Vec<u8> {
     let list = serde_json::to_vec(keys).expect("entries always encode");
     [before.as_bytes(), &list[1..list.len() - 1]].concat()
 }
 
-/// Reads what stands under a key.
+/// Reads a key.
 #[utoipa::path(get, path = "/keys/{*key}", tag = "store", params(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
     Known,
@@ -184,10 +184,10 @@ async fn key(State(node): State<NodeHandle>, Named(key): Named, known: Known) ->
     known.answer(&entry, Json(&entry))
 }
 
-/// Sets a key, for ever or for a time.
+/// Sets a key, optionally with a TTL.
 ///
-/// The value replaces what the asked node has seen there. It is a register unless `kind` says otherwise; a key that
-/// holds another kind is not changed.
+/// The value supersedes the writes to the key that this node has received. It is a register unless `kind`
+/// specifies otherwise. A key of another kind is not changed.
 #[utoipa::path(put, path = "/keys/{*key}", tag = "store", request_body = SetBody, params(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
     Wanted, WriteQuery,
@@ -226,9 +226,9 @@ async fn set_key(
     Ok(answer(acks, tagged(&entry, Json(&entry))))
 }
 
-/// Deletes whatever stands under a key.
+/// Deletes a key of any kind.
 ///
-/// As far as the asked node has seen it: a write elsewhere at the same time survives.
+/// Only the writes that this node has received are deleted. A concurrent write on another node survives.
 #[utoipa::path(delete, path = "/keys/{*key}", tag = "store", params(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
     Wanted, WriteQuery,
@@ -261,7 +261,7 @@ async fn counter(State(node): State<NodeHandle>, Named(name): Named) -> Result<J
 
 /// Adds to a counter.
 ///
-/// Increments on different nodes at the same time all count.
+/// Concurrent increments on different nodes are all counted.
 #[utoipa::path(post, path = "/counters/{*name}", tag = "store", request_body = CounterBody, params(
     ("name" = String, Path, description = "The counter's key, percent-encoded"),
     Wanted, WriteQuery,
@@ -297,7 +297,7 @@ async fn set(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<
 
 /// Adds an element to a set, or removes one.
 ///
-/// Of an add and a remove at the same time on different nodes, the add wins.
+/// If an add and a remove are concurrent, the add wins.
 #[utoipa::path(post, path = "/sets/{*name}", tag = "store", request_body = SetChange, params(
     ("name" = String, Path, description = "The set's key, percent-encoded"),
     Wanted, WriteQuery,
@@ -321,7 +321,7 @@ async fn change_set(
     Ok(answer(acks, Json(SetChanged { name, changed: written.0 })))
 }
 
-/// Says up to which write the asked node has all that a node has written since it was started.
+/// Returns how many writes of one generation of a node this node has received without gaps.
 #[utoipa::path(get, path = "/seen/{node}/{generation}", tag = "store", params(
     ("node" = String, Path, description = "The node's name"),
     ("generation" = u64, Path, description = "Which run of it, as its status says"),
@@ -343,12 +343,13 @@ pub(super) fn stored(value: &exact::Json) -> Result<Value, ChangeError> {
     Ok(Value::raw(&value.0)?)
 }
 
-/// What a counter reads. One that was deleted, and then had nothing added, reads as nothing.
+/// Returns the value of a counter. A counter without an entry, such as a deleted one that was incremented by
+/// zero, has the value 0.
 fn sum(entry: Option<&Entry>) -> i64 {
     entry.map_or(0, |entry| serde_json::from_str(entry.value.0.get()).expect("a counter's value is its sum"))
 }
 
-/// What stands under a key as this kind; a failure that says so if it is another.
+/// Returns the entry of the given kind. Fails if the key is missing or has another kind.
 async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Failure> {
     let key = Key::new(name)?;
     let asked = key.clone();
@@ -363,7 +364,7 @@ async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Fa
     }
 }
 
-/// What was written by an observer's request, for the answer to it.
+/// Returns the entry that an observer's command wrote, for the reply.
 pub(crate) async fn written(node: &NodeHandle, key: &str, kind: Kind) -> Option<Entry> {
     let key = Key::new(key).ok()?;
     node.call(move |driver| crate::convert::entry_of(&driver.engine, &key, kind)).await.ok()?

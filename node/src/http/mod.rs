@@ -1,11 +1,11 @@
-//! Everything on the node's one port: the gossip and observer sockets, the API,
-//! metrics, and the dashboard's files. This file holds the routes, the rules
-//! that hold for all of them; each kind of answer has a file of its own, and so
-//! has the server.
+//! The HTTP server on the node's port: the gossip and observer WebSockets, the API, metrics and the
+//! dashboard.
 //!
-//! Where the cluster has a key, `door` finds out who asks, and `grant` says what
-//! he may do. Without one every program on this machine may do everything, and
-//! of the pages in a browser there those that `origin` lets in.
+//! This file contains the router and the middleware that applies to all routes. The handlers and the accept
+//! loop are in submodules.
+//!
+//! If the cluster has a key, `door` authenticates each request and `grant` authorises it. Without a key,
+//! every local program has full access, and `origin` decides which web pages do.
 
 mod acks;
 mod api;
@@ -71,16 +71,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
-/// How long a request may take until its answer begins, its body included. A guess: the slowest wait for other nodes.
+/// Time limit from the start of a request until its response starts, including reading the request body. It
+/// must exceed the time that the slowest handlers wait for other nodes.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What pages from elsewhere may read of an answer beside its body.
+/// The response headers that cross-origin pages may read.
 const EXPOSED: HeaderValue = HeaderValue::from_static("etag, retry-after, rumormill-acks");
 
-/// How long a browser may remember that a page from elsewhere may ask. A guess; each request is looked at anyway.
+/// How long a browser may cache a CORS preflight response, in seconds. Each request is still checked.
 const PREFLIGHT_AGE_S: HeaderValue = HeaderValue::from_static("600");
 
-/// All routes of a node.
+/// Returns the router with all routes of a node.
 pub(crate) fn router(node: NodeHandle, acceptor: Acceptor, access: Access, door: Door, page: Page) -> Router {
     let requests = Requests::new();
     let guard = Guard {
@@ -106,7 +107,7 @@ pub(crate) fn router(node: NodeHandle, acceptor: Acceptor, access: Access, door:
         .layer(from_fn_with_state(guard, middleware))
 }
 
-/// Only the gossip socket, for nodes that have nothing else.
+/// Returns a router with only the gossip socket, for nodes without an API.
 pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
     let nothing = || async {
         let detail = "this node only gossips; it has no API and no dashboard";
@@ -120,17 +121,17 @@ pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
         .layer(from_fn_with_state(guard, middleware))
 }
 
-/// Decides who may ask, for all routes.
+/// The state of the access control middleware.
 #[derive(Debug, Clone)]
 struct Guard {
     access: Arc<Access>,
     door: Door,
-    /// None where there is nothing but gossip.
+    /// `None` for a node that serves only gossip.
     node: Option<NodeHandle>,
     requests: Requests,
 }
 
-/// What holds for every request: who may ask, and that no page shows a node inside itself.
+/// Applies access control, the request timeout, metrics, and the CORS and security headers to every request.
 async fn middleware(
     State(Guard { access, door, node, requests }): State<Guard>,
     request: Request,
@@ -182,7 +183,7 @@ async fn middleware(
                 Some(refusal) => refusal.into_response(),
                 None if grant.bond.is_some() && !is_let_in(&head.extensions, grant.has_key) => full(),
                 None => {
-                    // What goes on after the answer ends with what it was allowed by.
+                    // Handlers use the grant to end streams and sockets when the credential becomes invalid.
                     head.extensions.insert(grant);
                     let (body, arrival) = arrival(body);
                     answered(next.run(Request::from_parts(head, body)), &arrival).await
@@ -200,11 +201,11 @@ async fn middleware(
         headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
         headers.insert(header::SEC_WEBSOCKET_VERSION, HeaderValue::from_static("13"));
     }
-    // What a node says is true now, and no cache between may guess for how long.
+    // Responses reflect current state, so disable heuristic caching.
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache"));
     let (asker, proof) = match guest {
         Ok(guest) => (Some(guest.asker), guest.proof),
-        // A page whose token is not good any more can read why.
+        // Let a page read why its credential was rejected.
         Err(refusal) => (origin.filter(|_| refusal.is_of_credential()).map(Asker::Page), None),
     };
     headers.extend(proof.map(|proof| (KEY, proof)));
@@ -219,13 +220,13 @@ async fn middleware(
     response
 }
 
-/// Counts the connection of somebody who may be here among those. False if there is no room.
+/// Admits the connection of an authenticated client. Returns `false` if the connection limit is reached.
 fn is_let_in(extensions: &Extensions, has_key: bool) -> bool {
     extensions.get::<Admission>().is_none_or(|admission| admission.let_in(has_key))
 }
 
-/// The answer, unless the request takes too long. Clients send a request again that did not come whole (408); one that did may
-/// have been done.
+/// Waits for the response with a timeout. If the request body was incomplete, the status is 408, which
+/// clients may retry. Otherwise it is 504, because the operation may have taken effect.
 async fn answered(answer: impl Future<Output = Response>, arrival: &AtomicBool) -> Response {
     timeout(REQUEST_TIMEOUT, answer).await.unwrap_or_else(|_| {
         let (status, what) = match arrival.load(Ordering::Relaxed) {
@@ -240,7 +241,7 @@ async fn answered(answer: impl Future<Output = Response>, arrival: &AtomicBool) 
     })
 }
 
-/// The same body, and whether it has come in whole.
+/// Wraps a request body, and returns a flag that is set once the body has been received completely.
 fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
     let has_come = Arc::new(AtomicBool::new(body.is_end_stream()));
     if body.is_end_stream() {
@@ -258,7 +259,7 @@ fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
     (Body::from_stream(rest), has_come)
 }
 
-/// Is the request meant for another node, which was at this address once, or says so?
+/// Returns an error if the request names another node, for example one that previously had this address.
 fn meant_for_another(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
     let (meant, own) = (headers.get(client::NODE)?, node?.id());
     let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
@@ -267,12 +268,12 @@ fn meant_for_another(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<F
         .then(|| problem(StatusCode::MISDIRECTED_REQUEST, "misdirected", "Another node answers here", detail))
 }
 
-/// Does a browser ask whether a page from elsewhere may ask?
+/// Returns `true` for a CORS preflight request.
 fn is_preflight(method: &Method, headers: &HeaderMap) -> bool {
     method == Method::OPTIONS && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
 }
 
-/// Whoever may ask may ask for everything.
+/// Responds to a CORS preflight. An allowed origin may use any method and header.
 fn preflight(request: &HeaderMap) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
     for (asked, allowed) in [

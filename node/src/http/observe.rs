@@ -1,7 +1,8 @@
-//! `/observe`: a dashboard's socket. First everything, then what changes, at
-//! most ten times a second, with the trace beside it; requests are answered in
-//! between. A slow observer gets the newest state later and loses trace
-//! records, which are counted.
+//! `/observe`: the WebSocket that the dashboard uses.
+//!
+//! The node sends a snapshot, followed by updates and trace records at most ten times per second. It replies
+//! to requests in between. A slow observer receives the latest state with a delay, and is sent the number of
+//! trace records that it missed.
 
 use super::door::Door;
 use super::grant::{Grant, needed_by, too_little};
@@ -38,34 +39,35 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::protocol::frame::Utf8Bytes;
 use tracing::{debug, info};
 
-/// Most observers of one process at a time. A guess: a team that all look at once.
+/// Maximum number of concurrent observers per process.
 pub const OBSERVERS_MAX: usize = 64;
 
-/// Largest request of an observer: a value at its largest, escaped.
+/// Maximum size of an observer's request in bytes. It fits the largest value with escaping.
 pub const REQUEST_BYTES_MAX: usize = 8 * VALUE_BYTES_MAX;
 
-/// Time between two updates at least.
+/// Minimum interval between updates.
 const TICK: Duration = Duration::from_millis(100);
 
-/// Time between two updates at most.
+/// Maximum interval between updates.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// Most questions of one observer to other members at a time. A guess.
+/// Maximum number of concurrent queries from one observer to other members.
 const LOOKS_MAX: usize = 64;
 
-/// How often an observer is asked for a sign of life. Browsers answer by themselves.
+/// Interval between WebSocket pings. Browsers respond to them automatically.
 const PING_INTERVAL: Duration = Duration::from_secs(15);
 
-/// How long an observer may show none before it makes way for others. A guess: three of these.
+/// Time limit for an observer to respond to a ping (three ping intervals). It is then disconnected to free
+/// its slot.
 const SILENCE_MAX: Duration = Duration::from_secs(45);
 
-/// Most members for which an observer gets a pass. A guess: enough to go on when some of them stop.
+/// Maximum number of members for which an observer gets a failover token.
 const PASSES_MAX: usize = 64;
 
-/// Most trace records in one notice.
+/// Maximum number of trace records in one message.
 const TRACE_BATCH_MAX: usize = 512;
 
-/// How long an observer may take to read a notice before it is dropped.
+/// Time limit for a write to an observer that is not reading. The observer is then disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 
 const BUFFER_BYTES: usize = 16 * 1024;
@@ -102,7 +104,7 @@ async fn observe(
     }))
 }
 
-/// Why an observer's socket ended.
+/// The reason that an observer's connection ended.
 #[derive(Debug, Clone, Copy)]
 enum End {
     Gone,
@@ -144,7 +146,7 @@ async fn talk(
     if let End::NodeStops = end {
         let (node, reason) = (observer.node.id().clone(), "the node stops".to_owned());
         let goodbye = socket.feed(encode(&ServerMessage::Goodbye { node, reason }));
-        // The observer may be gone already.
+        // The observer may already have disconnected.
         let _ = timeout(crate::link::CLOSE_TIMEOUT, goodbye).await;
     }
     let code = if let End::BadRequest = end { CloseCode::Malformed } else { CloseCode::GoingAway };
@@ -162,20 +164,20 @@ struct Observer {
     grant: Grant,
     subscription: Arc<Subscription>,
     trace: broadcast::Receiver<TraceRecord>,
-    /// The members as the observer knows them.
+    /// The member list as last sent to the observer.
     members: BTreeMap<NodeId, MemberView>,
-    /// Has it heard of one that it did not know at that address?
+    /// Whether a member has appeared or changed since failover tokens were last sent.
     has_new: bool,
-    /// The members for which it has a pass.
+    /// The members for which the observer has a failover token.
     passed: BTreeSet<NodeId>,
     updated: Instant,
-    /// Since when it owes a sign of life.
+    /// The time of the oldest unanswered ping.
     asked: Option<Instant>,
-    /// Questions to other members, which take their time.
+    /// Queries to other members that are in progress.
     looks: JoinSet<(u64, Reply)>,
 }
 
-/// What a notice of state is made of.
+/// The content of a snapshot or an update.
 struct Look {
     at_us: u64,
     status: Box<StatusView>,
@@ -235,7 +237,7 @@ impl Observer {
                     self.tell_trace().await?;
                 }
                 _ = ping.tick() => {
-                    // It may have answered while it was being told much.
+                    // A pong may have arrived while a long update was being sent.
                     if let Some(message) = self.socket.next().now_or_never() {
                         self.asked = None;
                         self.hear(message).await?;
@@ -273,12 +275,13 @@ impl Observer {
         Ok(())
     }
 
-    /// Some of the entries, and where to go on.
+    /// Returns one batch of entries and the cursor for the next.
     async fn entries(&mut self, after: Option<String>) -> Result<(Vec<EntryView>, Option<String>), End> {
         self.node.page("", after, SLICE).await.map_err(|Stopped| End::NodeStops)
     }
 
-    /// The state now: what is different from what the observer knows, and how these keys read.
+    /// Reads the node's status, the members that differ from the observer's list, and the entries for
+    /// `changed`.
     async fn look(&mut self, changed: &[(Key, Kind)]) -> Result<Look, End> {
         let changed = changed.to_vec();
         let mut look = self
@@ -310,8 +313,11 @@ impl Observer {
         Ok(look)
     }
 
-    /// Gives whoever came in by a token what lets it in at the other members, in case that this node stops. Only at those on
-    /// this machine: others take no token in plain HTTP, and on its way there anybody could read it.
+    /// Sends failover tokens for other members to an observer that authenticated with a token, so that it can
+    /// reconnect if this node stops.
+    ///
+    /// Only members on this machine qualify. Remote members reject tokens over plain HTTP, where an
+    /// eavesdropper could read them.
     async fn tell_passes(&mut self) -> Result<(), End> {
         let Some(token) = self.grant.token.as_ref().filter(|_| self.has_new) else { return Ok(()) };
         self.has_new = false;
@@ -337,7 +343,8 @@ impl Observer {
             while records.len() < TRACE_BATCH_MAX {
                 match self.trace.try_recv() {
                     Ok(record) => records.push(record),
-                    // What was missed came before what follows, so it opens a notice of its own.
+                    // A drop count refers to the gap before a message's records, so each gap starts a new
+                    // message.
                     Err(TryRecvError::Lagged(missed)) if records.is_empty() => dropped += missed,
                     Err(TryRecvError::Lagged(missed)) => {
                         self.tell(&ServerMessage::Trace { records, dropped }).await?;
@@ -405,7 +412,9 @@ impl Observer {
         }
     }
 
-    /// Answers what is no request, if it has a number to answer to.
+    /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
+    ///
+    /// Released dashboards match on the prefix "not a request", so it must not change.
     async fn refuse(&mut self, text: &str, error: &serde_json::Error) -> Result<(), End> {
         debug!(%error, "an observer sent something that is no request");
         let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
@@ -431,14 +440,14 @@ impl Observer {
     }
 }
 
-/// Is a deadline over, by the clock that observers are told?
+/// Returns `true` if the deadline has passed on the clock that the node reports to observers.
 async fn is_late(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
     let Some(deadline_us) = deadline_us else { return false };
     let now = node.call(|driver| driver.engine.state().unix(driver.now())).await;
     now.is_ok_and(|now| now.as_micros() > deadline_us)
 }
 
-/// Does what an observer asks.
+/// Executes an observer's write command.
 async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply {
     let (key, kind) = (ask.key(), ask.kind());
     let written = async { node.change_checked(key, checked(&ask, ttl)?, Condition::Always).await };
@@ -492,7 +501,7 @@ mod tests {
         let (mut socket, _) = client_async(request, stream).await.expect("it is let in");
         socket.next().await.expect("a snapshot").expect("a message");
         tokio::time::pause();
-        // It reads nothing, so it answers nothing.
+        // The client does not read, so it sends no pongs.
         tokio::time::sleep(SILENCE_MAX + 2 * PING_INTERVAL).await;
         let mut told = Vec::new();
         socket.into_inner().read_to_end(&mut told).await.expect("it is over");

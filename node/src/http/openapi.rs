@@ -1,9 +1,10 @@
-//! `GET /api/v1/openapi.json`: what the API is, generated from the routes and
-//! the types that serve it. This file adds what holds for every route (who may
-//! be refused, and how an error looks) and what core's types are.
+//! `GET /api/v1/openapi.json`: the OpenAPI document, generated from the routes and their types.
 //!
-//! The API can be fuzzed by this description, with schemathesis from PyPI. A node that leaves answers nothing more, and a
-//! watch never ends, so those two are left out:
+//! This file adds the parts that all routes share (authentication and error responses) and the schemas of
+//! `core` types.
+//!
+//! The API can be fuzzed from this document with schemathesis from PyPI. Exclude `leave`, which stops the
+//! node, and the watches, which never end:
 //!
 //! ```text
 //! rumormill run --insecure --listen 127.0.0.1:7700 &
@@ -22,7 +23,7 @@ use serde_json::{Value, json};
 use utoipa::{OpenApi, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 
-/// Where the API lives.
+/// The base path of the API.
 const BASE: &str = "/api/v1";
 
 #[derive(OpenApi)]
@@ -40,8 +41,8 @@ const BASE: &str = "/api/v1";
 )]
 struct Document;
 
-/// The routes under their path, and beside them the document that describes them. It is made anew for each who asks:
-/// hardly anybody does, and kept it would take memory in every node.
+/// Mounts the routes under [`BASE`] and adds the route for the OpenAPI document. The document is generated
+/// per request, because it is rarely fetched and caching it would use memory in every node.
 pub(crate) fn described(routes: fn() -> OpenApiRouter<NodeHandle>) -> Router<NodeHandle> {
     let parts =
         move || OpenApiRouter::with_openapi(Document::openapi()).nest(BASE, routes()).split_for_parts();
@@ -53,7 +54,7 @@ pub(crate) fn described(routes: fn() -> OpenApiRouter<NodeHandle>) -> Router<Nod
     parts().0.route(&format!("{BASE}/openapi.json"), get(serve))
 }
 
-/// What is true of every route, which the routes do not repeat.
+/// Adds the parts of the document that the route annotations omit.
 fn complete(document: &mut Value) {
     extend::<Problem, ProblemExtension>(&mut document["components"]["schemas"]);
     extend::<StatusView, StatusExtension>(&mut document["components"]["schemas"]);
@@ -61,7 +62,7 @@ fn complete(document: &mut Value) {
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
     document["security"] = json!([{}, { "token": [] }]);
     let Some(paths) = document["paths"].as_object_mut() else { return };
-    // A key may hold slashes; OpenAPI has no word for that, so there they are escaped.
+    // OpenAPI has no wildcard path parameters, so the document requires slashes in keys to be escaped.
     *paths = std::mem::take(paths).into_iter().map(|(path, item)| (path.replace("{*", "{"), item)).collect();
     for item in paths.values_mut().filter_map(Value::as_object_mut) {
         for operation in item.values_mut() {
