@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_of_tags_read_as_the_standard_has_them() {
+    fn entity_tag_lists_follow_rfc_9110() {
         let read = |text: &str| {
             let tags = listed(text)?.into_iter();
             Some(

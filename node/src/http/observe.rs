@@ -52,7 +52,7 @@ const TICK: Duration = Duration::from_millis(100);
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// Maximum number of concurrent queries from one observer to other members.
-const LOOKS_MAX: usize = 64;
+const QUERIES_MAX: usize = 64;
 
 /// Interval between WebSocket pings. Browsers respond to them automatically.
 const PING_INTERVAL: Duration = Duration::from_secs(15);
@@ -72,9 +72,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 
 const BUFFER_BYTES: usize = 16 * 1024;
 
-const SPOKEN: &[&str] = &[OBSERVE_SUBPROTOCOL];
+const SUBPROTOCOLS: &[&str] = &[OBSERVE_SUBPROTOCOL];
 
-static ROOM: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(OBSERVERS_MAX)));
+static SLOTS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(OBSERVERS_MAX)));
 
 pub(crate) fn router() -> Router<NodeHandle> {
     Router::new().route(OBSERVE_PATH, get(observe))
@@ -85,8 +85,8 @@ async fn observe(
     Extension(door): Extension<Door>,
     request: axum::extract::Request,
 ) -> Result<Response, Failure> {
-    let upgrade = upgrade(request, "where dashboards observe a node", SPOKEN)?;
-    let Ok(permit) = ROOM.clone().try_acquire_owned() else {
+    let upgrade = upgrade(request, "where dashboards observe a node", SUBPROTOCOLS)?;
+    let Ok(permit) = SLOTS.clone().try_acquire_owned() else {
         let detail = format!("{OBSERVERS_MAX} observers are connected already; close one and try again");
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "No room", detail));
     };
@@ -99,7 +99,7 @@ async fn observe(
         .max_frame_size(Some(REQUEST_BYTES_MAX));
     Ok(upgrade.open(config, async move |socket| {
         info!(node = %node.id(), %remote, "an observer came");
-        let end = talk(node.clone(), socket, door, grant, badge, permit).await;
+        let end = serve(node.clone(), socket, door, grant, badge, permit).await;
         info!(node = %node.id(), %remote, because = end.as_str(), "an observer left");
     }))
 }
@@ -126,7 +126,7 @@ impl End {
     }
 }
 
-async fn talk(
+async fn serve(
     node: NodeHandle,
     socket: Socket,
     door: Door,
@@ -174,7 +174,7 @@ struct Observer {
     /// The time of the oldest unanswered ping.
     asked: Option<Instant>,
     /// Queries to other members that are in progress.
-    looks: JoinSet<(u64, Reply)>,
+    queries: JoinSet<(u64, Reply)>,
 }
 
 /// The content of a snapshot or an update.
@@ -206,21 +206,21 @@ impl Observer {
             passed: BTreeSet::new(),
             updated: Instant::now(),
             asked: None,
-            looks: JoinSet::new(),
+            queries: JoinSet::new(),
         })
     }
 
     async fn run(&mut self, badge: Option<String>) -> Result<Never, End> {
         if let Some(token) = self.grant.token.clone().filter(|_| self.grant.is_new) {
-            self.tell(&ServerMessage::Token { token, at: None }).await?;
+            self.send_message(&ServerMessage::Token { token, at: None }).await?;
         }
         let (entries, mut next) = self.entries(None).await?;
         let Look { at_us, status, members, .. } = self.look(&[]).await?;
-        self.tell(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;
+        self.send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;
         while next.is_some() {
             let (entries, rest) = self.entries(next).await?;
             let Look { at_us, status, members, gone, .. } = self.look(&[]).await?;
-            self.tell(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
+            self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
             next = rest;
         }
         let mut ping = interval(PING_INTERVAL);
@@ -233,14 +233,14 @@ impl Observer {
             tokio::select! {
                 _ = tick.tick() => {
                     self.update().await?;
-                    self.tell_passes().await?;
-                    self.tell_trace().await?;
+                    self.send_failover_tokens().await?;
+                    self.send_trace().await?;
                 }
                 _ = ping.tick() => {
                     // A pong may have arrived while a long update was being sent.
                     if let Some(message) = self.socket.next().now_or_never() {
                         self.asked = None;
-                        self.hear(message).await?;
+                        self.receive(message).await?;
                     }
                     if self.asked.is_some_and(|asked| asked.elapsed() >= SILENCE_MAX) {
                         return Err(End::Silent);
@@ -250,10 +250,10 @@ impl Observer {
                 }
                 message = self.socket.next() => {
                     self.asked = None;
-                    self.hear(message).await?;
+                    self.receive(message).await?;
                 }
-                Some(Ok((id, reply))) = self.looks.join_next() => {
-                    self.tell(&ServerMessage::Answer { id, reply }).await?;
+                Some(Ok((id, reply))) = self.queries.join_next() => {
+                    self.send_message(&ServerMessage::Answer { id, reply }).await?;
                 }
                 () = &mut stopping => return Err(End::NodeStops),
             }
@@ -270,7 +270,7 @@ impl Observer {
         let (first, rest) = changed.split_at(changed.len().min(SLICE));
         for slice in [first].into_iter().chain(rest.chunks(SLICE)) {
             let Look { at_us, status, members, entries, gone } = self.look(slice).await?;
-            self.tell(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
+            self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
         }
         Ok(())
     }
@@ -318,7 +318,7 @@ impl Observer {
     ///
     /// Only members on this machine qualify. Remote members reject tokens over plain HTTP, where an
     /// eavesdropper could read them.
-    async fn tell_passes(&mut self) -> Result<(), End> {
+    async fn send_failover_tokens(&mut self) -> Result<(), End> {
         let Some(token) = self.grant.token.as_ref().filter(|_| self.has_new) else { return Ok(()) };
         self.has_new = false;
         let others = self.members.values().filter(|member| {
@@ -332,12 +332,12 @@ impl Observer {
             .collect();
         for (id, token) in passes {
             self.passed.insert(id.clone());
-            self.tell(&ServerMessage::Token { token, at: Some(id) }).await?;
+            self.send_message(&ServerMessage::Token { token, at: Some(id) }).await?;
         }
         Ok(())
     }
 
-    async fn tell_trace(&mut self) -> Result<(), End> {
+    async fn send_trace(&mut self) -> Result<(), End> {
         loop {
             let (mut records, mut dropped) = (Vec::new(), 0);
             while records.len() < TRACE_BATCH_MAX {
@@ -347,7 +347,7 @@ impl Observer {
                     // message.
                     Err(TryRecvError::Lagged(missed)) if records.is_empty() => dropped += missed,
                     Err(TryRecvError::Lagged(missed)) => {
-                        self.tell(&ServerMessage::Trace { records, dropped }).await?;
+                        self.send_message(&ServerMessage::Trace { records, dropped }).await?;
                         (records, dropped) = (Vec::new(), missed);
                     }
                     Err(TryRecvError::Empty | TryRecvError::Closed) => break,
@@ -357,14 +357,14 @@ impl Observer {
                 return Ok(());
             }
             let is_last = records.len() < TRACE_BATCH_MAX;
-            self.tell(&ServerMessage::Trace { records, dropped }).await?;
+            self.send_message(&ServerMessage::Trace { records, dropped }).await?;
             if is_last {
                 return Ok(());
             }
         }
     }
 
-    async fn hear(
+    async fn receive(
         &mut self,
         message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
     ) -> Result<(), End> {
@@ -381,26 +381,26 @@ impl Observer {
                             Reply::Refused("only `set` takes `ttl_ms`".to_owned())
                         }
                         Command::Query { .. } | Command::Configure { .. }
-                            if self.looks.len() >= LOOKS_MAX =>
+                            if self.queries.len() >= QUERIES_MAX =>
                         {
-                            Reply::Refused(format!("{LOOKS_MAX} questions wait for other members already"))
+                            Reply::Refused(format!("{QUERIES_MAX} questions wait for other members already"))
                         }
                         Command::Query { at, query } => {
                             let node = self.node.clone();
-                            self.looks
+                            self.queries
                                 .spawn(async move { (id, peers::query(&node, &at, query, role).await) });
                             return Ok(());
                         }
                         Command::Configure { at, changes } => {
                             let node = self.node.clone();
-                            self.looks.spawn(async move {
+                            self.queries.spawn(async move {
                                 (id, peers::configure(&node, &at, changes, role).await)
                             });
                             return Ok(());
                         }
                         ask => answer(&self.node.clone(), ask, ttl_ms.map(Duration::from_millis)).await,
                     };
-                    self.tell(&ServerMessage::Answer { id, reply }).await
+                    self.send_message(&ServerMessage::Answer { id, reply }).await
                 }
                 Err(error) => self.refuse(&text, &error).await,
             },
@@ -421,13 +421,13 @@ impl Observer {
         match id {
             Some(id) => {
                 let reply = Reply::Refused(format!("not a request: {error}"));
-                self.tell(&ServerMessage::Answer { id, reply }).await
+                self.send_message(&ServerMessage::Answer { id, reply }).await
             }
             None => Err(End::BadRequest),
         }
     }
 
-    async fn tell(&mut self, notice: &ServerMessage) -> Result<(), End> {
+    async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), End> {
         self.send(encode(notice)).await
     }
 
@@ -491,7 +491,7 @@ mod tests {
     use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
     #[tokio::test]
-    async fn an_observer_that_shows_no_sign_of_life_makes_way_for_others() {
+    async fn unresponsive_observer_is_disconnected() {
         let node = Node::builder().listen("127.0.0.1:0").start().await.expect("it starts");
         let mut request =
             format!("ws://{}{OBSERVE_PATH}", node.local_addr()).into_client_request().expect("a URL");
