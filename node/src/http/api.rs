@@ -1,7 +1,7 @@
 //! The JSON API under `/api/v1`. Each route is a thin wrapper around the node's handle. The routes for the
 //! store are in `keys`.
 
-#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::codes::CODE_LIFETIME;
 use super::config;
@@ -59,7 +59,7 @@ pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static s
 
 /// Shows the node as it sees itself.
 #[utoipa::path(get, path = "/status", tag = "cluster", responses(
-    (status = 200, description = "The node", body = StatusView),
+    (status = 200, description = "The node's status", body = StatusView),
 ))]
 async fn status(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
     Ok(Json(node.extended_status().await?))
@@ -67,7 +67,7 @@ async fn status(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, 
 
 /// Lists all known members, including this node.
 #[utoipa::path(get, path = "/members", tag = "cluster", responses(
-    (status = 200, description = "The members, by name", body = MemberList),
+    (status = 200, description = "The members, ordered by name", body = MemberList),
 ))]
 async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Failure> {
     Ok(Json(MemberList { members: node.members().await? }))
@@ -78,11 +78,11 @@ async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Fai
 /// The member is treated as having left, and disappears from the member lists after 30 s. If it is in fact
 /// still running, it rejoins automatically.
 #[utoipa::path(delete, path = "/members/{node}", tag = "cluster", params(
-    ("node" = String, Path, description = "Its name"),
+    ("node" = String, Path, description = "The member's name"),
 ), responses(
-    (status = 200, description = "The members as they are now", body = MemberList),
+    (status = 200, description = "The updated member list", body = MemberList),
     (status = 404, description = "There is no such member", body = Problem),
-    (status = 409, description = "It is not down", body = Problem),
+    (status = 409, description = "The member is not down", body = Problem),
 ))]
 async fn forget(
     State(node): State<NodeHandle>,
@@ -94,7 +94,7 @@ async fn forget(
 
 /// Lists the services of all members, with their health.
 #[utoipa::path(get, path = "/services", tag = "cluster", responses(
-    (status = 200, description = "The services, by node and name", body = ServiceList),
+    (status = 200, description = "The services, ordered by node and name", body = ServiceList),
 ))]
 async fn services(State(node): State<NodeHandle>) -> Result<Json<ServiceList>, Failure> {
     Ok(Json(ServiceList { services: node.services().await? }))
@@ -102,7 +102,7 @@ async fn services(State(node): State<NodeHandle>) -> Result<Json<ServiceList>, F
 
 /// Registers a service on this node, or updates it.
 #[utoipa::path(post, path = "/services", tag = "cluster", request_body = ServiceBody, responses(
-    (status = 200, description = "The services, by node and name", body = ServiceList),
+    (status = 200, description = "The services, ordered by node and name", body = ServiceList),
     (status = 409, description = "The node's configuration declares this service", body = Problem),
 ))]
 async fn publish(
@@ -117,10 +117,10 @@ async fn publish(
 
 /// Deregisters a service from this node.
 #[utoipa::path(delete, path = "/services/{name}", tag = "cluster", params(
-    ("name" = String, Path, description = "What it is called"),
+    ("name" = String, Path, description = "The service's name"),
 ), responses(
-    (status = 200, description = "The services that are left, by node and name", body = ServiceList),
-    (status = 404, description = "The asked node offers no such service", body = Problem),
+    (status = 200, description = "The remaining services, ordered by node and name", body = ServiceList),
+    (status = 404, description = "This node has no such service", body = Problem),
     (status = 409, description = "The node's configuration declares this service", body = Problem),
 ))]
 async fn withdraw(
@@ -139,7 +139,7 @@ fn check_unreserved(name: &String, node: &NodeHandle) -> Result<(), Failure> {
         return Ok(());
     }
     let detail = format!("'{name}' is declared in the node's configuration; change it there");
-    Err(problem(StatusCode::CONFLICT, "declared-service", "A declared service", detail))
+    Err(problem(StatusCode::CONFLICT, "declared-service", "Service is declared in the configuration", detail))
 }
 
 /// Lists the periods in which this node saw a member not alive or a service not up.
@@ -152,7 +152,7 @@ async fn incidents(State(node): State<NodeHandle>) -> Result<Json<IncidentList>,
 
 /// Returns the node's per-minute statistics for the last 24 hours.
 #[utoipa::path(get, path = "/minutes", tag = "cluster", responses(
-    (status = 200, description = "The minutes, oldest first", body = MinuteList),
+    (status = 200, description = "One record per minute, oldest first", body = MinuteList),
 ))]
 async fn minutes(State(node): State<NodeHandle>) -> Result<Json<MinuteList>, Failure> {
     Ok(Json(MinuteList { minutes: node.call(|driver| driver.listener.minutes.all()).await? }))
@@ -160,7 +160,7 @@ async fn minutes(State(node): State<NodeHandle>) -> Result<Json<MinuteList>, Fai
 
 /// Issues a one-time login code for this node's dashboard. Requires the cluster key.
 #[utoipa::path(post, path = "/codes", tag = "access", request_body = CodeBody, responses(
-    (status = 200, description = "The code: the dashboard's address ends with `#code=` and it", body = CodeView),
+    (status = 200, description = "The code. Append `#code=` and the code to the dashboard's URL", body = CodeView),
 ))]
 async fn make_code(Extension(door): Extension<Door>, Body(body): Body<CodeBody>) -> Json<CodeView> {
     let lifetime = body.ttl_ms.map_or(CODE_LIFETIME, Duration::from_millis);
@@ -170,7 +170,7 @@ async fn make_code(Extension(door): Extension<Door>, Body(body): Body<CodeBody>)
 /// Revokes a token. The revocation takes effect on this node immediately, and on other nodes as it is
 /// replicated.
 #[utoipa::path(post, path = "/revocations", tag = "access", request_body = RevokeBody, responses(
-    (status = 200, description = "Which token that was", body = RevokeBody),
+    (status = 200, description = "The ID of the revoked token", body = RevokeBody),
 ))]
 async fn revoke(
     State(node): State<NodeHandle>,
@@ -178,7 +178,12 @@ async fn revoke(
 ) -> Result<Json<RevokeBody>, Failure> {
     let token: TokenId = body.token.parse().map_err(|why: InvalidTokenId| {
         // The input may be a secret, so the error does not include it.
-        problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-token", "Not a token", format!("the text {why}"))
+        problem(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "invalid-token",
+            "Invalid token",
+            format!("the value {why}"),
+        )
     })?;
     node.revoke(&token).await?;
     // Without a flush, the token could become valid again after a power failure.
@@ -212,9 +217,9 @@ struct WatchQuery {
 /// the ID `0`.
 #[utoipa::path(get, path = "/watch", tag = "store", params(
     WatchQuery,
-    ("Last-Event-ID" = Option<String>, Header, description = "The id of the last event that was seen"),
+    ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
 ), responses(
-    (status = 200, description = "Events, until the node stops", body = WatchEvent, content_type = "text/event-stream"),
+    (status = 200, description = "A stream of events that ends when the node stops", body = WatchEvent, content_type = "text/event-stream"),
 ))]
 async fn watch(
     State(node): State<NodeHandle>,
@@ -254,9 +259,9 @@ fn line(event: exact::WatchEvent) -> Event {
 ///
 /// Waits up to 5 s for that node to respond.
 #[utoipa::path(post, path = "/join", tag = "cluster", request_body = JoinBody, responses(
-    (status = 200, description = "Somebody has answered there", body = JoiningView),
-    (status = 202, description = "Nobody has answered yet, and the node goes on asking", body = JoiningView),
-    (status = 502, description = "The address names a host that is not known", body = Problem),
+    (status = 200, description = "The other node responded", body = JoiningView),
+    (status = 202, description = "There is no response yet, and the node keeps retrying", body = JoiningView),
+    (status = 502, description = "The host name could not be resolved", body = Problem),
 ))]
 async fn join(
     State(node): State<NodeHandle>,
@@ -271,7 +276,7 @@ async fn join(
 ///
 /// Responds when the node has left. A node that was started with `rumormill run` then exits.
 #[utoipa::path(post, path = "/leave", tag = "cluster", responses(
-    (status = 200, description = "The node, after it has left", body = StatusView),
+    (status = 200, description = "The node's status after it has left", body = StatusView),
 ))]
 async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
     node.leave().await?;
@@ -292,7 +297,7 @@ struct TraceQuery {
 /// Individual messages are traced only while an observer is connected, for ten seconds after a request to
 /// this route, or while the log level is `debug`.
 #[utoipa::path(get, path = "/trace", tag = "cluster", params(TraceQuery), responses(
-    (status = 200, description = "Trace records, as observers and simulations have them", body = Vec<Object>),
+    (status = 200, description = "Trace records, in the format that observers and the simulator use", body = Vec<Object>),
 ))]
 async fn trace(
     State(node): State<NodeHandle>,

@@ -51,17 +51,17 @@ impl<S: Send + Sync> FromRequestParts<S> for Wanted {
 fn strong(tags: Vec<Tag>) -> Result<Vec<String>, Failure> {
     let strong: Vec<String> = tags.into_iter().filter(|tag| !tag.is_weak).map(|tag| tag.version).collect();
     if strong.is_empty() {
-        let detail = "a weak tag (W/\"...\") allows no write: a proxy that compresses has made it weak; send the `version` \
-                      that stands in the entry, in quotes";
-        return Err(problem(StatusCode::PRECONDITION_FAILED, "weak-tag", "A weak tag", detail));
+        let detail = "If-Match cannot use a weak ETag (W/\"...\"), which a proxy may create when it compresses a \
+             response; send the entry's `version` in quotes instead";
+        return Err(problem(StatusCode::PRECONDITION_FAILED, "weak-tag", "Weak ETag", detail));
     }
     Ok(strong)
 }
 
 impl IntoParams for Wanted {
     fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
-        let version = "Write only if the entry has this version (a quoted ETag), or is there at all (`*`)";
-        let absent = "Write only if nothing can be read under the key (`*`), or something of another version";
+        let version = "Write only if the entry has this version (a quoted ETag), or if it exists (`*`)";
+        let absent = "Write only if the key does not exist (`*`), or if the entry does not have this version";
         vec![parameter("If-Match", version), parameter("If-None-Match", absent)]
     }
 }
@@ -81,11 +81,11 @@ impl Known {
         if let Some(Tags::These(tags)) = self.wanted
             && !strong(tags)?.contains(&entry.version)
         {
-            let detail = "the key reads as another version than If-Match names";
+            let detail = "the entry's version does not match If-Match";
             return Err(problem(
                 StatusCode::PRECONDITION_FAILED,
                 "precondition-failed",
-                "Not as expected",
+                "Precondition failed",
                 detail,
             ));
         }
@@ -110,8 +110,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Known {
 
 impl IntoParams for Known {
     fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
-        let wanted = "Answer 412 if the entry has another version than this (a quoted ETag)";
-        let known = "Answer 304 if the entry still has this version (a quoted ETag)";
+        let wanted = "Respond with 412 unless the entry has this version (a quoted ETag)";
+        let known = "Respond with 304 if the entry has this version (a quoted ETag)";
         vec![parameter("If-Match", wanted), parameter("If-None-Match", known)]
     }
 }
@@ -145,7 +145,7 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, Failure>
     // Repeated header lines form one list.
     let text = lines.join(",");
     let read = if text.trim() == "*" { Some(Tags::Any) } else { listed(&text).map(Tags::These) };
-    let wrong = || invalid(&format!("{name} must be versions in quotes, as ETag gives them, or *"));
+    let wrong = || invalid(&format!("{name} must be * or a list of quoted versions, as returned in ETag"));
     read.map(Some).ok_or_else(wrong)
 }
 
@@ -168,7 +168,7 @@ fn listed(text: &str) -> Option<Vec<Tag>> {
 }
 
 fn invalid(detail: &str) -> Failure {
-    problem(StatusCode::BAD_REQUEST, "invalid-header", "Not a condition", detail)
+    problem(StatusCode::BAD_REQUEST, "invalid-header", "Invalid precondition header", detail)
 }
 
 fn parameter(name: &str, description: &str) -> Parameter {

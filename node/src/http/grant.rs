@@ -100,27 +100,29 @@ impl Grant {
             Need::Nothing => return Ok(()),
             Need::Key | Need::Member if self.has_key => return Ok(()),
             Need::Key => {
-                let detail = "this takes the cluster's key: name its file with --key-file";
-                return Err(problem(StatusCode::FORBIDDEN, "no-key", "Not without the key", detail));
+                let detail = "this request requires the cluster key; pass its file with --key-file";
+                return Err(problem(StatusCode::FORBIDDEN, "no-key", "Cluster key required", detail));
             }
             Need::Member => Role::Write,
             Need::Role(needed) => needed,
         };
         let Some(role) = self.role else {
-            let detail = "this cluster has a key. Commands find it by --key-file; `rumormill dashboard` opens the page; programs \
-                          send a token, which `rumormill token` makes, as `Authorization: Bearer`";
-            return Err(problem(StatusCode::UNAUTHORIZED, "no-token", "Who asks?", detail));
+            let detail = "this cluster has a key and requires authentication: run commands with --key-file, open the \
+                 dashboard with `rumormill dashboard`, or send a token from `rumormill token` as \
+                 `Authorization: Bearer`";
+            return Err(problem(StatusCode::UNAUTHORIZED, "no-token", "Authentication required", detail));
         };
         if role >= needed {
             return Ok(());
         }
-        Err(problem(StatusCode::FORBIDDEN, "role", "Not with this role", too_little(role, needed)))
+        Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", too_little(role, needed)))
     }
 }
 
 /// Returns the error message for an insufficient role.
 pub(super) fn too_little(role: Role, needed: Role) -> String {
     format!(
-        "this takes the role '{needed}', and the token is for '{role}'; make another one with `rumormill token`"
+        "this request requires the role '{needed}', but the token has the role '{role}'; create a new one \
+         with `rumormill token`"
     )
 }

@@ -1,7 +1,7 @@
 //! The API routes that read and write keys, counters and sets. Each route is a thin wrapper around the node's
 //! handle.
 
-#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::acks::{self, ACKS_MAX};
 use super::condition::{Known, Wanted, tagged};
@@ -100,8 +100,8 @@ async fn write(
     WriteQuery { durable, acks }: WriteQuery,
 ) -> Result<((bool, Option<Entry>), Option<Acks>), Failure> {
     if acks.is_some_and(|acks| !(1..=ACKS_MAX).contains(&acks)) {
-        let detail = format!("acks must be 1 to {ACKS_MAX}; leave it out to wait for nobody");
-        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Not a query", detail));
+        let detail = format!("acks must be 1 to {ACKS_MAX}; omit it to respond without waiting");
+        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
     if durable {
         // Fail before writing if the node cannot make the write durable.
@@ -127,8 +127,8 @@ async fn keys(
     Asked(KeysQuery { prefix, limit, after }): Asked<KeysQuery>,
 ) -> Result<Response, Failure> {
     if limit.is_some_and(|limit| !(1..=PAGE_MAX).contains(&limit)) {
-        let detail = format!("limit must be 1 to {PAGE_MAX}; leave it out for all keys");
-        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Not a query", detail));
+        let detail = format!("limit must be 1 to {PAGE_MAX}; omit it to list all keys");
+        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
     let (keys, next) = node.page(&prefix, after, limit.map_or(SLICE, |limit| limit as usize)).await?;
     if limit.is_some() || next.is_none() {
@@ -173,10 +173,10 @@ fn text(keys: &[Entry], before: &str) -> Vec<u8> {
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
     Known,
 ), responses(
-    (status = 200, description = "The entry; where nodes gave the key two kinds at once, the register", body = EntryView),
-    (status = 304, description = "It still has the version that If-None-Match names"),
-    (status = 412, description = "It has another version than If-Match names"),
-    (status = 404, description = "Nothing can be read under the key"),
+    (status = 200, description = "The entry. If concurrent writes gave the key several kinds, the register is returned", body = EntryView),
+    (status = 304, description = "The entry's version matches If-None-Match"),
+    (status = 412, description = "The entry's version does not match If-Match"),
+    (status = 404, description = "The key does not exist"),
 ))]
 async fn key(State(node): State<NodeHandle>, Named(key): Named, known: Known) -> Result<Response, Failure> {
     Key::new(&key)?;
@@ -192,10 +192,10 @@ async fn key(State(node): State<NodeHandle>, Named(key): Named, known: Known) ->
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
     Wanted, WriteQuery,
 ), responses(
-    (status = 200, description = "The entry as it reads now", body = EntryView),
-    (status = 202, description = "The same, but fewer other nodes have it than were asked for", body = EntryView),
-    (status = 409, description = "The key holds another kind"),
-    (status = 412, description = "The key does not read as the request expects; `current` says how it reads"),
+    (status = 200, description = "The entry after the write", body = EntryView),
+    (status = 202, description = "The entry after the write, which fewer nodes acknowledged than requested", body = EntryView),
+    (status = 409, description = "The key has another kind"),
+    (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn set_key(
     State(node): State<NodeHandle>,
@@ -211,18 +211,18 @@ async fn set_key(
             Checked::PutAll(values.iter().map(stored).collect::<Result<_, _>>()?)
         }
         (SetKind::Conflict, None) => {
-            let detail = "a conflict is a list of one value at least";
+            let detail = "the kind 'conflict' requires a list of at least one value";
             let status = StatusCode::UNPROCESSABLE_ENTITY;
-            return Err(problem(status, "invalid-body", "Not the body that is expected here", detail));
+            return Err(problem(status, "invalid-body", "Invalid request body", detail));
         }
         (SetKind::MultiValue | SetKind::Conflict, Some(_)) => {
-            let detail = "only registers have a time to live; leave out ttl_ms, or the kind";
+            let detail = "only registers support a TTL; omit ttl_ms or kind";
             let status = StatusCode::UNPROCESSABLE_ENTITY;
-            return Err(problem(status, "invalid-body", "Not the body that is expected here", detail));
+            return Err(problem(status, "invalid-body", "Invalid request body", detail));
         }
     };
     let (written, acks) = write(&node, &key, change, wanted.into(), query).await?;
-    let entry = written.1.expect("what was just written is there");
+    let entry = written.1.expect("the entry exists after the write");
     Ok(answer(acks, tagged(&entry, Json(&entry))))
 }
 
@@ -233,8 +233,8 @@ async fn set_key(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
     Wanted, WriteQuery,
 ), responses(
-    (status = 200, description = "Nothing can be read under the key any more", body = DeleteView),
-    (status = 412, description = "The key does not read as the request expects; `current` says how it reads"),
+    (status = 200, description = "The key was deleted or did not exist", body = DeleteView),
+    (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn delete_key(
     State(node): State<NodeHandle>,
@@ -250,9 +250,9 @@ async fn delete_key(
 #[utoipa::path(get, path = "/counters/{*name}", tag = "store", params(
     ("name" = String, Path, description = "The counter's key, percent-encoded"),
 ), responses(
-    (status = 200, description = "Its sum, as the asked node sees it", body = CounterView),
-    (status = 404, description = "Nothing can be read under the key"),
-    (status = 409, description = "The key holds another kind"),
+    (status = 200, description = "The counter's value on this node", body = CounterView),
+    (status = 404, description = "The key does not exist"),
+    (status = 409, description = "The key has another kind"),
 ))]
 async fn counter(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<CounterView>, Failure> {
     let entry = entry_of(&node, &name, Kind::Counter).await?;
@@ -266,9 +266,9 @@ async fn counter(State(node): State<NodeHandle>, Named(name): Named) -> Result<J
     ("name" = String, Path, description = "The counter's key, percent-encoded"),
     Wanted, WriteQuery,
 ), responses(
-    (status = 200, description = "Its sum, as the asked node sees it", body = CounterView),
-    (status = 409, description = "The key holds another kind, or the sum would leave 64 bits"),
-    (status = 412, description = "The key does not read as the request expects; `current` says how it reads"),
+    (status = 200, description = "The counter's value on this node", body = CounterView),
+    (status = 409, description = "The key has another kind, or the sum would overflow 64 bits"),
+    (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn increment(
     State(node): State<NodeHandle>,
@@ -285,9 +285,9 @@ async fn increment(
 #[utoipa::path(get, path = "/sets/{*name}", tag = "store", params(
     ("name" = String, Path, description = "The set's key, percent-encoded"),
 ), responses(
-    (status = 200, description = "Its elements, as the asked node sees them", body = SetView),
-    (status = 404, description = "Nothing can be read under the key"),
-    (status = 409, description = "The key holds another kind"),
+    (status = 200, description = "The set's elements on this node", body = SetView),
+    (status = 404, description = "The key does not exist"),
+    (status = 409, description = "The key has another kind"),
 ))]
 async fn set(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<exact::SetView>, Failure> {
     let entry = entry_of(&node, &name, Kind::Set).await?;
@@ -302,9 +302,9 @@ async fn set(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<
     ("name" = String, Path, description = "The set's key, percent-encoded"),
     Wanted, WriteQuery,
 ), responses(
-    (status = 200, description = "The element is in the set now, or is not", body = SetChanged),
-    (status = 409, description = "The key holds another kind, or the set is full"),
-    (status = 412, description = "The key does not read as the request expects; `current` says how it reads"),
+    (status = 200, description = "The element was added or removed", body = SetChanged),
+    (status = 409, description = "The key has another kind, or the set is full"),
+    (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn change_set(
     State(node): State<NodeHandle>,
@@ -324,9 +324,9 @@ async fn change_set(
 /// Returns how many writes of one generation of a node this node has received without gaps.
 #[utoipa::path(get, path = "/seen/{node}/{generation}", tag = "store", params(
     ("node" = String, Path, description = "The node's name"),
-    ("generation" = u64, Path, description = "Which run of it, as its status says"),
+    ("generation" = u64, Path, description = "The node's generation, as reported in its status"),
 ), responses(
-    (status = 200, description = "The number of the last of these writes; 0 if the first is missing", body = SeenView),
+    (status = 200, description = "The highest sequence number received without gaps; 0 if the first write is missing", body = SeenView),
 ))]
 async fn seen(
     State(node): State<NodeHandle>,

@@ -110,7 +110,7 @@ pub(crate) fn router(node: NodeHandle, acceptor: Acceptor, access: Access, door:
 /// Returns a router with only the gossip socket, for nodes without an API.
 pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
     let nothing = || async {
-        let detail = "this node only gossips; it has no API and no dashboard";
+        let detail = "this node serves only gossip; it has no API or dashboard";
         problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail)
     };
     let door = Door::new(None, None, Protection::Loopback);
@@ -230,14 +230,14 @@ fn is_let_in(extensions: &Extensions, has_key: bool) -> bool {
 async fn answered(answer: impl Future<Output = Response>, arrival: &AtomicBool) -> Response {
     timeout(REQUEST_TIMEOUT, answer).await.unwrap_or_else(|_| {
         let (status, what) = match arrival.load(Ordering::Relaxed) {
-            false => (StatusCode::REQUEST_TIMEOUT, "the request took too long to come in"),
+            false => (StatusCode::REQUEST_TIMEOUT, "timed out receiving the request"),
             true => (
                 StatusCode::GATEWAY_TIMEOUT,
-                "this takes too long; it may be done all the same, so look before you repeat it",
+                "the request timed out but may still take effect; check before you retry",
             ),
         };
         let detail = format!("{what} (more than {} s)", REQUEST_TIMEOUT.as_secs());
-        problem(status, "too-slow", "Too slow", detail).into_response()
+        problem(status, "too-slow", "Request timed out", detail).into_response()
     })
 }
 
@@ -264,8 +264,7 @@ fn meant_for_another(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<F
     let (meant, own) = (headers.get(client::NODE)?, node?.id());
     let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
     let is_other = meant.as_bytes() != own.as_str().as_bytes();
-    is_other
-        .then(|| problem(StatusCode::MISDIRECTED_REQUEST, "misdirected", "Another node answers here", detail))
+    is_other.then(|| problem(StatusCode::MISDIRECTED_REQUEST, "misdirected", "Misdirected request", detail))
 }
 
 /// Returns `true` for a CORS preflight request.
@@ -301,8 +300,9 @@ async fn fallback(page: Page, node: NodeId, request: Request) -> Response {
 
 fn no_such_route(uri: &Uri) -> Response {
     let detail = format!(
-        "there is no {}; the API is /api/v1/status, members, keys, keys/KEY, counters/NAME, sets/NAME, services, watch, \
-         config, join, leave, trace, minutes, incidents, openapi.json; beside it /metrics, /healthz, /readyz, and the sockets /gossip and /observe",
+        "there is no route {}; the API routes are /api/v1/status, members, keys, keys/KEY, counters/NAME, \
+         sets/NAME, services, watch, config, join, leave, trace, minutes, incidents and openapi.json; other \
+         routes are /metrics, /healthz, /readyz, and the WebSockets /gossip and /observe",
         uri.path()
     );
     problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail).into_response()

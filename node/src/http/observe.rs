@@ -85,10 +85,10 @@ async fn observe(
     Extension(door): Extension<Door>,
     request: axum::extract::Request,
 ) -> Result<Response, Failure> {
-    let upgrade = upgrade(request, "where dashboards observe a node", SUBPROTOCOLS)?;
+    let upgrade = upgrade(request, "the observer endpoint for dashboards", SUBPROTOCOLS)?;
     let Ok(permit) = SLOTS.clone().try_acquire_owned() else {
-        let detail = format!("{OBSERVERS_MAX} observers are connected already; close one and try again");
-        return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "No room", detail));
+        let detail = format!("the limit of {OBSERVERS_MAX} observers is reached; close one and retry");
+        return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many observers", detail));
     };
     let (remote, grant) = (upgrade.remote(), upgrade.grant());
     let badge = (grant.role >= Some(Role::Write)).then(|| door.badge());
@@ -98,9 +98,9 @@ async fn observe(
         .max_message_size(Some(REQUEST_BYTES_MAX))
         .max_frame_size(Some(REQUEST_BYTES_MAX));
     Ok(upgrade.open(config, async move |socket| {
-        info!(node = %node.id(), %remote, "an observer came");
+        info!(node = %node.id(), %remote, "an observer connected");
         let end = serve(node.clone(), socket, door, grant, badge, permit).await;
-        info!(node = %node.id(), %remote, because = end.as_str(), "an observer left");
+        info!(node = %node.id(), %remote, because = end.as_str(), "an observer disconnected");
     }))
 }
 
@@ -117,11 +117,11 @@ enum End {
 impl End {
     fn as_str(self) -> &'static str {
         match self {
-            Self::Gone => "it closed its socket",
-            Self::Slow => "it did not read for too long",
-            Self::Silent => "it showed no sign of life",
-            Self::NodeStops => "the node stops",
-            Self::BadRequest => "it sent something that is no request",
+            Self::Gone => "the observer closed the connection",
+            Self::Slow => "the observer stopped reading",
+            Self::Silent => "the observer did not respond to pings",
+            Self::NodeStops => "the node is stopping",
+            Self::BadRequest => "the observer sent an invalid request",
         }
     }
 }
@@ -144,7 +144,7 @@ async fn serve(
     };
     let mut socket = observer.socket;
     if let End::NodeStops = end {
-        let (node, reason) = (observer.node.id().clone(), "the node stops".to_owned());
+        let (node, reason) = (observer.node.id().clone(), "the node is stopping".to_owned());
         let goodbye = socket.feed(encode(&ServerMessage::Goodbye { node, reason }));
         // The observer may already have disconnected.
         let _ = timeout(crate::link::CLOSE_TIMEOUT, goodbye).await;
@@ -375,7 +375,7 @@ impl Observer {
                     let reply = match command {
                         _ if role < needed => Reply::Refused(too_little(role, needed)),
                         _ if is_late(&self.node, deadline_us).await => {
-                            Reply::Refused("it reached the node after its deadline".to_owned())
+                            Reply::Refused("the request arrived after its deadline".to_owned())
                         }
                         _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
                             Reply::Refused("only `set` takes `ttl_ms`".to_owned())
@@ -383,7 +383,9 @@ impl Observer {
                         Command::Query { .. } | Command::Configure { .. }
                             if self.queries.len() >= QUERIES_MAX =>
                         {
-                            Reply::Refused(format!("{QUERIES_MAX} questions wait for other members already"))
+                            Reply::Refused(format!(
+                                "{QUERIES_MAX} queries to other members are already in progress; retry later"
+                            ))
                         }
                         Command::Query { at, query } => {
                             let node = self.node.clone();
@@ -416,7 +418,7 @@ impl Observer {
     ///
     /// Released dashboards match on the prefix "not a request", so it must not change.
     async fn refuse(&mut self, text: &str, error: &serde_json::Error) -> Result<(), End> {
-        debug!(%error, "an observer sent something that is no request");
+        debug!(%error, "an observer sent an invalid request");
         let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
         match id {
             Some(id) => {
@@ -471,13 +473,13 @@ fn checked(ask: &Command, ttl: Option<Duration>) -> Result<Checked, ChangeError>
         Command::Delete { .. } => Checked::Delete,
         Command::Increment { by, .. } => Checked::Increment(*by),
         Command::Query { .. } | Command::Configure { .. } => {
-            unreachable!("the observer's socket answers these")
+            unreachable!("the caller handles these commands")
         }
     })
 }
 
 fn encode(notice: &ServerMessage) -> Message {
-    let text = Bytes::from(serde_json::to_vec(notice).expect("a notice always encodes"));
+    let text = Bytes::from(serde_json::to_vec(notice).expect("a server message always encodes"));
     Message::Text(Utf8Bytes::try_from(text).expect("JSON is UTF-8"))
 }
 
@@ -498,13 +500,13 @@ mod tests {
         let spoken = OBSERVE_SUBPROTOCOL.parse().expect("a header's value");
         request.headers_mut().insert("sec-websocket-protocol", spoken);
         let stream = TcpStream::connect(node.local_addr()).await.expect("it listens");
-        let (mut socket, _) = client_async(request, stream).await.expect("it is let in");
+        let (mut socket, _) = client_async(request, stream).await.expect("the handshake succeeds");
         socket.next().await.expect("a snapshot").expect("a message");
         tokio::time::pause();
         // The client does not read, so it sends no pongs.
         tokio::time::sleep(SILENCE_MAX + 2 * PING_INTERVAL).await;
         let mut told = Vec::new();
-        socket.into_inner().read_to_end(&mut told).await.expect("it is over");
+        socket.into_inner().read_to_end(&mut told).await.expect("the node closes the connection");
         assert!(told.ends_with(End::Silent.as_str().as_bytes()), "{}", String::from_utf8_lossy(&told));
     }
 }

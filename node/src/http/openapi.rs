@@ -12,7 +12,7 @@
 //!   --checks not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance
 //! ```
 
-#![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::config::{self, Configuration};
 use crate::handle::NodeHandle;
@@ -30,12 +30,13 @@ const BASE: &str = "/api/v1";
 #[openapi(
     info(
         title = "Rumormill",
-        description = "The HTTP API of a Rumormill node. Every node answers for itself: what it has seen so far."
+        description = "The HTTP API of a Rumormill node. Each node responds from its own replica, which is eventually \
+             consistent."
     ),
     tags(
-        (name = "store", description = "Keys, counters and sets that all nodes share"),
-        (name = "cluster", description = "The node, its members, and what may change while it runs"),
-        (name = "access", description = "Who may ask, where the cluster has a key"),
+        (name = "store", description = "Replicated registers, counters and sets"),
+        (name = "cluster", description = "Node status, membership, services and run-time settings"),
+        (name = "access", description = "Login codes and token revocation, for clusters with a key"),
     ),
     components(schemas(Problem, ProblemExtension, StatusExtension)),
 )]
@@ -79,13 +80,16 @@ fn complete(document: &mut Value) {
             may_answer("401", "The cluster has a key, and the request no token that is good");
             may_answer(
                 "403",
-                "The token's role does not suffice; or, without a key, the request comes from a page that may not use the \
-                 node, or names a host that it is not",
+                "The token's role is insufficient or, in a cluster without a key, the request's origin or \
+                 host name is not allowed",
             );
             if takes_body {
                 may_answer("413", "The body, or the value in it, is too large");
                 may_answer("415", "The body's content type is not application/json");
-                may_answer("422", "The body is JSON, but not as described, or a number is out of range");
+                may_answer(
+                    "422",
+                    "The body is valid JSON but does not match the schema, or a number is out of range",
+                );
             }
             for (status, response) in responses {
                 if status.starts_with(['4', '5']) {

@@ -349,7 +349,7 @@ async fn observer_is_notified_of_shutdown() {
             _ => None,
         })
         .await;
-    assert_eq!(reason, "the node stops");
+    assert_eq!(reason, "the node is stopping");
     assert_eq!(observer.0.closed().await.0, 1001);
     stop.await.expect("the node stops");
 }

@@ -324,7 +324,7 @@ async fn client_sends_no_data_to_server_without_the_key() {
     assert!(matches!(refused, Err(ClientError::Untrusted { .. })), "{refused:?}");
     let plain = node("plain").start().await.expect("the node starts");
     let refused = set(client(&plain.url(), &key)).await.expect_err("it has no key").to_string();
-    assert!(refused.contains("does not speak TLS") && refused.contains("--insecure"), "{refused}");
+    assert!(refused.contains("does not use TLS") && refused.contains("--insecure"), "{refused}");
     assert_eq!(plain.get("password").await, Ok(None));
 
     // An impostor that took over the port while the node was down, and reflects the proof.
