@@ -579,7 +579,7 @@ mod tests {
         };
         let (watch, _open) = tokio::join!(client.watch("", None), node);
         tokio::time::pause();
-        let error = watch.expect("an answer").next().await.expect_err("silence");
+        let error = watch.expect("a response").next().await.expect_err("silence");
         assert!(error.to_string().contains("no data or keep-alive"), "{error}");
     }
 

@@ -541,7 +541,7 @@ mod tests {
     use std::pin::pin;
 
     async fn start() -> NodeHandle {
-        Node::builder().listen("127.0.0.1:0").start().await.expect("it starts")
+        Node::builder().listen("127.0.0.1:0").start().await.expect("the node starts")
     }
 
     /// Writes `count` values with the same timestamp.
@@ -554,7 +554,7 @@ mod tests {
                 driver.engine.set(&key, value, ttl, now).expect("the write succeeds");
             }
         });
-        fill.await.expect("it runs");
+        fill.await.expect("the node is running");
     }
 
     #[tokio::test]
@@ -577,7 +577,7 @@ mod tests {
         fill(&node, 20 * slice, Some(rumormill_core::Duration::from_millis(1))).await;
         let mut seen = BTreeSet::new();
         for _ in 0..1_000 {
-            seen.insert(node.call(|driver| driver.engine.state().len()).await.expect("it runs"));
+            seen.insert(node.call(|driver| driver.engine.state().len()).await.expect("the node is running"));
         }
         assert!(seen.len() > 2, "calls are served between expiry batches: {seen:?}");
         assert!(seen.contains(&0), "continuous calls do not starve expiry: {seen:?}");

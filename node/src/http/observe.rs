@@ -494,12 +494,12 @@ mod tests {
 
     #[tokio::test]
     async fn unresponsive_observer_is_disconnected() {
-        let node = Node::builder().listen("127.0.0.1:0").start().await.expect("it starts");
+        let node = Node::builder().listen("127.0.0.1:0").start().await.expect("the node starts");
         let mut request =
             format!("ws://{}{OBSERVE_PATH}", node.local_addr()).into_client_request().expect("a URL");
         let spoken = OBSERVE_SUBPROTOCOL.parse().expect("a header's value");
         request.headers_mut().insert("sec-websocket-protocol", spoken);
-        let stream = TcpStream::connect(node.local_addr()).await.expect("it listens");
+        let stream = TcpStream::connect(node.local_addr()).await.expect("the node listens");
         let (mut socket, _) = client_async(request, stream).await.expect("the handshake succeeds");
         socket.next().await.expect("a snapshot").expect("a message");
         tokio::time::pause();
