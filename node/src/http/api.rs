@@ -57,7 +57,7 @@ pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static s
     Ok("ok\n")
 }
 
-/// Shows the node as it sees itself.
+/// Returns the node's status.
 #[utoipa::path(get, path = "/status", tag = "cluster", responses(
     (status = 200, description = "The node's status", body = StatusView),
 ))]

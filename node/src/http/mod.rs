@@ -166,7 +166,8 @@ async fn middleware(
             }
         }
     }
-    // Whoever balances load or restarts nodes asks these, by whatever name. They tell nothing else.
+    // Load balancers and orchestrators call the probes under arbitrary host names. The responses contain
+    // nothing sensitive.
     let is_probe = matches!(head.uri.path(), "/healthz" | "/readyz");
     let mut response = match &guest {
         Err(refusal) if !is_probe => {

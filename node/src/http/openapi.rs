@@ -72,12 +72,12 @@ fn complete(document: &mut Value) {
             let mut may_answer = |status: &str, why: &str| {
                 responses.entry(status).or_insert_with(|| json!({ "description": why }));
             };
-            may_answer("400", "Something in the path, the query or the headers is not as described");
+            may_answer("400", "The path, query or headers are invalid");
             may_answer(
                 "503",
                 "The node is stopping, or the request needs a complete store and the node is not ready",
             );
-            may_answer("401", "The cluster has a key, and the request no token that is good");
+            may_answer("401", "The cluster has a key, and the request has no valid token");
             may_answer(
                 "403",
                 "The token's role is insufficient or, in a cluster without a key, the request's origin or \
