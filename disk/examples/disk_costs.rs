@@ -1,4 +1,5 @@
-//! What a node's data costs on a real disk: `cargo run --release -p rumormill-disk --example disk_costs -- 1000000 /some/folder`.
+//! Measures commit time, load time and file size on a real disk: `cargo run --release -p rumormill-disk
+//! --example disk_costs -- 1000000 /some/directory`.
 
 use rumormill_core::store::{Key, Limits, Value};
 use rumormill_core::{Generation, Instant, NodeId, Store, Writer};
@@ -6,7 +7,7 @@ use rumormill_disk::{Disk, Folder, Opened};
 use std::path::{Path, PathBuf};
 use std::time::Instant as Clock;
 
-/// How many changes a node commits at one time at most.
+/// The number of pending changes at which a node commits.
 const BATCH: u64 = 1_000;
 
 fn open(path: &Path, life: u64) -> Opened<Folder> {
@@ -21,7 +22,7 @@ fn set(store: &mut Store, number: u64) {
     store.set(&key, value, None, Instant::from_micros(1_000_000)).expect("a register");
 }
 
-/// Resident memory, where the system tells it.
+/// Returns the resident memory in MiB, or 0 if the system does not report it.
 fn memory_mb() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

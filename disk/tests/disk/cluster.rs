@@ -1,6 +1,6 @@
-//! Whole simulated clusters whose nodes have the real storage code, on disks that lie. The simulator's own checkers watch:
-//! what was committed is not lost when the power fails everywhere, no increment counts twice, and all nodes end with the
-//! same.
+//! Simulated clusters whose nodes use the real storage code on faulty disks. The simulator's checkers verify
+//! that commits survive a cluster-wide power failure, that no increment counts twice, and that all replicas
+//! converge.
 
 use crate::platter::Platter;
 use crate::support::seeds;
@@ -11,7 +11,7 @@ use rumormill_disk::Disk;
 use rumormill_sim::disk::{Found, Journal, honest};
 use rumormill_sim::{check_on, swarm};
 
-/// Does to a disk what a run of a node did, up to the moment at which the power failed, and starts again.
+/// Replays a node's commits on a simulated disk up to the point of failure, and reopens the disk.
 fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let (mut dice, platter) = (Rng::new(journal.seed), Platter::new(journal.seed));
     platter.restore(journal.image.to_vec());
@@ -40,7 +40,7 @@ fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     Found { store: opened.store, contacts: opened.contacts, image, is_lost: false }
 }
 
-/// The same, but a bit flips on every third disk.
+/// Like `real`, but also flips a bit on every third disk.
 fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let found = real(journal, writer.clone(), limits);
     let platter = Platter::new(journal.seed);
@@ -61,7 +61,7 @@ fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     }
 }
 
-/// Says that it has what it never wrote.
+/// A broken disk that acknowledges its last commit without storing it.
 fn forgetful(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let mut journal = journal.clone();
     if journal.power_failed && journal.commits.len() > 1 {

@@ -1,4 +1,4 @@
-//! One node on a disk that lies: what was committed is there, whatever else went wrong.
+//! Tests that one node's committed data survives disk faults.
 
 use crate::platter::Platter;
 use crate::support::{NOW, open, read, seeds, set};
@@ -7,7 +7,7 @@ use rumormill_core::store::Key;
 use rumormill_core::{State, Store};
 use rumormill_disk::CommitError;
 
-/// Some writes, of which many replace others.
+/// Makes a random number of writes, many of which overwrite others.
 fn write(store: &mut Store, dice: &mut Rng) {
     for _ in 0..=dice.below(30) {
         set(store, &format!("{:0100}", dice.below(200)), dice.below(1 << 40));
@@ -172,7 +172,7 @@ fn an_old_copy_of_a_disk_is_as_good_as_any() {
     assert_eq!(read(&open(platter, "a", 2).expect("its own disk").store, "k"), Some(1));
 }
 
-/// As when a machine is cloned.
+/// This happens when a machine is cloned.
 #[test]
 fn two_nodes_from_one_copied_disk_count_nothing_twice() {
     let platter = Platter::new(1);

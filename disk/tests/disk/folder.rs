@@ -1,11 +1,11 @@
-//! Real folders: who may use them, and what a damaged file does.
+//! Tests on real directories: locking, ownership, permissions and damaged files.
 
 use crate::support::{address, open, read, set};
 use rumormill_disk::{Folder, OpenError};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// An empty place for a folder.
+/// Returns a path for a data directory, removing any data from an earlier run.
 fn place(name: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&path);
@@ -91,10 +91,11 @@ fn only_the_owner_can_read_the_files() {
     assert_eq!(mode("state.redb"), 0o600);
 }
 
-/// Set where the test below runs once more, as another user: what it uses.
+/// Environment variable that passes the data directory to the test below when it runs again as another user.
 const AS_ANOTHER: &str = "DATA_OF_ANOTHER_USER";
 
-/// bitnami/charts #27860: each deployment has another user, who reaches the data through its group.
+/// bitnami/charts #27860: each deployment runs as a different user, with access to the data through a shared
+/// group.
 #[test]
 #[cfg(unix)]
 fn data_that_another_user_shares_with_the_group_opens() {
@@ -120,7 +121,7 @@ fn data_that_another_user_shares_with_the_group_opens() {
         chown(&at, Some(owner), Some(group)).is_ok()
     });
     if is_given {
-        // Another user may not reach the folder where tests are built.
+        // The other user may not have access to the build directory.
         let program = path.with_extension("test");
         fs::copy(std::env::current_exe().expect("it runs"), &program).expect("there is room");
         let mut again = std::process::Command::new(&program);

@@ -1,5 +1,5 @@
-//! The storage code on real folders (`folder`) and on disks that lie (`platter`): alone (`faults`), and under whole
-//! simulated clusters (`cluster`).
+//! Tests of the storage code on real directories (`folder`) and on a simulated faulty disk (`platter`), both
+//! for one node (`faults`) and for simulated clusters (`cluster`).
 
 mod cluster;
 mod faults;

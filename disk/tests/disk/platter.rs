@@ -1,12 +1,12 @@
-//! A disk that lies, as disks do: what was not flushed may be there, missing, or torn after a power cut, in any order;
-//! bits flip; space runs out; a flush may do nothing. Dice decide, so a seed is one disk.
+//! A simulated faulty disk. After a power failure, each unsynced write may be present, missing or torn. Bits
+//! can flip, space can run out, and a sync can do nothing. All faults are determined by the seed.
 
 use rumormill_core::rng::Rng;
 use rumormill_disk::{BackendError, Medium, StorageBackend};
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// What a disk writes whole.
+/// Size of an atomic write, in bytes.
 const SECTOR: usize = 512;
 
 #[derive(Debug, Clone)]
@@ -15,24 +15,24 @@ enum Change {
     Write { offset: usize, bytes: Vec<u8> },
 }
 
-/// A disk with one file on it. Copies are the same disk.
+/// A disk that holds one file. Clones refer to the same disk.
 #[derive(Debug, Clone)]
 pub(crate) struct Platter(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
     dice: Rng,
-    /// What a running process reads.
+    /// The content that a running process reads.
     file: Vec<u8>,
-    /// What a flush has brought to the disk.
+    /// The content as of the last sync.
     flushed: Vec<u8>,
-    /// What was done since.
+    /// The changes since the last sync.
     unflushed: Vec<Change>,
-    /// How many more changes there are before the power fails; none: it does not.
+    /// Number of changes until the power fails, or `None` if it does not fail.
     fuse: Option<u64>,
-    /// Longest that the file may become.
+    /// Maximum length of the file.
     space: usize,
-    /// In how many of a million cases a flush does nothing.
+    /// Probability that a sync does nothing, in parts per million.
     lazy_ppm: u32,
     set_aside: u32,
 }
@@ -49,7 +49,7 @@ impl Platter {
         self.0.lock().expect("nobody panics with it")
     }
 
-    /// The power fails after so many more changes.
+    /// Makes the power fail after this many further changes.
     pub(crate) fn fail_after(&self, changes: u64) {
         self.state().fuse = Some(changes);
     }
@@ -62,12 +62,12 @@ impl Platter {
         self.state().file.len()
     }
 
-    /// How often a flush lies.
+    /// Sets the probability that a sync does nothing, in parts per million.
     pub(crate) fn be_lazy(&self, ppm: u32) {
         self.state().lazy_ppm = ppm;
     }
 
-    /// The power fails now, if it has not, and comes back.
+    /// Cuts the power, unless it has already failed, and restores it.
     pub(crate) fn cycle_power(&self) {
         let state = &mut *self.state();
         let mut left = std::mem::take(&mut state.flushed);
@@ -76,7 +76,7 @@ impl Platter {
                 Change::Length(length) if state.dice.chance(500_000) => left.resize(length, 0),
                 Change::Length(_) => {}
                 Change::Write { offset, bytes } => {
-                    // Most writes arrive whole or not at all; some in part.
+                    // A write is lost, complete or torn, with equal probability.
                     let odds = [0, 1_000_000, 500_000][state.dice.below(3) as usize];
                     for (at, sector) in (offset..).step_by(SECTOR).zip(bytes.chunks(SECTOR)) {
                         if at + sector.len() <= left.len() && state.dice.chance(odds) {
@@ -89,7 +89,7 @@ impl Platter {
         (state.file, state.flushed, state.fuse) = (left.clone(), left, None);
     }
 
-    /// The process is killed; what it wrote is still written.
+    /// Simulates killing the process: further writes fail, but earlier ones are kept.
     pub(crate) fn kill(&self) {
         self.state().fuse = Some(0);
     }
@@ -98,7 +98,7 @@ impl Platter {
         self.state().fuse = None;
     }
 
-    /// A bit flips somewhere.
+    /// Flips a random bit.
     pub(crate) fn flip(&self) {
         let state = &mut *self.state();
         if !state.file.is_empty() {
@@ -109,12 +109,12 @@ impl Platter {
         }
     }
 
-    /// What lies on the disk.
+    /// Returns the content of the file.
     pub(crate) fn copy(&self) -> Vec<u8> {
         self.state().file.clone()
     }
 
-    /// An old copy comes back.
+    /// Replaces the content of the file with an earlier copy.
     pub(crate) fn restore(&self, copy: Vec<u8>) {
         let state = &mut *self.state();
         (state.file, state.flushed) = (copy.clone(), copy);

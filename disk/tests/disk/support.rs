@@ -1,4 +1,4 @@
-//! What the tests share.
+//! Shared test helpers.
 
 use rumormill_core::store::{Key, Limits, Value};
 use rumormill_core::{Address, Generation, Instant, NodeId, Store, Writer};
@@ -28,7 +28,7 @@ pub(crate) fn address(name: &str) -> Address {
     Address::new(&format!("ws://{name}/gossip")).expect("a valid address")
 }
 
-/// `DISKS=5000` tries more seeds than the first so many.
+/// Returns the seeds to test. Set `DISKS=5000`, for example, to test more than `usual`.
 pub(crate) fn seeds(usual: u64) -> std::ops::Range<u64> {
     0..env::var("DISKS").ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
 }

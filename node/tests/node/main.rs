@@ -1,35 +1,35 @@
-//! The node over real sockets on loopback. Every test has nodes of its own, on
-//! ports that the system chose, and waits for conditions, never for time.
+//! Tests of nodes over real loopback sockets. Each test starts its own nodes on free ports, and waits for
+//! conditions rather than for fixed times.
 
-/// Nodes that join, spread, fall and come back.
+/// Joining, replication, failures and restarts.
 mod cluster;
-/// The command line, through the real program.
+/// The command line, tested by running the binary.
 mod commands;
 /// The HTTP API and metrics.
 mod http;
 /// The dashboard's files.
 mod page;
-/// Thousands of strangers, and slow ones.
+/// Floods of unauthenticated and slow connections.
 mod siege;
-/// What pages in a browser may do, and by which names a node is found.
+/// Checks of the `Origin` and `Host` headers.
 mod access;
-/// What the key of a cluster keeps out.
+/// Authentication with cluster keys, tokens and certificates.
 mod trust;
-/// Every kind of value, conditions, pages and the watch, through handle and HTTP.
+/// Value kinds, conditional writes, paging and watches, through the handle and over HTTP.
 mod store;
 /// Limits on the size of the store.
 mod capacity;
-/// Which nodes a key belongs to.
+/// Assignment of keys to owner nodes.
 mod owners;
-/// Frames that no node would send, and a client that speaks by hand.
+/// Invalid frames, and a hand-written gossip client.
 mod links;
-/// The observer's socket.
+/// The dashboard's WebSocket.
 mod observe;
-/// The engine behind Maelstrom's protocol.
+/// The Maelstrom adapter.
 mod maelstrom;
-/// What deploy/ holds for Prometheus and Grafana.
+/// The Prometheus and Grafana files in `deploy/`.
 mod monitoring;
-/// What the last release offered and stored.
+/// Compatibility with released interfaces and data.
 mod released;
-/// What the other modules share.
+/// Shared test helpers.
 mod support;

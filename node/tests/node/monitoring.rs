@@ -1,4 +1,5 @@
-//! What comes for Prometheus and Grafana asks for nothing that a node does not tell.
+//! Tests that the alert rules and the Grafana dashboard use only existing metrics, and tests of the clock
+//! offset metric.
 
 use crate::support::{ask, cluster, node, until};
 use rumormill_core::Codec;
@@ -12,7 +13,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 const ALERTS: &str = include_str!("../../../deploy/prometheus/alerts.yml");
 const DASHBOARD: &str = include_str!("../../../deploy/grafana/rumormill.json");
 
-/// The words in a text that begin as our metrics do.
+/// Returns the metric names that occur in a text.
 fn named(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
     words.filter(|word| word.starts_with("rumormill_") || word.starts_with("process_")).collect()
@@ -38,7 +39,7 @@ async fn dashboard_and_alerts_name_metrics_that_there_are() {
     serde_json::from_str::<serde_json::Value>(DASHBOARD).expect("the dashboard is JSON");
 }
 
-/// How far a node holds its machine's clock to be ahead of others', once it knows.
+/// Waits until the node reports its clock offset from its peers, and returns it in seconds.
 async fn ahead_s(node: &NodeHandle) -> f64 {
     until("the node to know another one's clock", async || {
         let page = ask(node, "GET", "/metrics", &[], "").await.body;
@@ -52,7 +53,7 @@ async fn ahead_s(node: &NodeHandle) -> f64 {
 async fn a_node_tells_that_its_clock_is_wrong() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
-    // A peer where it is an hour later. It says nothing but that.
+    // A fake peer whose clock is one hour ahead. It only completes the WebSocket handshake.
     tokio::spawn(async move {
         let mut links = Vec::new();
         while let Ok((stream, _)) = listener.accept().await {
@@ -75,7 +76,7 @@ async fn a_node_tells_that_its_clock_is_wrong() {
 
 #[tokio::test]
 async fn nodes_of_one_machine_have_one_clock() {
-    // Each has dialled another one, or the first.
+    // Every node except the first has dialled a peer.
     let nodes = cluster(3, |builder| builder).await;
     let ahead_s = ahead_s(&nodes[1]).await;
     assert!(ahead_s.abs() < 60.0, "{ahead_s}");

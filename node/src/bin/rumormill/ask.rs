@@ -1,5 +1,5 @@
-//! The commands that ask a running node: one request each, printed as a table
-//! or, with `--json`, as the node's own JSON.
+//! The commands that send requests to a running node. They print a table or, with `--json`, the node's JSON
+//! response.
 
 use crate::args::{Ask, Target};
 use crate::connect::{Method, client, explain, plain, print_json};
@@ -25,13 +25,14 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 use tracing::warn;
 
-/// How long a watch that has lost its node waits before it asks again. A guess.
+/// Delay between the attempts of `watch` to reconnect.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// How many members a report asks at a time. A guess: some that are gone hold nobody up.
+/// Number of members that `report` queries concurrently, so that a few unreachable ones do not delay the
+/// others.
 const ASKED_AT_ONCE: usize = 16;
 
-/// How much of a value a table shows.
+/// Maximum number of characters of a value that a table shows.
 const VALUE_CHARS_MAX: usize = 60;
 
 pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
@@ -76,7 +77,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
     }
     let client = client(target)?;
     let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
-    // Nodes without a name server, older ones among them, do not answer this.
+    // Older nodes and nodes without a DNS server do not have this route.
     let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
         return print_json(&Whole { status, dns });
@@ -179,7 +180,7 @@ fn strangers(protection: Protection) -> &'static str {
     }
 }
 
-/// How the node speaks TLS, and whether somebody has to do something about it.
+/// Describes the node's TLS certificate, with a warning if it expires soon.
 fn tls(status: &StatusView) -> String {
     const DAY_US: u64 = 24 * 3_600 * 1_000_000;
     let Some(expires_us) = status.certificate_expires_us else {
@@ -335,7 +336,7 @@ async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
 
 fn in_words(change: &WatchEvent) -> String {
     let from = change.from.as_ref().map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
-    // When counters and sets changed that were there before nobody remembers.
+    // Counters and sets that existed before the watch began have no timestamp.
     let is_known = change.at_us > 0;
     let (time, from) =
         if is_known { (clock(change.at_us), from) } else { ("  was there  ".to_owned(), String::new()) };
@@ -356,7 +357,8 @@ async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {
     print(&format!("{node} counts as one that has left, and is in no list in half a minute\n"))
 }
 
-/// Asks all members that can be asked. Those that do not answer say why in their place.
+/// Collects diagnostics from all members. The result has an error in place of each member that did not
+/// respond.
 async fn report(target: &Target) -> anyhow::Result<()> {
     let asked = client(target)?;
     let list: MemberList = asked.get("members").await.map_err(explain)?;
@@ -425,7 +427,7 @@ async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
     print(&format!("the token {} is worth nothing from now on\n", revoked.token))
 }
 
-/// A value in one short line.
+/// Returns the value's JSON text, truncated for a table.
 fn shown(value: &Json) -> String {
     let text = value.0.get();
     if text.chars().count() <= VALUE_CHARS_MAX {
@@ -439,7 +441,7 @@ fn seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1_000, ms % 1_000 / 100)
 }
 
-/// A native node's run is named after its start.
+/// Formats the time since a node started. The generation of a native node is its start time in milliseconds.
 fn started(generation: Generation) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let ago = u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(generation.0) / 1_000;
@@ -451,7 +453,7 @@ fn started(generation: Generation) -> String {
     }
 }
 
-/// Time of day in UTC.
+/// Formats a Unix time in microseconds as the time of day in UTC.
 fn clock(us: u64) -> String {
     let (ms, day) = (us / 1_000 % 1_000, us / 1_000_000 % 86_400);
     format!("{:02}:{:02}:{:02}.{ms:03}Z", day / 3_600, day / 60 % 60, day % 60)

@@ -1,6 +1,8 @@
-//! `rumormill run`: one node, until a signal or a command makes it leave. A
-//! hang-up makes it read its configuration again. A node that had to give up its name ends with an error: a supervisor would
-//! otherwise take it for one that somebody told to leave.
+//! `rumormill run`: runs one node until a signal or the `leave` command stops it. SIGHUP reloads the
+//! configuration.
+//!
+//! A node that loses a name conflict exits with an error, so that a supervisor can distinguish this from a
+//! requested leave. So does a node that is stopped while it cannot save its latest changes.
 
 use crate::args::RunArgs;
 use crate::checks::Checks;
@@ -66,7 +68,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     for url in &settings.join {
         builder = builder.join(url);
     }
-    // Whoever sends a signal from here on is heard, even while the node starts.
+    // Install the signal handlers first, so that a signal during startup is not lost.
     let (mut ends, mut hangups) = (signals::Ends::new()?, signals::Hangups::new()?);
     let node = start_with_dns(builder, &settings).await?;
     info!(node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
@@ -93,7 +95,8 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                 break;
             }
             () = hangups.next() => {
-                // A terminal that is closed hangs up as well, and what was started in it is to end with it.
+                // Closing a terminal also sends SIGHUP, and a node that was started in that terminal should
+                // then exit.
                 if in_terminal && !stdin().is_terminal() {
                     leave(&node, &settings, &mut ends).await;
                     break;
@@ -134,7 +137,8 @@ fn unsaved(error: FlushError) -> anyhow::Error {
     )
 }
 
-/// The name server takes its port first, so that no node joins its cluster only to end again.
+/// Starts the node and its DNS server. The DNS port is bound first, so that the node does not join its
+/// cluster and then exit.
 async fn start_with_dns(builder: NodeBuilder, settings: &Settings) -> anyhow::Result<NodeHandle> {
     let Some(listen) = &settings.dns else { return builder.start().await.map_err(start::explain) };
     let dns = DnsServer::bind(listen).await;
@@ -155,10 +159,11 @@ fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
     )
 }
 
-/// Lets those who balance load find out that nothing more is to come here, while all that comes is still done.
+/// Reports the node as not ready and keeps serving for `drain_ms`, so that load balancers stop sending
+/// requests.
 async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends) {
     info!(for_ms = settings.drain_ms, "told to stop; not ready any more");
-    // One that has stopped is ready for nothing anyway.
+    // A node that has stopped is not ready anyway.
     let _ = node.drain().await;
     tokio::select! {
         () = sleep(Duration::from_millis(settings.drain_ms)) => {}
@@ -166,7 +171,7 @@ async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends)
     }
 }
 
-/// Says goodbye, within the time that the configuration gives, and no longer once a second signal comes.
+/// Leaves the cluster gracefully. Gives up after `leave_timeout_ms` or on a second signal.
 async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends) {
     info!("leaving the cluster");
     let limit = Duration::from_millis(settings.leave_timeout_ms);
@@ -178,8 +183,8 @@ async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends)
     }
 }
 
-/// Says how much goes with this node. Nothing, if it has a disk; and where another program ends its nodes together, as a
-/// demo does, that program knows.
+/// Warns about keys that no other node is known to have. There is no warning if the node has a data
+/// directory, or if a parent process stops all nodes together, as a demo does.
 async fn tell_left_behind(node: &NodeHandle, args: &RunArgs, settings: &Settings) {
     if let Ok(keys @ 1..) = node.left_behind().await
         && settings.data_dir.is_none()
@@ -203,7 +208,8 @@ async fn exchange(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
     }
 }
 
-/// Takes over what may change; goes on as before if anything is wrong.
+/// Reloads the settings that can change at run time. Keeps the previous settings if the configuration is
+/// invalid.
 async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log) -> Settings {
     let next = match config::load(args, std::env::vars_os()) {
         Ok(next) => next,
@@ -212,7 +218,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
             return settings;
         }
     };
-    // Somebody may have changed it by a request meanwhile.
+    // The filter may have been changed through the HTTP API.
     if next.log != settings.log || next.log.as_ref().is_some_and(|filter| *filter != log.filter()) {
         let filter = next.log.as_deref().unwrap_or("info");
         if let Err(why) = node.set_log_filter(filter).await {
@@ -235,7 +241,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
     if !changed.is_empty() {
         warn!(keys = changed.join(", "), "these change only when the node is started again");
     }
-    // What has not taken effect stays as it was, and is told again the next time.
+    // Keep the old values of the other settings, so that the next reload warns about them again.
     Settings { log: next.log, tuning: next.tuning, services: next.services, ..settings }
 }
 

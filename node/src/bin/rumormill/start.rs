@@ -1,4 +1,4 @@
-//! What goes wrong at a node's start, in words that name the flag to change.
+//! Turns a node's start errors into messages that name the flag to change.
 
 use crate::exit::Exit;
 use anyhow::anyhow;

@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-/// A file that goes with its guard.
+/// A temporary file that is removed on drop.
 struct File(std::path::PathBuf);
 
 impl File {
@@ -24,7 +24,7 @@ impl File {
 
 impl Drop for File {
     fn drop(&mut self) {
-        // What is left in the system's folder for such things does no harm.
+        // A leftover temporary file is harmless.
         let _ = std::fs::remove_file(&self.0);
     }
 }
@@ -123,7 +123,7 @@ fn a_refusal_is_logged_once_and_its_advice_helps() {
     assert_eq!(put(&node, own)["value"], 1);
 }
 
-/// The JSON that a node answers with.
+/// Sends a request with an admin token and returns the JSON response.
 fn ask_http(url: &str, method: &str, path: &str, body: &str) -> Value {
     let token = succeeds(&["token", "--role", "admin"]);
     ask_http_with(url, method, path, &format!("authorization: Bearer {}\r\n", token.trim()), body)

@@ -1,6 +1,5 @@
-//! What stands in `deploy/`, run by the real program on this machine: the commands, variables and probes of the container
-//! files and of the systemd unit. Only addresses and folders are changed, so a name that the program no longer knows
-//! fails here.
+//! Runs the binary with the commands, environment variables and probes of the files in `deploy/`. Only
+//! addresses and directories are replaced, so these tests fail if a file uses a name that no longer exists.
 
 use super::mishaps::code;
 use super::{Process, Running, free_ports, home, output, rumormill, succeeds, text, until};
@@ -15,17 +14,18 @@ const KUBERNETES: &str = include_str!("../../../../deploy/kubernetes.yaml");
 const UNIT: &str = include_str!("../../../../deploy/rumormill.service");
 const NODE: &str = include_str!("../../../../deploy/node.yaml");
 
-/// Variables by name.
+/// Environment variables by name.
 type Environment = BTreeMap<String, String>;
 
-/// What follows a word at the beginning of a line: an instruction of the Dockerfile, a setting of the unit.
+/// Returns the rest of the first line that starts with `word`, such as a Dockerfile instruction or a unit
+/// setting.
 fn after(word: &str, file: &'static str) -> &'static str {
     file.lines()
         .find_map(|line| line.strip_prefix(word))
         .unwrap_or_else(|| panic!("no line begins with {word}"))
 }
 
-/// The variables that the image sets.
+/// Returns the environment variables that the image sets.
 fn of_image() -> Environment {
     let set = after("ENV ", DOCKERFILE).split(' ');
     set.map(|set| set.split_once('=').expect("NAME=value"))
@@ -33,12 +33,12 @@ fn of_image() -> Environment {
         .collect()
 }
 
-/// A command as the image has it, a list in JSON.
+/// Parses a Dockerfile command in exec form.
 fn words(command: &str) -> Vec<&str> {
     serde_json::from_str(command).expect("a list of words")
 }
 
-/// A command in a container: the program's name, and its arguments.
+/// Builds a command as it would run in a container. The first word is the name of the binary.
 fn in_container(words: &[&str], environment: &Environment) -> Command {
     assert_eq!(words[0], "rumormill");
     let mut command = rumormill(&words[1..]);
@@ -52,8 +52,9 @@ struct Container {
     url: String,
 }
 
-/// Starts containers by their names and variables, and waits until all know each other. Each is reached under
-/// `http://NAME:7700`, and all are under `http://SERVICE:7700`.
+/// Starts one process per container and waits until all are members. The URLs `http://NAME:7700` and
+/// `http://SERVICE:7700` are replaced by the local address of one container and of all containers,
+/// respectively.
 fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container> {
     let count = containers.len();
     let first: SocketAddr = free_ports(count.try_into().expect("a few")).parse().expect("an address");
@@ -99,7 +100,7 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
 }
 
 impl Container {
-    /// What a command inside the container says. There the node has the port that commands ask if nobody names one.
+    /// Runs a command as if inside the container, where the default URL reaches this node.
     fn output(&self, words: &[&str]) -> Output {
         let mut command = in_container(words, &self.environment);
         command.env("RUMORMILL_URL", &self.url).output().expect("run rumormill")
@@ -131,7 +132,7 @@ fn the_pods_of_the_kubernetes_file_find_each_other_and_are_ready() {
         let mut environment = Environment::new();
         for variable in container["env"].as_array().expect("a list") {
             let name = variable["name"].as_str().expect("a name").to_owned();
-            // What has no value here is the pod's name.
+            // The only variable without a literal value is the pod's name.
             let mut value = variable["value"].as_str().unwrap_or(&pod).to_owned();
             for (name, known) in &environment {
                 value = value.replace(&format!("$({name})"), known);
@@ -172,7 +173,7 @@ fn the_service_s_file_shows_settings_that_there_are() {
     let is_setting = |line: &str| line.split_once(": ").is_some_and(|(key, _)| !key.contains([' ', '#']));
     let shown =
         NODE.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).filter(|line| is_setting(line));
-    // What is shown later is for another place, and counts here.
+    // If a setting occurs twice, the later example wins.
     let settings: BTreeMap<_, _> = shown.filter_map(|line| line.split_once(": ")).collect();
     assert!(settings.len() > 4, "{settings:?}");
     let path = std::env::temp_dir().join(format!("rumormill-{}-shown.yaml", std::process::id()));

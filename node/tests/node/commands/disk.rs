@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-/// An empty place for a node's data.
+/// Returns a path for a data directory, removing any data from an earlier run.
 fn place(name: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("disk").join(name);
     let _ = std::fs::remove_dir_all(&path);
@@ -29,7 +29,7 @@ pub(super) fn client(url: &str) -> Client {
     Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
 }
 
-/// restatedev/restate #5303: the machine has another name or the node another port than before.
+/// restatedev/restate #5303: the host name or the port has changed since the last start.
 #[tokio::test]
 async fn a_node_that_nobody_named_has_the_name_of_its_data() {
     let path = place("unnamed");
@@ -43,15 +43,15 @@ async fn a_node_that_nobody_named_has_the_name_of_its_data() {
     builder().name("second").start().await.expect_err("another's data");
 }
 
-/// What a client was promised: counts and keys that the disk of some node has.
+/// The writes that were acknowledged as durable.
 #[derive(Debug, Default)]
 struct Promised {
     keys: Vec<String>,
-    /// How much was added for certain, and at most.
+    /// Lower and upper bound of the counter.
     added: (i64, i64),
 }
 
-/// Writes to a node, each time with the disk's word for it, until the node is gone.
+/// Makes durable writes until the node stops responding.
 fn write_until_it_ends(url: &str, round: u32, promised: &Mutex<Promised>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let client = client(url);
@@ -72,12 +72,12 @@ fn write_until_it_ends(url: &str, round: u32, promised: &Mutex<Promised>) {
     }
 }
 
-/// All nodes are killed under load, several times, and come back without being told of each other.
+/// All nodes are repeatedly killed under load and restarted without join addresses.
 #[test]
 fn nothing_that_a_disk_was_to_have_is_lost_when_all_nodes_are_killed() {
     let names = ["a", "b", "c"];
     let places = names.map(|name| place(&format!("killed-{name}")));
-    // They come back where they were, so no other test's node may have their ports meanwhile.
+    // The nodes restart on the same ports, so no other test may take those ports in between.
     let first: SocketAddr = free_ports(3).parse().expect("an address");
     let listen: Vec<String> =
         (0..3).map(|next| SocketAddr::new(first.ip(), first.port() + next).to_string()).collect();
@@ -142,7 +142,7 @@ fn nodes_that_were_all_told_to_stop_find_each_other_again_and_know_who_is_not_we
         until("the node to exit", || node.running.0.try_wait().expect("poll child"));
     }
     let [a, b] = [("a", 0), ("b", 1)].map(|(name, at)| start(name, &listen[at], &places[at], &[]));
-    // The first that the node answers, so that nothing has had time to reach it.
+    // Send the request immediately, before the node can have received the revocation from its peer.
     let (url, token) = (a.url.as_str(), token.trim());
     fails(&["set", "evil", "1", "--url", url, "--token", token], 1, &["the token was revoked"]);
     a.holds("b", "alive");
@@ -166,7 +166,7 @@ fn data_is_for_one_process_of_one_node() {
     assert_eq!(node.ask(&["get", "colour"])["value"], "blue");
 }
 
-/// Its file goes under a running node: what it promises after that must be on a disk, too.
+/// The state file is removed while the node runs. Later durable writes must still reach the disk.
 #[test]
 fn data_that_somebody_removed_is_written_anew() {
     let data = place("removed");
@@ -179,7 +179,7 @@ fn data_that_somebody_removed_is_written_anew() {
     assert!(write("before"));
     std::fs::remove_file(data.join("state.redb")).expect("path exists");
     until("a write that is promised", || write("after").then_some(()));
-    // hapostgres/pg_auto_failover #993: a cleaner of temporary files takes the folder, too.
+    // hapostgres/pg_auto_failover #993: a cleanup job removes the whole directory.
     std::fs::remove_dir_all(&data).expect("path exists");
     until("a write that is promised", || write("later").then_some(()));
     kill(node.running.0.id());
@@ -262,7 +262,7 @@ fn a_backup_holds_every_kind_and_goes_to_any_cluster() {
 fn a_node_with_a_full_disk_goes_on_and_says_so() {
     let data = place("full");
     std::fs::create_dir_all(&data).expect("create test fixture");
-    // The program, with a disk of two megabytes, of which something else takes most.
+    // Runs a command with a 2 MB file system that is almost filled by another file.
     let on_small_disk = || {
         let mut command = Command::new("unshare");
         command.args(["--map-root-user", "--mount", "sh", "-c"]);
@@ -297,7 +297,7 @@ fn a_node_with_a_full_disk_goes_on_and_says_so() {
     assert_eq!(node.ask(&["keys"])["keys"].as_array().map(Vec::len), Some(writes as usize), "it goes on");
     node.logged("the disk refuses what has changed").expect("it says so once");
 
-    // Seen from here, the disk lies in the process's own root.
+    // The mount is visible only through the root directory of the node's process.
     let root = format!("/proc/{}/root{}", node.running.0.id(), data.display());
     std::fs::remove_file(format!("{root}/filler")).expect("path exists");
     until("the disk to take what changes", || why(&node).is_none().then_some(()));

@@ -1,6 +1,5 @@
-//! Every key that a configuration may hold, with its type, its limits and its
-//! default. The tuning's keys are read off its own fields, so a new field is
-//! configurable as soon as it is there.
+//! All configuration keys, with their types, ranges and defaults. The tuning keys are derived from the fields
+//! of [`Tuning`], so they need no entry here.
 
 use crate::words;
 use rumormill_core::Tuning;
@@ -9,45 +8,44 @@ use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG,
 use rumormill_node::suggest::suggest;
 use serde_json::{Value, json};
 
-/// Longest time that is taken, in milliseconds: a year.
+/// Maximum duration in milliseconds: one year.
 const MS_MAX: u64 = 365 * 24 * 3_600 * 1_000;
 
-/// How long a node may take to say goodbye when it is told to stop. A guess:
-/// well within the ten seconds that Docker gives a container, and the ninety
-/// that systemd gives a service.
+/// Default time limit for a graceful leave. It is well within Docker's stop timeout of 10 s and systemd's of
+/// 90 s.
 pub(crate) const LEAVE_TIMEOUT_MS: u64 = 5_000;
 
-/// How long a node goes on serving after SIGTERM while it says that it is not ready. A guess: those who balance load ask
-/// once a second or so.
+/// Default time for which a node keeps serving after SIGTERM while it reports itself as not ready. It assumes
+/// that load balancers probe about once per second.
 pub(crate) const DRAIN_MS: u64 = 1_000;
 
-/// A key of the configuration.
+/// A configuration key.
 #[derive(Debug, Clone)]
 pub(crate) struct Key {
     pub(crate) name: String,
     pub(crate) allowed: Allowed,
-    /// What it is if nobody says; none where that is found out when the node starts.
+    /// The default value, or `None` if there is none or it is determined at startup.
     pub(crate) default: Option<Value>,
-    /// The field of the tuning that it sets, if it sets one.
+    /// The field of [`Tuning`] that the key sets, if any.
     pub(crate) field: Option<String>,
 }
 
 impl Key {
-    /// Its name as part of a variable's: `interval_ms`, and `tls_cert` for `tls.cert`.
+    /// Returns the name as used in an environment variable, in lower case: `tls_cert` for `tls.cert`.
     pub(crate) fn plain_name(&self) -> String {
         self.name.replace('.', "_")
     }
 }
 
-/// What a key's value may be.
+/// The type and range of a key's value.
 #[derive(Debug, Clone)]
 pub(crate) enum Allowed {
     Text,
-    /// A file or a folder.
+    /// The path of a file or directory.
     Path,
-    /// A list of texts; says of what.
+    /// A list of strings. The field describes the elements for error messages.
     List(&'static str),
-    /// A list of services; in a variable, as JSON.
+    /// A list of services, written as JSON in an environment variable.
     Services,
     OneOf(&'static [&'static str]),
     Bool,
@@ -55,16 +53,16 @@ pub(crate) enum Allowed {
         min: u64,
         max: u64,
     },
-    /// Milliseconds, kept as microseconds.
+    /// A duration in milliseconds, which [`Tuning`] stores in microseconds.
     Millis {
         min: u64,
         max: u64,
     },
-    /// Whatever this field of the tuning takes.
+    /// Any value that this field of [`Tuning`] can be deserialised from.
     Field(String),
 }
 
-/// All keys.
+/// Returns all keys.
 pub(crate) fn known() -> Vec<Key> {
     let node = |name: &str, allowed, default| Key { name: name.to_owned(), allowed, default, field: None };
     let mut keys = vec![
@@ -129,7 +127,7 @@ fn tuned(field: &str, default: &Value) -> Key {
 }
 
 impl Allowed {
-    /// Is the value one of these? If not, says what would be.
+    /// Validates a value. The error describes the allowed values.
     pub(crate) fn check(&self, value: &Value) -> Result<(), String> {
         let is_allowed = match self {
             Self::Text | Self::Path => value.is_string(),
@@ -150,11 +148,11 @@ impl Allowed {
         if is_allowed { Ok(()) } else { Err(self.to_string()) }
     }
 
-    /// A value as the tuning's field takes it.
+    /// Converts a value to the representation that [`Tuning`] uses.
     pub(crate) fn as_field(&self, value: &Value) -> Value {
         match (self, value) {
             (Self::Millis { .. }, value) => value.as_u64().map(|ms| ms.saturating_mul(1_000)).into(),
-            // The limiter is written as text where there is only text.
+            // Flags and environment variables give the limiter as a JSON string.
             (Self::Field(_), Value::String(text)) => match serde_json::from_str(text) {
                 Ok(value @ Value::Object(_)) => value,
                 _ => value.clone(),
@@ -163,20 +161,20 @@ impl Allowed {
         }
     }
 
-    /// What a variable's text means for a key of this kind.
+    /// Parses the text of an environment variable.
     pub(crate) fn read(&self, text: &str) -> Value {
         match self {
             Self::List(_) => {
                 words::bare(text).split(',').map(words::bare).filter(|text| !text.is_empty()).collect()
             }
             Self::Services => serde_json::from_str(words::bare(text)).unwrap_or_else(|_| text.into()),
-            // It is taken as it is if there is something of that name.
+            // Quotes are removed later, and only if no file has this exact name.
             Self::Path => text.into(),
             _ => self.understood(words::bare(text).into()),
         }
     }
 
-    /// A value as it is meant: templates put numbers and switches into quotes, and people write words in their own way.
+    /// Normalises a value. Templates often quote numbers and booleans, and keywords are not case-sensitive.
     pub(crate) fn understood(&self, value: Value) -> Value {
         let read = match (self, &value) {
             (Self::Bool, Value::String(text)) => words::switch(text).ok().map(Value::from),
@@ -218,7 +216,7 @@ impl std::fmt::Display for Allowed {
     }
 }
 
-/// What to say of a key that there is not.
+/// Returns the error message for an unknown key.
 pub(crate) fn unknown(name: &str) -> String {
     let names: Vec<String> = known().into_iter().map(|key| key.name).collect();
     let near = suggest(name, names.iter().map(String::as_str))

@@ -1,6 +1,5 @@
-//! Where a configuration comes from: a file by its extension, variables that
-//! begin with `RUMORMILL_`, and flags. Each layer names the origin of every
-//! value; none of them knows what a value means.
+//! The sources of the configuration: a file, `RUMORMILL_*` environment variables, and flags. Each layer
+//! records the origin of its values. Validation happens after the layers are merged.
 
 use super::keys::{self, Allowed, Key, known};
 use super::{Invalid, Paths};
@@ -11,13 +10,13 @@ use serde_saphyr::options;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-/// What the names of variables begin with.
+/// The prefix of the environment variables.
 pub(crate) const PREFIX: &str = "RUMORMILL_";
 
-/// Variables with that prefix that other commands read.
+/// Variables with that prefix that are not configuration keys.
 const ELSEWHERE: [&str; 3] = ["RUMORMILL_CONFIG", "RUMORMILL_URL", "RUMORMILL_TOKEN"];
 
-/// One layer, read already.
+/// The values of one source.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Layer(Map<String, Value>);
 
@@ -37,8 +36,7 @@ impl Layer {
     }
 }
 
-/// A file in YAML, TOML or JSON. A file that holds nothing but a list is a list
-/// of nodes to join.
+/// Reads a YAML, TOML or JSON file. A file that contains only a list is read as the nodes to join.
 pub(crate) fn file(path: &Path) -> Result<Layer, Invalid> {
     let origin = path.display().to_string();
     let text = input::read(path).map_err(|why| Invalid::new(&origin, why))?;
@@ -64,7 +62,7 @@ pub(crate) fn file(path: &Path) -> Result<Layer, Invalid> {
             }
         },
     };
-    // Layers are merged table by table, but a limiter is either one or the other.
+    // Tables from different layers are merged, but one kind of limiter must replace another.
     if let Some(limiter) = fields.get_mut("limiter")
         && let ValueKind::Table(_) = &limiter.kind
     {
@@ -73,7 +71,7 @@ pub(crate) fn file(path: &Path) -> Result<Layer, Invalid> {
     Ok(Layer(fields))
 }
 
-/// A list of nodes in a file of its own.
+/// Reads the list of nodes in a `join_file`.
 pub(crate) fn nodes(path: &Path, origin: &str) -> Result<Vec<String>, Invalid> {
     let at = path.display().to_string();
     let text = input::read(path).map_err(|why| Invalid::new(origin, format!("'join_file': {at}: {why}")))?;
@@ -88,7 +86,7 @@ pub(crate) fn nodes(path: &Path, origin: &str) -> Result<Vec<String>, Invalid> {
     Ok(urls)
 }
 
-/// Nodes' URLs, each as text or as the `url` or `address` of an object.
+/// Extracts node URLs from a list of strings, or of objects with a `url` or `address` field.
 fn urls(list: &serde_json::Value) -> Result<Vec<String>, String> {
     let node = |node: &serde_json::Value| {
         let url = node.as_str().or_else(|| node["url"].as_str()).or_else(|| node["address"].as_str());
@@ -102,7 +100,7 @@ fn urls(list: &serde_json::Value) -> Result<Vec<String>, String> {
     list.iter().map(node).collect()
 }
 
-/// The variables that are meant for a node.
+/// Reads the environment variables that configure a node.
 pub(crate) fn environment(
     variables: impl IntoIterator<Item = (OsString, OsString)>,
     paths: &mut Paths,
@@ -110,7 +108,7 @@ pub(crate) fn environment(
     let keys = known();
     let mut layer = Layer::default();
     let mut variables: Vec<_> = variables.into_iter().collect();
-    // The command of `watch --exec` may start a node. Anywhere else, `RUMORMILL_KEY` is a mistake to tell of.
+    // A command run by `watch --exec` may start a node. In any other case, `RUMORMILL_KEY` is an error.
     if variables.iter().any(|(name, _)| name == exec::VARIABLES[0]) {
         variables.retain(|(name, _)| exec::VARIABLES.iter().all(|given| name != given));
     }
@@ -133,7 +131,8 @@ pub(crate) fn environment(
     Ok(layer)
 }
 
-/// A path as text. One that is none can be found again by it.
+/// Converts a path to a string. A path that is not valid UTF-8 is recorded in `paths`, so that it can be
+/// recovered.
 fn shown(path: &OsStr, paths: &mut Paths) -> String {
     let shown = path.to_string_lossy().into_owned();
     if path.to_str().is_none() {
@@ -142,8 +141,8 @@ fn shown(path: &OsStr, paths: &mut Paths) -> String {
     shown
 }
 
-/// Kubernetes describes each service to each container in such variables; a
-/// service that is called rumormill must not keep nodes from starting.
+/// Returns `true` for the variables that Kubernetes injects for each service. A service named `rumormill`
+/// must not prevent nodes from starting.
 fn is_injected(variable: &str, text: &str) -> bool {
     variable.ends_with("_SERVICE_HOST")
         || variable.contains("_SERVICE_PORT")
@@ -152,7 +151,7 @@ fn is_injected(variable: &str, text: &str) -> bool {
                 || ["_TCP_", "_UDP_", "_SCTP_"].iter().any(|part| variable.contains(part))))
 }
 
-/// What stands on the command line.
+/// Reads the command-line flags.
 pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
     let mut layer = Layer::default();
     let tuning = &args.tuning;
@@ -222,8 +221,8 @@ enum Form {
     Json,
 }
 
-/// How a file is written: as the end of its name says, or else what stands in it. Tools that check a configuration
-/// before they put it in place give it names of their own.
+/// Detects a file's format from its extension, or else from its content. Deployment tools validate a file
+/// under a temporary name before they install it.
 fn form(path: &Path, text: &str) -> Form {
     let extension = path.extension().map(|extension| extension.to_string_lossy().to_lowercase());
     match extension.as_deref() {
@@ -233,7 +232,8 @@ fn form(path: &Path, text: &str) -> Form {
         _ => {
             let mut lines =
                 text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-            // `[table]` and `key = value`; in YAML a line has a colon first, and in JSON a list has quotes.
+            // TOML starts with `[table]` or `key = value`. In YAML a colon comes first, and a JSON list
+            // contains quotes.
             let is_toml = lines.next().is_some_and(|line| {
                 let before = line.split(['=', ':', '"', ',']).next().unwrap_or_default();
                 line[before.len()..].starts_with('=') || (line.starts_with('[') && before.ends_with(']'))
@@ -246,7 +246,7 @@ fn form(path: &Path, text: &str) -> Form {
 fn parsed(form: &Form, origin: &str, text: &str) -> Result<serde_json::Value, Invalid> {
     let parsed = match form {
         Form::Json => serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}")),
-        // What else YAML once took for yes and no is text: `log: off` and `name: n` mean what they say.
+        // The additional booleans of YAML 1.1 are read as strings, so that `log: off` and `name: n` work.
         _ => serde_saphyr::from_str_with_options(text, options! { strict_booleans: true })
             .map_err(|error| format!("is not YAML: {error}")),
     };

@@ -1,8 +1,8 @@
-//! The configuration of `rumormill run`: defaults, then a file, then the
-//! environment, then flags, each over the one before. The layers are put on
-//! each other by the `config` crate, which also remembers where each value
-//! came from; this file turns the result into settings, or into a sentence
-//! that names the place, the key and what is allowed.
+//! The configuration of `rumormill run`.
+//!
+//! Flags override environment variables, which override the file, which overrides the defaults. The `config`
+//! crate merges these layers and records the origin of each value. This module converts the result to
+//! [`Settings`], or to an error that names the origin, the key and the allowed values.
 
 mod keys;
 mod layers;
@@ -29,17 +29,17 @@ use std::ffi::{OsStr, OsString};
 use std::fmt;
 use std::path::PathBuf;
 
-/// Where a value comes from that nobody gave.
+/// The origin of a value that was not configured.
 pub(crate) const DEFAULT: &str = "default";
 
-/// What a node is run with.
+/// The validated settings of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct Settings {
     pub(crate) name: Option<String>,
     pub(crate) cluster: String,
     pub(crate) key_file: Option<PathBuf>,
     pub(crate) certificate: Option<CertificateFiles>,
-    /// Is the node to run without a key?
+    /// `true` if the node runs without a cluster key.
     pub(crate) insecure: bool,
     pub(crate) data_dir: Option<PathBuf>,
     pub(crate) listen: String,
@@ -58,11 +58,11 @@ pub(crate) struct Settings {
     pub(crate) drain_ms: u64,
     pub(crate) leave_timeout_ms: u64,
     pub(crate) tuning: Tuning,
-    /// Every key, its value if it has one, and where that came from.
+    /// The value and origin of every key.
     pub(crate) origins: Origins,
 }
 
-/// What a node has to do with pages in a browser.
+/// The dashboard directory and the settings for browser access.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pages {
     folder: Option<PathBuf>,
@@ -71,7 +71,7 @@ pub(crate) struct Pages {
 }
 
 impl Pages {
-    /// Tells a node.
+    /// Applies these settings to a builder.
     pub(crate) fn tell(&self, mut builder: NodeBuilder) -> NodeBuilder {
         if let Some(folder) = &self.folder {
             builder = builder.page(folder);
@@ -86,12 +86,12 @@ impl Pages {
     }
 }
 
-/// Why a configuration is none. Nothing was changed by it.
+/// A configuration error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Invalid {
-    /// A file, a variable, a flag.
+    /// The file, environment variable or flag that contains the error.
     pub(crate) origin: String,
-    /// What is wrong there, and what is allowed.
+    /// The error and the allowed values.
     pub(crate) why: String,
 }
 
@@ -108,13 +108,13 @@ impl Invalid {
         Self { origin: origin.into(), why: why.into() }
     }
 
-    /// As the program's failure: it does not mend itself, so nobody need start the node again.
+    /// Converts this to a usage error. Its exit status of 2 tells a supervisor that a restart would not help.
     pub(crate) fn into_error(self) -> anyhow::Error {
         Exit::usage(self)
     }
 }
 
-/// Reads what the nodes of a demo take from the environment and from flags.
+/// Reads the settings that the nodes of a demo take from the environment and from flags.
 pub(crate) fn pages(
     args: &PageArgs,
     environment: impl IntoIterator<Item = (OsString, OsString)>,
@@ -124,7 +124,7 @@ pub(crate) fn pages(
     Ok(load(&RunArgs { pages: args.clone(), ..RunArgs::default() }, environment)?.pages)
 }
 
-/// Reads all layers.
+/// Reads, merges and validates all layers.
 pub(crate) fn load(
     args: &RunArgs,
     environment: impl IntoIterator<Item = (OsString, OsString)>,
@@ -142,10 +142,10 @@ pub(crate) fn load(
     settings(flat(given), &paths)
 }
 
-/// Paths that are no text in UTF-8, by what is shown of them.
+/// Paths that are not valid UTF-8, indexed by their lossy string form.
 type Paths = BTreeMap<String, PathBuf>;
 
-/// Keys whose names have a dot, such as `tls.cert`, stand in tables: those are taken apart.
+/// Flattens the tables that hold dotted keys such as `tls.cert`.
 fn flat(given: impl IntoIterator<Item = (String, Value)>) -> BTreeMap<String, Value> {
     let known = known();
     let mut flat = BTreeMap::new();
@@ -229,7 +229,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
     })
 }
 
-/// The node's services, which must fit into its record beside its tags.
+/// Returns the configured services. Together with the tags, they must fit into the node's member record.
 fn declared(given: &Given, tags: &Tags) -> Result<Vec<Declared>, Invalid> {
     let Some((list, origin)) = given.get("services") else { return Ok(Vec::new()) };
     let invalid = |why: String| Invalid::new(origin, format!("'services': {why}"));
@@ -240,7 +240,7 @@ fn declared(given: &Given, tags: &Tags) -> Result<Vec<Declared>, Invalid> {
     Ok(declared)
 }
 
-/// The node's own certificate, if it has one.
+/// Returns the certificate files, if any are configured.
 fn certificate(
     given: &Given,
     path: impl Fn(&str) -> Result<Option<PathBuf>, Invalid>,
@@ -260,7 +260,7 @@ fn certificate(
 
 type Given = BTreeMap<String, (serde_json::Value, String)>;
 
-/// Every key is known, and every value is of its key's type.
+/// Checks that every key is known and that every value has its key's type.
 fn checked(given: BTreeMap<String, Value>) -> Result<Given, Invalid> {
     let known = known();
     let mut checked = Given::new();
@@ -278,7 +278,8 @@ fn checked(given: BTreeMap<String, Value>) -> Result<Given, Invalid> {
     Ok(checked)
 }
 
-/// Where a value comes from. A table is put together of several, and has no origin of its own.
+/// Returns the origin of a value. A merged table has none of its own, so the origin of one of its fields is
+/// used.
 fn origin(value: &Value) -> Option<&str> {
     let inner = || match &value.kind {
         ValueKind::Table(fields) => fields.values().find_map(origin),
@@ -287,10 +288,10 @@ fn origin(value: &Value) -> Option<&str> {
     value.origin().or_else(inner)
 }
 
-/// Is the text what it must be? If not, says what that is.
+/// Validates a string. The error describes the allowed values.
 type Check = fn(&str) -> Result<(), String>;
 
-/// Name, cluster and address are what they must be, whoever gave them.
+/// Validates the node name, the cluster name and the listen addresses.
 fn check_texts(given: &Given) -> Result<(), Invalid> {
     let checks: [(&str, Check); 4] = [
         ("name", name),
@@ -315,7 +316,7 @@ fn cluster(text: &str) -> Result<(), String> {
     if (1..=CLUSTER_BYTES_MAX).contains(&text.len()) { Ok(()) } else { Err(ConfigError::Cluster.to_string()) }
 }
 
-/// Can each text be read as what it must be?
+/// Checks that `read` accepts every string of a list.
 fn check_each<T, E: fmt::Display>(
     key: &str,
     texts: &[String],
@@ -331,7 +332,7 @@ fn check_each<T, E: fmt::Display>(
     Ok(())
 }
 
-/// The default tuning with what was given on top, within its limits.
+/// Applies the configured values to the default tuning and validates the result.
 fn tuning(given: &Given) -> Result<Tuning, Invalid> {
     let mut fields = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
     for key in known() {
@@ -351,7 +352,7 @@ fn tuning(given: &Given) -> Result<Tuning, Invalid> {
     Ok(tuning)
 }
 
-/// The key whose value is outside its limits.
+/// Returns the key to which a validation error refers.
 fn key_of(error: ConfigError) -> Option<&'static str> {
     Some(match error {
         ConfigError::Fanout => "fanout",

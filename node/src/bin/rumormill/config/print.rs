@@ -1,16 +1,16 @@
-//! `--print-config`: every key with its value and where that came from, as a
-//! YAML file that would configure the same, or as JSON.
+//! `--print-config`: prints every key with its value and origin, either as an equivalent YAML configuration
+//! or as JSON.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Every key, its value if it has one, and where that came from.
+/// The value, if any, and the origin of every key.
 pub(crate) type Origins = BTreeMap<String, (Option<Value>, String)>;
 
-/// A file in YAML, with the origins as comments.
+/// Formats the configuration as YAML, with the origins as comments.
 pub(crate) fn as_yaml(origins: &Origins) -> String {
     let line = |(key, (value, _)): (&String, &(Option<Value>, String))| match value {
-        // JSON is YAML.
+        // JSON values are valid YAML.
         Some(value) => format!("{key}: {value}"),
         None => format!("# {key}:"),
     };
@@ -20,7 +20,7 @@ pub(crate) fn as_yaml(origins: &Origins) -> String {
     lines.iter().zip(origins).map(|(line, origin)| format!("{line:width$}  # {origin}\n")).collect()
 }
 
-/// One JSON object: key to value and origin.
+/// Returns a JSON object that maps each key to its value and origin.
 pub(crate) fn as_json(origins: &Origins) -> Value {
     origins
         .iter()

@@ -1,5 +1,7 @@
-//! The setting `services`: what the node offers, and how it checks that. This is the only place where a [`Probe`] is made, so
-//! nothing that comes over the network can make a node run a program or probe an address.
+//! The `services` setting: the node's services and their health checks.
+//!
+//! A [`Probe`] is constructed only here, so no network input can make a node run a program or probe an
+//! address.
 
 use crate::words;
 use anyhow::anyhow;
@@ -12,16 +14,17 @@ use std::num::{NonZeroU16, NonZeroU32};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// Time between checks. As Kubernetes' probes.
+/// Default interval between checks, the same as for Kubernetes probes.
 const INTERVAL_MS: u64 = 10_000;
 
-/// How long a check may take. A guess: a busy service is not down.
+/// Default timeout of a check. It is long so that a busy service is not reported as down.
 const TIMEOUT_MS: u64 = 5_000;
 
-/// What both may be. The least keeps out times that were meant as seconds; the most is a day.
+/// Range of the interval and the timeout. The minimum catches values that were meant as seconds; the maximum
+/// is one day.
 const TIMES_MS: RangeInclusive<u64> = 100..=86_400_000;
 
-/// A service in the configuration.
+/// A configured service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Declared {
     pub(crate) service: Service,
@@ -33,7 +36,7 @@ pub(crate) struct Check {
     pub(crate) probe: Probe,
     pub(crate) interval: Duration,
     pub(crate) timeout: Duration,
-    /// After so many failures in a row the service is down.
+    /// Number of consecutive failures after which the service is down.
     pub(crate) failures: u32,
 }
 
@@ -73,7 +76,7 @@ enum Words {
     List(Box<[String]>),
 }
 
-/// The services, or what is wrong with which.
+/// Parses the list of services. An error names the invalid service.
 pub(super) fn read(list: &Value) -> Result<Vec<Declared>, String> {
     let list: Vec<ServiceFields> =
         serde_path_to_error::deserialize(list).map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-//! What the flags say of the tuning.
+//! Converts the tuning flags to a [`Tuning`].
 
 use super::keys::Allowed;
 use crate::args::TuningArgs;
@@ -6,18 +6,18 @@ use crate::exit::Exit;
 use rumormill_core::{Duration, Tuning};
 
 impl TuningArgs {
-    /// The default tuning with what was given on top. Its limits are checked where it is used.
+    /// Applies the flags to the default tuning. The caller validates the ranges.
     ///
     /// # Errors
-    /// When the limiter is none.
+    /// Fails if `--limiter` is invalid.
     pub(crate) fn tuning(&self) -> anyhow::Result<Tuning> {
         self.tuning_over(Tuning::default())
     }
 
-    /// This tuning with what was given on top.
+    /// Applies the flags to `tuning`.
     ///
     /// # Errors
-    /// When the limiter is none.
+    /// Fails if `--limiter` is invalid.
     pub(crate) fn tuning_over(&self, mut tuning: Tuning) -> anyhow::Result<Tuning> {
         tuning.strategy = self.strategy.unwrap_or(tuning.strategy);
         tuning.mode = self.mode.unwrap_or(tuning.mode);
