@@ -157,7 +157,7 @@ mod tests {
 
     /// prometheus/prometheus #13390.
     #[test]
-    fn a_file_system_without_locks_is_fine_and_one_whose_locks_fail_is_named() {
+    fn unsupported_locks_are_accepted_and_failed_locks_are_reported() {
         let system_says = |number| is_ours(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));
         let (no_locks_available, not_implemented, not_supported) = (37, 38, 95);
         let refused = system_says(no_locks_available).expect_err("two processes could use it").to_string();

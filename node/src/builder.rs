@@ -575,7 +575,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn machines_with_long_names_have_names_of_their_own() {
+    fn long_host_names_give_distinct_node_names() {
         assert_eq!(name_of("alpha\n", 7700), "alpha-7700");
         assert_eq!(name_of("", 1), "node-1");
         let long = |cluster: &str, node: usize| {

@@ -251,7 +251,7 @@ mod tests {
     use crate::Node;
 
     #[tokio::test]
-    async fn many_changes_wait_for_no_time() {
+    async fn burst_of_changes_triggers_a_commit() {
         let folder = std::env::temp_dir().join(format!("rumormill-burst-{}", std::process::id()));
         let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&folder);
         builder.pace = Pace { every: Duration::from_secs(24 * 3_600), changes_max: 10 };

@@ -72,7 +72,7 @@ fn forgetful(journal: &Journal, writer: Writer, limits: Limits) -> Found {
 }
 
 #[test]
-fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
+fn commits_survive_a_cluster_wide_power_failure() {
     for seed in seeds(100) {
         let checked = check_on(&swarm::power_scenario(seed), real).expect("a swarm makes sense");
         assert_eq!(checked.violation, None, "seed {seed}");
@@ -80,7 +80,7 @@ fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
 }
 
 #[test]
-fn a_cluster_survives_disks_of_which_some_are_damaged() {
+fn cluster_survives_some_damaged_disks() {
     for seed in seeds(100) {
         let checked = check_on(&swarm::power_scenario(seed), rotten).expect("a swarm makes sense");
         assert_eq!(checked.violation, None, "seed {seed}");
@@ -88,7 +88,7 @@ fn a_cluster_survives_disks_of_which_some_are_damaged() {
 }
 
 #[test]
-fn a_disk_that_forgets_what_it_committed_is_found_out() {
+fn checkers_detect_a_disk_that_loses_commits() {
     let check = |seed| check_on(&swarm::power_scenario(seed), forgetful).expect("a swarm makes sense");
     assert!((0..100).any(|seed| check(seed).violation.is_some()));
 }

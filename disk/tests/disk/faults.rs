@@ -15,7 +15,7 @@ fn write(store: &mut Store, dice: &mut Rng) {
 }
 
 #[test]
-fn a_power_cut_at_any_moment_loses_nothing_that_was_committed() {
+fn commits_survive_a_power_failure_at_any_point() {
     for seed in seeds(60) {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
         let mut committed = None;
@@ -43,7 +43,7 @@ fn a_power_cut_at_any_moment_loses_nothing_that_was_committed() {
 }
 
 #[test]
-fn a_process_that_is_killed_loses_nothing_that_was_committed() {
+fn commits_survive_a_killed_process() {
     for seed in seeds(20) {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
         for life in 1..5 {
@@ -61,7 +61,7 @@ fn a_process_that_is_killed_loses_nothing_that_was_committed() {
 }
 
 #[test]
-fn a_flipped_bit_is_found_or_does_no_harm() {
+fn flipped_bit_is_detected_or_harmless() {
     let mut found = 0;
     for seed in seeds(200) {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
@@ -84,7 +84,7 @@ fn a_flipped_bit_is_found_or_does_no_harm() {
 }
 
 #[test]
-fn a_bit_that_flips_under_a_running_node_costs_it_nothing() {
+fn running_node_recovers_from_a_flipped_bit() {
     let mut lost = 0;
     for seed in seeds(100) {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
@@ -109,7 +109,7 @@ fn a_bit_that_flips_under_a_running_node_costs_it_nothing() {
 }
 
 #[test]
-fn a_full_disk_has_everything_once_there_is_room() {
+fn failed_commits_are_written_once_space_is_available() {
     for seed in seeds(20) {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
@@ -137,7 +137,7 @@ fn a_full_disk_has_everything_once_there_is_room() {
 }
 
 #[test]
-fn a_disk_that_does_not_flush_gives_back_something_that_was_once_so_or_nothing() {
+fn disk_that_ignores_syncs_yields_an_earlier_state() {
     for seed in seeds(60) {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
@@ -158,7 +158,7 @@ fn a_disk_that_does_not_flush_gives_back_something_that_was_once_so_or_nothing()
 }
 
 #[test]
-fn an_old_copy_of_a_disk_is_as_good_as_any() {
+fn old_copy_of_a_disk_opens() {
     let platter = Platter::new(1);
     let opened = open(platter.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);
@@ -174,7 +174,7 @@ fn an_old_copy_of_a_disk_is_as_good_as_any() {
 
 /// This happens when a machine is cloned.
 #[test]
-fn two_nodes_from_one_copied_disk_count_nothing_twice() {
+fn cloned_disk_counts_no_increment_twice() {
     let platter = Platter::new(1);
     let opened = open(platter.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);

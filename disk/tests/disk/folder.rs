@@ -17,7 +17,7 @@ fn take(path: &Path) -> Folder {
 }
 
 #[test]
-fn a_node_comes_back_with_what_it_committed_and_knows_whom_to_ask() {
+fn reopening_returns_committed_data_and_contacts() {
     let path = place("comes-back");
     let mut opened = open(take(&path), "a", 1).expect("a new folder");
     assert!(opened.store.is_empty() && opened.contacts.is_empty());
@@ -32,7 +32,7 @@ fn a_node_comes_back_with_what_it_committed_and_knows_whom_to_ask() {
 }
 
 #[test]
-fn one_process_uses_a_folder_at_a_time() {
+fn directory_is_locked_while_in_use() {
     let path = place("in-use");
     let opened = open(take(&path), "a", 1).expect("a new folder");
     let refused = Folder::take(&path).expect_err("it is in use").to_string();
@@ -42,7 +42,7 @@ fn one_process_uses_a_folder_at_a_time() {
 }
 
 #[test]
-fn the_data_of_another_node_or_cluster_is_refused_and_left_alone() {
+fn data_of_another_node_is_rejected_and_unchanged() {
     let path = place("foreign");
     let mut opened = open(take(&path), "a", 1).expect("a new folder");
     set(&mut opened.store, "k", 1);
@@ -54,7 +54,7 @@ fn the_data_of_another_node_or_cluster_is_refused_and_left_alone() {
 }
 
 #[test]
-fn a_damaged_file_is_put_aside_and_the_node_starts_empty() {
+fn damaged_file_is_quarantined_and_the_store_starts_empty() {
     let path = place("damaged");
     for (number, garbage) in [(1, &b"this is not a database"[..]), (2, &[7; 100_000][..])] {
         let mut opened = open(take(&path), "a", number).expect("a folder of its own");
@@ -71,7 +71,7 @@ fn a_damaged_file_is_put_aside_and_the_node_starts_empty() {
 }
 
 #[test]
-fn what_cannot_be_a_folder_is_an_error() {
+fn file_in_place_of_the_directory_is_an_error() {
     let path = place("not-a-folder");
     fs::write(&path, "a file").expect("it can be written");
     assert!(matches!(Folder::take(&path), Err(OpenError::Refused(_))));

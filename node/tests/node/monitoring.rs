@@ -20,7 +20,7 @@ fn named(text: &str) -> BTreeSet<&str> {
 }
 
 #[tokio::test]
-async fn dashboard_and_alerts_name_metrics_that_there_are() {
+async fn dashboard_and_alerts_use_existing_metrics() {
     // The disk metrics exist only on a node with a data directory.
     let data = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("monitored");
     let node = node("monitored").data_dir(data).start().await.expect("start");
@@ -50,7 +50,7 @@ async fn ahead_s(node: &NodeHandle) -> f64 {
 }
 
 #[tokio::test]
-async fn a_node_tells_that_its_clock_is_wrong() {
+async fn clock_offset_from_a_peer_is_reported() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
     // A fake peer whose clock is one hour ahead. It only completes the WebSocket handshake.
@@ -75,7 +75,7 @@ async fn a_node_tells_that_its_clock_is_wrong() {
 }
 
 #[tokio::test]
-async fn nodes_of_one_machine_have_one_clock() {
+async fn nodes_on_one_machine_report_no_clock_offset() {
     // Every node except the first has dialled a peer.
     let nodes = cluster(3, |builder| builder).await;
     let ahead_s = ahead_s(&nodes[1]).await;

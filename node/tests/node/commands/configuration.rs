@@ -30,7 +30,7 @@ impl Drop for File {
 }
 
 #[test]
-fn a_configuration_is_printed_with_its_origins() {
+fn print_config_shows_values_and_origins() {
     let file = File::new("printed.yaml", "fanout: 3\narity: 3\n");
     let mut command =
         rumormill(&["run", "--config", file.path(), "--arity", "4", "--print-config", "--json"]);
@@ -66,7 +66,7 @@ fn a_configuration_is_printed_with_its_origins() {
 }
 
 #[test]
-fn a_hangup_makes_a_node_read_its_configuration_again() {
+fn sighup_reloads_the_configuration() {
     let file = File::new("reloaded.yaml", "fanout: 2\n");
     let node = Process::start("reloaded", "127.0.0.1:0", &["--config", file.path()]);
     let fanout = || node.ask(&["status"])["tuning"]["fanout"].as_u64();
@@ -103,7 +103,7 @@ fn a_hangup_makes_a_node_read_its_configuration_again() {
 }
 
 #[test]
-fn a_refusal_is_logged_once_and_its_advice_helps() {
+fn rejected_origin_is_logged_once_with_working_advice() {
     let own = "https://gossip.example";
     let put = |node: &Process, origin: &str| {
         let headers = format!("origin: {origin}\r\nx-forwarded-host: gossip.example\r\n");

@@ -108,7 +108,7 @@ impl Container {
 }
 
 #[test]
-fn the_nodes_of_the_compose_file_find_each_other_and_are_healthy() {
+fn compose_nodes_form_a_healthy_cluster() {
     let file: Value = serde_saphyr::from_str(COMPOSE).expect("YAML");
     let services = file["services"].as_object().expect("services by name");
     let environment =
@@ -122,7 +122,7 @@ fn the_nodes_of_the_compose_file_find_each_other_and_are_healthy() {
 }
 
 #[test]
-fn the_pods_of_the_kubernetes_file_find_each_other_and_are_ready() {
+fn kubernetes_pods_form_a_ready_cluster() {
     let parts: Vec<Value> = serde_saphyr::from_multiple(KUBERNETES).expect("YAML");
     let set = parts.iter().find(|part| part["kind"] == "StatefulSet").expect("there is one");
     let container = &set["spec"]["template"]["spec"]["containers"][0];
@@ -150,7 +150,7 @@ fn the_pods_of_the_kubernetes_file_find_each_other_and_are_ready() {
 }
 
 #[test]
-fn the_service_runs_and_does_not_run_again_after_a_mistake() {
+fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/node.yaml");
     let command =
         after("ExecStart=/usr/local/bin/rumormill ", UNIT).replace("/etc/rumormill/node.yaml", file);
@@ -169,7 +169,7 @@ fn the_service_runs_and_does_not_run_again_after_a_mistake() {
 }
 
 #[test]
-fn the_service_s_file_shows_settings_that_there_are() {
+fn example_configuration_uses_existing_settings() {
     let is_setting = |line: &str| line.split_once(": ").is_some_and(|(key, _)| !key.contains([' ', '#']));
     let shown =
         NODE.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).filter(|line| is_setting(line));

@@ -31,7 +31,7 @@ pub(super) fn client(url: &str) -> Client {
 
 /// restatedev/restate #5303: the host name or the port has changed since the last start.
 #[tokio::test]
-async fn a_node_that_nobody_named_has_the_name_of_its_data() {
+async fn unnamed_node_takes_the_name_stored_in_its_data() {
     let path = place("unnamed");
     let builder = || Node::builder().listen("127.0.0.1:0").data_dir(&path);
     let node = builder().name("first").start().await.expect("an empty folder");
@@ -45,14 +45,14 @@ async fn a_node_that_nobody_named_has_the_name_of_its_data() {
 
 /// The writes that were acknowledged as durable.
 #[derive(Debug, Default)]
-struct Promised {
+struct Acknowledged {
     keys: Vec<String>,
     /// Lower and upper bound of the counter.
     added: (i64, i64),
 }
 
 /// Makes durable writes until the node stops responding.
-fn write_until_it_ends(url: &str, round: u32, promised: &Mutex<Promised>) {
+fn write_until_node_exits(url: &str, round: u32, acknowledged: &Mutex<Acknowledged>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let client = client(url);
     let send = |method, path: &str, body: Value| {
@@ -63,18 +63,18 @@ fn write_until_it_ends(url: &str, round: u32, promised: &Mutex<Promised>) {
         if !send(Method::PUT, &format!("keys/{key}"), json!({ "value": number })) {
             return;
         }
-        promised.lock().expect("no writer panics").keys.push(key);
-        promised.lock().expect("no writer panics").added.1 += 1;
+        acknowledged.lock().expect("no writer panics").keys.push(key);
+        acknowledged.lock().expect("no writer panics").added.1 += 1;
         if !send(Method::POST, "counters/visits", json!({ "by": 1 })) {
             return;
         }
-        promised.lock().expect("no writer panics").added.0 += 1;
+        acknowledged.lock().expect("no writer panics").added.0 += 1;
     }
 }
 
 /// All nodes are repeatedly killed under load and restarted without join addresses.
 #[test]
-fn nothing_that_a_disk_was_to_have_is_lost_when_all_nodes_are_killed() {
+fn durable_writes_survive_killing_all_nodes() {
     let names = ["a", "b", "c"];
     let places = names.map(|name| place(&format!("killed-{name}")));
     // The nodes restart on the same ports, so no other test may take those ports in between.
@@ -86,19 +86,19 @@ fn nothing_that_a_disk_was_to_have_is_lost_when_all_nodes_are_killed() {
         let first = nodes[0].url.clone();
         nodes.push(start(name, at, place, &["--join", &first]));
     }
-    let promised = Arc::new(Mutex::new(Promised::default()));
+    let acknowledged = Arc::new(Mutex::new(Acknowledged::default()));
     for round in 0..4 {
         names.iter().for_each(|name| nodes[0].holds(name, "alive"));
         let writers: Vec<_> = nodes
             .iter()
             .map(|node| {
-                let (url, promised) = (node.url.clone(), promised.clone());
-                thread::spawn(move || write_until_it_ends(&url, round, &promised))
+                let (url, acknowledged) = (node.url.clone(), acknowledged.clone());
+                thread::spawn(move || write_until_node_exits(&url, round, &acknowledged))
             })
             .collect();
-        let before = promised.lock().expect("no writer panics").keys.len();
+        let before = acknowledged.lock().expect("no writer panics").keys.len();
         until("some writes", || {
-            (promised.lock().expect("no writer panics").keys.len() > before + 50).then_some(())
+            (acknowledged.lock().expect("no writer panics").keys.len() > before + 50).then_some(())
         });
         nodes.iter().for_each(|node| kill(node.running.0.id()));
         writers.into_iter().for_each(|writer| writer.join().expect("a writer ends"));
@@ -107,15 +107,15 @@ fn nothing_that_a_disk_was_to_have_is_lost_when_all_nodes_are_killed() {
             names.iter().zip(&places).zip(&listen).map(|((name, place), at)| start(name, at, place, &[])),
         );
 
-        let promised = promised.lock().expect("no writer panics");
-        let (least, most) = promised.added;
+        let acknowledged = acknowledged.lock().expect("no writer panics");
+        let (least, most) = acknowledged.added;
         until("all nodes to have everything", || {
             let has_all = |node: &Process| {
                 let entries = node.ask(&["keys"])["keys"].as_array().cloned().expect("a list");
                 let has = |key: &str| entries.iter().any(|entry| entry["key"] == key);
                 let sum =
                     entries.iter().find(|entry| entry["key"] == "visits").and_then(|it| it["value"].as_i64());
-                promised.keys.iter().all(|key| has(key))
+                acknowledged.keys.iter().all(|key| has(key))
                     && sum.is_some_and(|sum| (least..=most).contains(&sum))
             };
             nodes.iter().all(has_all).then_some(())
@@ -128,7 +128,7 @@ fn nothing_that_a_disk_was_to_have_is_lost_when_all_nodes_are_killed() {
 }
 
 #[test]
-fn nodes_that_were_all_told_to_stop_find_each_other_again_and_know_who_is_not_welcome() {
+fn restarted_cluster_rejoins_and_keeps_revocations() {
     let places = ["told-a", "told-b"].map(place);
     let first: SocketAddr = free_ports(2).parse().expect("an address");
     let listen = [first.to_string(), SocketAddr::new(first.ip(), first.port() + 1).to_string()];
@@ -150,7 +150,7 @@ fn nodes_that_were_all_told_to_stop_find_each_other_again_and_know_who_is_not_we
 }
 
 #[test]
-fn data_is_for_one_process_of_one_node() {
+fn data_directory_is_restricted_to_one_process_and_one_node() {
     let data = place("one");
     let node = start("a", "127.0.0.1:0", &data, &[]);
     node.ask(&["set", "colour", "blue"]);
@@ -168,7 +168,7 @@ fn data_is_for_one_process_of_one_node() {
 
 /// The state file is removed while the node runs. Later durable writes must still reach the disk.
 #[test]
-fn data_that_somebody_removed_is_written_anew() {
+fn removed_state_file_is_rewritten() {
     let data = place("removed");
     let node = start("a", "127.0.0.1:0", &data, &[]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
@@ -194,7 +194,7 @@ fn data_that_somebody_removed_is_written_anew() {
 }
 
 #[test]
-fn a_backup_holds_every_kind_and_goes_to_any_cluster() {
+fn backup_of_every_kind_restores_into_another_cluster() {
     let old = Process::start("old", "127.0.0.1:0", &[]);
     old.ask(&["set", "colour", "blue"]);
     old.ask(&["incr", "visits", "42"]);
@@ -259,7 +259,7 @@ fn a_backup_holds_every_kind_and_goes_to_any_cluster() {
 }
 
 #[test]
-fn a_node_with_a_full_disk_goes_on_and_says_so() {
+fn node_with_a_full_disk_keeps_serving_and_reports_it() {
     let data = place("full");
     std::fs::create_dir_all(&data).expect("create test fixture");
     // Runs a command with a 2 MB file system that is almost filled by another file.

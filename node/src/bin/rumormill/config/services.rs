@@ -141,7 +141,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_mistake_is_named() {
+    fn invalid_service_error_names_the_cause() {
         for (check, part) in [
             (json!({}), "'shop': a check needs exactly one"),
             (json!({ "tcp": "a:1", "command": "true" }), "exactly one"),

@@ -50,7 +50,7 @@ fn origin<'a>(settings: &'a Settings, key: &str) -> &'a str {
 }
 
 #[test]
-fn each_layer_overrides_the_one_before() {
+fn each_layer_overrides_the_previous_one() {
     let folder = Folder::new();
     let file = folder.file(
         "node.yaml",
@@ -77,7 +77,7 @@ fn each_layer_overrides_the_one_before() {
 }
 
 #[test]
-fn every_format_says_the_same() {
+fn all_file_formats_are_equivalent() {
     let folder = Folder::new();
     let limiter = rumormill_core::LimiterConfig::Bucket { capacity: 9, refill_per_s: 9, reserve: 1 };
     for (name, text) in [
@@ -105,7 +105,7 @@ fn every_format_says_the_same() {
 }
 
 #[test]
-fn a_key_with_a_dot_is_written_in_every_way() {
+fn dotted_key_can_be_set_in_every_layer() {
     let folder = Folder::new();
     let files = [
         ("a.yaml", "tls: {cert: a, key: b}\n"),
@@ -128,7 +128,7 @@ fn a_key_with_a_dot_is_written_in_every_way() {
 }
 
 #[test]
-fn a_list_of_nodes_is_a_join_list() {
+fn file_with_only_a_list_is_a_join_list() {
     let folder = Folder::new();
     let list = folder
         .file("nodes.json", r#"["http://a:1", {"name": "b", "url": "ws://b:2/gossip"}, {"address": "c:3"}]"#);
@@ -140,7 +140,7 @@ fn a_list_of_nodes_is_a_join_list() {
 }
 
 #[test]
-fn what_is_wrong_names_the_place_the_key_and_what_is_allowed() {
+fn errors_name_the_origin_the_key_and_the_allowed_values() {
     let folder = Folder::new();
     let check = |name: &str, text: &str, parts: &[&str]| {
         let path = folder.file(name, text);
@@ -194,7 +194,7 @@ fn what_is_wrong_names_the_place_the_key_and_what_is_allowed() {
 }
 
 #[test]
-fn a_demo_takes_from_the_environment_only_what_concerns_pages() {
+fn demo_reads_only_browser_settings_from_the_environment() {
     let told =
         [("RUMORMILL_ORIGINS", "http://a:1, http://b:2"), ("RUMORMILL_NAME", "a"), ("RUMORMILL_ODD", "")];
     let told = told.map(|(name, value)| (name.into(), value.into()));
@@ -208,7 +208,7 @@ fn a_demo_takes_from_the_environment_only_what_concerns_pages() {
 }
 
 #[test]
-fn what_kubernetes_says_of_its_services_is_not_meant_for_the_node() {
+fn kubernetes_service_variables_are_ignored() {
     let injected = [
         ("RUMORMILL_SERVICE_HOST", "10.0.0.1"),
         ("RUMORMILL_SERVICE_PORT", "7700"),
@@ -223,7 +223,7 @@ fn what_kubernetes_says_of_its_services_is_not_meant_for_the_node() {
 }
 
 #[test]
-fn what_is_printed_configures_the_same() {
+fn printed_configuration_round_trips() {
     let folder = Folder::new();
     let first = load_all(None, &[("RUMORMILL_NAME", "a")], &["--interval-ms", "5000", "--join", "b:1"])
         .expect("valid");
@@ -242,7 +242,7 @@ fn what_is_printed_configures_the_same() {
 }
 
 #[test]
-fn every_key_stands_in_the_documentation() {
+fn every_key_is_documented() {
     let text = include_str!("../../../../../docs/configuration.md");
     for key in known() {
         assert!(
