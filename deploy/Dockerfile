@@ -1,10 +1,10 @@
-# A node in a container, built from the sources:
+# Builds a container image for a node from source:
 #
 #   docker build -f deploy/Dockerfile -t rumormill .
-#   docker run --rm -v rumormill:/etc/rumormill rumormill keygen           # once for a cluster
+#   docker run --rm -v rumormill:/etc/rumormill rumormill keygen           # once per cluster
 #   docker run --rm -v rumormill:/etc/rumormill -p 7700:7700 rumormill run --advertise http://THIS-HOST:7700
 #
-# Commands find the key as nodes do: docker exec CONTAINER rumormill members
+# Commands in the container use the node's key: docker exec CONTAINER rumormill members
 
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
@@ -13,7 +13,7 @@ RUN cargo build --release --locked -p rumormill-node
 
 FROM debian:bookworm-slim
 COPY --from=build /src/target/release/rumormill /usr/local/bin/rumormill
-# A volume that is new takes over whose folder it stands for.
+# A new volume inherits the owner and permissions of this directory.
 RUN install -d -o 65532 -g 65532 -m 700 /etc/rumormill
 USER 65532:65532
 ENV RUMORMILL_LISTEN=0.0.0.0:7700 RUMORMILL_KEY_FILE=/etc/rumormill/key

@@ -1,12 +1,12 @@
-# Five nodes. Each says by which name the others reach it, and joins through the first two.
+# A cluster of five nodes. Each advertises its service name and joins through the first two.
 #
 #   docker compose -f deploy/compose.yaml build
-#   docker compose -f deploy/compose.yaml run --rm n1 keygen         # once: the key that keeps strangers out
+#   docker compose -f deploy/compose.yaml run --rm n1 keygen         # once, to create the cluster key
 #   docker compose -f deploy/compose.yaml up -d
 #   docker compose -f deploy/compose.yaml exec n1 rumormill dashboard --no-open
 #
-# The last one prints a link to the first node's dashboard, good once and for a minute. For the fifth, ask n5, and write 7704
-# for 7700 in its link.
+# The last command prints a single-use link to the first node's dashboard, valid for one minute. For another node, run it
+# there and use that node's published port in the link: 7704 for n5.
 
 x-node: &node
   image: rumormill
@@ -24,7 +24,7 @@ volumes:
 services:
   n1:
     <<: *node
-    # Only one builds the image: two builds that write the same name at once can fail.
+    # Only one service builds the image, because concurrent builds of the same tag can fail.
     build: { context: .., dockerfile: deploy/Dockerfile }
     ports: ["127.0.0.1:7700:7700"]
     environment: { <<: *environment, RUMORMILL_NAME: n1, RUMORMILL_ADVERTISE: "http://n1:7700" }

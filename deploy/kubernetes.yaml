@@ -1,12 +1,12 @@
-# Five nodes in Kubernetes: a headless service whose name stands for all of them is the join list.
+# A cluster of five nodes in Kubernetes. They join through a headless service whose name resolves to all pods.
 #
 #   rumormill keygen --print | kubectl create secret generic rumormill --from-file=key=/dev/stdin
 #   kubectl apply -f deploy/kubernetes.yaml
-#   kubectl port-forward pod/rumormill-0 7700                    # goes on; the rest in another terminal
-#   kubectl exec rumormill-0 -- rumormill dashboard --no-open    # prints a link, good once and for a minute
+#   kubectl port-forward pod/rumormill-0 7700                    # keeps running; continue in another terminal
+#   kubectl exec rumormill-0 -- rumormill dashboard --no-open    # prints a single-use link, valid for one minute
 #   kubectl exec rumormill-0 -- rumormill members
 #
-# Nobody gets in without the key. The policy keeps others from trying.
+# Access requires the cluster key or a token. The network policy also blocks connections from unlabelled pods.
 
 apiVersion: v1
 kind: Service
@@ -15,7 +15,7 @@ metadata:
   labels: { app: rumormill }
 spec:
   clusterIP: None
-  # A node must find the others before it is ready itself.
+  # A node must be able to find its peers before it is ready.
   publishNotReadyAddresses: true
   selector: { app: rumormill }
   ports:
@@ -41,7 +41,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
-        # May read the secret.
+        # Allows the node to read the secret.
         fsGroup: 65532
         seccompProfile: { type: RuntimeDefault }
       containers:
@@ -55,14 +55,14 @@ spec:
               value: rumormill
             - name: RUMORMILL_LISTEN
               value: 0.0.0.0:7700
-            # Each pod has a name of its own under the service's.
+            # The headless service gives each pod its own DNS name.
             - name: RUMORMILL_ADVERTISE
               value: http://$(RUMORMILL_NAME).rumormill:7700
             - name: RUMORMILL_JOIN
               value: http://rumormill:7700
             - name: RUMORMILL_KEY_FILE
               value: /etc/rumormill/key
-            # A pod that is to stop answers for six more seconds. By then nobody sends it anything new.
+            # A terminating pod keeps serving for six seconds, until clients have stopped sending it requests.
             - name: RUMORMILL_DRAIN_MS
               value: "6000"
             - name: RUMORMILL_LOG_FORMAT
@@ -91,7 +91,7 @@ spec:
         - name: key
           secret: { secretName: rumormill, defaultMode: 0440 }
 ---
-# The pods hold everything in memory: whoever empties machines must not stop them all at once.
+# The pods keep all data in memory, so draining Kubernetes nodes must not stop them all at the same time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,21 +1,21 @@
-# The configuration of one node. `rumormill run --print-config` shows every key; docs/configuration.md says what each is.
+# Example configuration of a node. `rumormill run --print-config` lists all keys, and docs/configuration.md describes them.
 
 cluster: rumormill
 listen: 127.0.0.1:7700
 
-# A node that others on the network are to reach needs the cluster's key (`rumormill keygen`), listens on all addresses and says
-# which one is its own. The service hands it the key; elsewhere `key_file` names the file.
+# To be reachable from other machines, a node needs the cluster key (`rumormill keygen`), a listen address and an
+# advertised address. The systemd unit provides the key. Without the unit, set `key_file`.
 # listen: 0.0.0.0:7700
 # advertise: http://10.0.0.1:7700
 
-# Any member will do; a name is looked up again while the node is alone.
+# Any member can be a seed. Host names are resolved again while the node has no peers.
 # join: [http://10.0.0.2:7700, http://nodes.example:7700]
 
-# Without this a cluster whose nodes all stop starts empty. The service may write nowhere else.
+# Without a data directory, all data is lost when all nodes stop. The systemd unit can write only to this path.
 # data_dir: /var/lib/rumormill
 
-# What runs beside this node, and how the node checks it: docs/services.md.
+# Local services and their health checks. See docs/services.md.
 # services: [{name: shop, port: 8080, check: {http: "http://127.0.0.1:8080/healthz"}}]
 
-# Answers for shop.service.rumormill.
+# Serves DNS for names such as shop.service.rumormill.
 # dns: 127.0.0.1:7753

@@ -1,5 +1,5 @@
-# What an operator should hear of. The thresholds are guesses for the default tuning (a round each second); each rule
-# says what to look at. `promtool test rules deploy/prometheus/alerts_test.yml` shows when they fire.
+# Alert rules for Rumormill. The thresholds are starting points for the default tuning of one round per second.
+# Test the rules with `promtool test rules deploy/prometheus/alerts_test.yml`.
 
 groups:
   - name: rumormill
@@ -9,8 +9,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "Prometheus cannot scrape it. The other nodes' member lists say whether they can reach it."
+          summary: "{{ $labels.instance }} is unreachable"
+          description: "Prometheus cannot scrape the node. `rumormill members` on another node shows whether its peers can reach it."
 
       - alert: RumormillMembersDown
         expr: max by (job) (rumormill_members{status="down"}) > 0
@@ -18,23 +18,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} members are down"
-          description: "They did not say goodbye. `rumormill members` on any node names them, and `rumormill forget` ends this for one that is gone for good."
+          description: "These members failed without leaving. `rumormill members` lists them, and `rumormill forget` removes one that will not return."
 
       - alert: RumormillViewsDiffer
         expr: max by (job) (rumormill_members{status="alive"}) - min by (job) (rumormill_members{status="alive"}) > 0
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "Nodes do not agree on who is alive"
-          description: "The cluster may be cut in parts. Compare `rumormill members` on the nodes with the most and the fewest."
+          summary: "Nodes disagree about which members are alive"
+          description: "The network may be partitioned. Compare `rumormill members` on the nodes that report the most and the fewest members."
 
       - alert: RumormillNodeAlone
         expr: rumormill_members{status="alive"} <= 1 and on (job) (count by (job) (rumormill_build_info) > 1)
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} knows nobody who is alive"
-          description: "It keeps trying its join addresses. Are they right, and is the port open?"
+          summary: "{{ $labels.instance }} has no live peers"
+          description: "The node keeps retrying its join addresses. Check that they are correct and that the port is reachable."
 
       - alert: RumormillSyncIncomplete
         expr: rumormill_sync_state{state="incomplete"} == 1
@@ -49,39 +49,39 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "Nodes do not hold the same, though nothing is written"
-          description: "Is anybody at its limit (rumormill_throttled_total), or is the strategy one without repair (tree)?"
+          summary: "Replicas have not converged although there are no writes"
+          description: "Check whether a node is rate-limited (rumormill_throttled_total), or uses the tree strategy, which has no anti-entropy repair."
 
       - alert: RumormillSpreadIsSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(rumormill_propagation_seconds_bucket[5m]))) > 5
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "1 % of changes take longer than 5 s to arrive"
-          description: "Clocks that differ look like this, too. Else look at rumormill_throttled_total and rumormill_links_broken_total."
+          summary: "The 99th percentile of propagation time exceeds 5 s"
+          description: "Clock skew has the same effect. Also check rumormill_throttled_total and rumormill_links_broken_total."
 
       - alert: RumormillLimiterHoldsBack
         expr: rate(rumormill_throttled_total[5m]) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has been at its limit for ten minutes"
-          description: "Nothing is lost, but news waits for tokens. Raise the limiter, or write less often."
+          summary: "{{ $labels.instance }} has been rate-limited for ten minutes"
+          description: "Updates are delayed, but not lost. Raise the `limiter` setting or reduce the write rate."
 
       - alert: RumormillNodeIsStarved
         expr: rumormill_local_health > 2
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} holds itself to be slow"
-          description: "Probes go unanswered on its side and others suspect it: too little processor time, or a bad network."
+          summary: "{{ $labels.instance }} has a degraded local health score"
+          description: "Its probes time out and its peers suspect it. Check for CPU starvation or network problems."
 
       - alert: RumormillFlapping
         expr: increase(rumormill_refutations_total[10m]) > 3
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} was suspected {{ $value | humanize }} times in ten minutes, and lives"
-          description: "Others reach it badly. A longer probe_ms hides it; the network or the machine is where it comes from."
+          summary: "{{ $labels.instance }} refuted {{ $value | humanize }} suspicions in ten minutes"
+          description: "Peers cannot reach the node reliably. Check the network and the machine; a longer probe_ms only hides the symptom."
 
       - alert: RumormillStoreNearlyFull
         expr: rumormill_store_usage_ratio >= 0.8

@@ -4,7 +4,7 @@ rule_files: [alerts.yml]
 evaluation_interval: 1m
 
 tests:
-  - name: a healthy cluster is quiet
+  - name: a healthy cluster raises no alerts
     interval: 1m
     input_series:
       - { series: 'rumormill_members{job="rumormill",instance="a",status="alive"}', values: "2x30" }
@@ -24,7 +24,7 @@ tests:
       - { alertname: RumormillLimiterHoldsBack, eval_time: 20m, exp_alerts: [] }
       - { alertname: RumormillFlapping, eval_time: 20m, exp_alerts: [] }
 
-  - name: a node that was cut off
+  - name: a partitioned node
     interval: 1m
     input_series:
       - { series: 'rumormill_members{job="rumormill",instance="a",status="alive"}', values: "2x30" }
@@ -39,22 +39,22 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: rumormill }
             exp_annotations:
-              summary: "Nodes do not agree on who is alive"
-              description: "The cluster may be cut in parts. Compare `rumormill members` on the nodes with the most and the fewest."
+              summary: "Nodes disagree about which members are alive"
+              description: "The network may be partitioned. Compare `rumormill members` on the nodes that report the most and the fewest members."
       - alertname: RumormillNodeAlone
         eval_time: 10m
         exp_alerts:
           - exp_labels: { severity: critical, job: rumormill, instance: b, status: alive }
             exp_annotations:
-              summary: "b knows nobody who is alive"
-              description: "It keeps trying its join addresses. Are they right, and is the port open?"
+              summary: "b has no live peers"
+              description: "The node keeps retrying its join addresses. Check that they are correct and that the port is reachable."
       - alertname: RumormillStoresDiffer
         eval_time: 20m
         exp_alerts:
           - exp_labels: { severity: critical, job: rumormill }
             exp_annotations:
-              summary: "Nodes do not hold the same, though nothing is written"
-              description: "Is anybody at its limit (rumormill_throttled_total), or is the strategy one without repair (tree)?"
+              summary: "Replicas have not converged although there are no writes"
+              description: "Check whether a node is rate-limited (rumormill_throttled_total), or uses the tree strategy, which has no anti-entropy repair."
 
   - name: a first sync that stalls
     interval: 1m

@@ -1,4 +1,4 @@
-# Scrapes five nodes on this machine, as `rumormill demo` starts them, and loads the alerts.
+# Scrapes the five local nodes that `rumormill demo` starts, and loads the alert rules.
 #
 #   rumormill token --role metrics --for 365d > deploy/prometheus/token
 #   prometheus --config.file=deploy/prometheus/prometheus.yml
@@ -11,7 +11,7 @@ rule_files: [alerts.yml]
 
 scrape_configs:
   - job_name: rumormill
-    # Nodes without a key look at none.
+    # Nodes without a cluster key ignore the token.
     authorization: { credentials_file: token }
     static_configs:
       - targets: ["127.0.0.1:7700", "127.0.0.1:7701", "127.0.0.1:7702", "127.0.0.1:7703", "127.0.0.1:7704"]
