@@ -1,5 +1,5 @@
-//! The command line as data. It checks what can be checked without doing
-//! anything; clap prints what is wrong and exits with 2.
+//! The definition of the command line. Arguments are validated here as far as that needs no I/O; clap prints
+//! the error and exits with status 2.
 
 mod ask;
 mod key;
@@ -20,15 +20,15 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-/// Most nodes of one demo: each has a port and a handful of connections.
+/// Maximum number of nodes in a demo. Each needs a port and several connections.
 const DEMO_NODES_MAX: u16 = 1_000;
 
 #[derive(Debug, Parser)]
 #[command(
     name = "rumormill",
     version,
-    about = "Gossip that you can see: nodes that share state over WebSockets, with a dashboard",
-    after_help = "Start with `rumormill demo`: five nodes on this machine and the dashboard's address.",
+    about = "An eventually consistent key-value store with gossip replication, service discovery and a dashboard",
+    after_help = "To get started, run `rumormill demo`. It starts five local nodes and opens the dashboard.",
     max_term_width = 100
 )]
 pub(crate) struct Args {
@@ -40,12 +40,11 @@ pub(crate) struct Args {
 
 #[derive(Debug, Clone, Default, ClapArgs)]
 pub(crate) struct LogArgs {
-    /// What to log to stderr: off, error, warn, info, debug, trace, or a list like
-    /// rumormill_node=debug,warn
-    /// [default: RUST_LOG, else warn for demos and info for `run`]
+    /// Log filter for stderr: off, error, warn, info, debug, trace, or a list such as
+    /// rumormill_node=debug,warn [default: RUST_LOG, else info for `run` and warn for other commands]
     #[arg(long, global = true, value_name = "LEVEL")]
     pub(crate) log: Option<String>,
-    /// How to log [default: text]
+    /// Log format [default: text]
     #[arg(long, global = true, value_enum, ignore_case = true)]
     pub(crate) log_format: Option<LogFormat>,
 }
@@ -58,27 +57,27 @@ pub(crate) enum LogFormat {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Start a cluster of real nodes on this machine, with the dashboard
+    /// Start a local cluster of real nodes and open the dashboard
     Demo(DemoArgs),
-    /// Run one node until it is told to stop
+    /// Run one node in the foreground
     Run(Box<RunArgs>),
-    /// Simulate a cluster, without any network
+    /// Simulate a cluster without a real network
     Sim(SimArgs),
-    /// Measure real nodes on this machine
+    /// Benchmark real nodes on this machine
     Bench(BenchArgs),
-    /// Be a node of Maelstrom's test bench, on stdin and stdout
+    /// Run as a Maelstrom node on stdin and stdout
     Maelstrom(MaelstromArgs),
     #[command(flatten)]
     Ask(Ask),
-    /// Make the key that keeps strangers out of a cluster
+    /// Generate a cluster key
     Keygen(KeygenArgs),
-    /// Make a token, for people and programs that are not to have the cluster's key
+    /// Create an access token for a client that should not have the cluster key
     Token(TokenArgs),
     /// Open a node's dashboard in a browser
     Dashboard(DashboardArgs),
-    /// Print a script that completes commands and flags in a shell
+    /// Print a shell completion script
     Completions(CompletionsArgs),
-    /// Print a manual page, of the program or of one of its commands
+    /// Print the man page of rumormill or of one of its commands
     Man(ManArgs),
 }
 
@@ -88,8 +87,8 @@ Examples:
   maelstrom test -w broadcast --bin maelstrom-node --node-count 25 --rate 100 --latency 100 --time-limit 20
 where maelstrom-node is a script: exec rumormill maelstrom")]
 pub(crate) struct MaelstromArgs {
-    /// What is tested: broadcast, g-set, g-counter or pn-counter. Needed only for g-set, because
-    /// Maelstrom reads an empty set and an unused counter in the same way [default: detected]
+    /// The workload: broadcast, g-set, g-counter or pn-counter. Required only for g-set, because Maelstrom
+    /// reads an empty set and an unused counter in the same way [default: detected]
     #[arg(long)]
     pub(crate) workload: Option<Workload>,
     #[command(flatten)]
@@ -102,24 +101,24 @@ Examples:
   rumormill keygen
   rumormill keygen --key-file /etc/rumormill/key
   rumormill keygen --print | kubectl create secret generic rumormill --from-file=key=/dev/stdin
-  rumormill keygen --add                                  # to exchange the key, while the cluster runs")]
+  rumormill keygen --add                                  # to rotate the key of a running cluster")]
 pub(crate) struct KeygenArgs {
     #[command(flatten)]
     pub(crate) key: KeyArgs,
-    /// Add a new key to the file, after those that stand in it
+    /// Append a new key to the existing key file
     #[arg(long)]
     pub(crate) add: bool,
-    /// Print a new key and write no file
+    /// Print a new key instead of writing a file
     #[arg(long, conflicts_with = "add")]
     pub(crate) print: bool,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(after_help = "\
-Roles, each of which may do all that the ones before it may:
+Roles (each includes the permissions of those above it):
   metrics  read /metrics
   read     read keys, members, services, configuration and trace
-  write    write keys, publish services, take part as a page in a browser
+  write    write keys, publish services, join as a browser client
   admin    change the configuration, join and leave, forget members, revoke tokens
 
 Examples:
@@ -127,32 +126,32 @@ Examples:
   curl -H \"Authorization: Bearer $(rumormill token --role read)\" http://127.0.0.1:7700/api/v1/keys
   rumormill revoke TOKEN")]
 pub(crate) struct TokenArgs {
-    /// What it allows: metrics, read, write or admin
+    /// The token's role: metrics, read, write or admin
     #[arg(long, default_value_t = Role::Read)]
     pub(crate) role: Role,
-    /// For how long it is good, like 30d, 12h or 15m; 365d at most
+    /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = lifetime)]
     pub(crate) lifetime: std::time::Duration,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
-    /// The name of the cluster for which it is good
+    /// Name of the cluster in which the token is valid
     #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER")]
     pub(crate) cluster: String,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct DashboardArgs {
-    /// What the page may do: read, write or admin
+    /// The dashboard's role: read, write or admin
     #[arg(long, default_value_t = Role::Admin)]
     pub(crate) role: Role,
-    /// Print the link only
+    /// Print the link without opening a browser
     #[arg(long)]
     pub(crate) no_open: bool,
     #[command(flatten)]
     pub(crate) target: Target,
 }
 
-/// A time as people write it: a number and s, m, h or d.
+/// Parses a token lifetime: a number followed by s, m, h or d.
 fn lifetime(text: &str) -> Result<std::time::Duration, String> {
     let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 24 * 3_600)];
     let read = units.iter().find_map(|(unit, seconds)| {
@@ -160,9 +159,11 @@ fn lifetime(text: &str) -> Result<std::time::Duration, String> {
         number.checked_mul(*seconds).map(std::time::Duration::from_secs)
     });
     match read {
-        Some(time) if time.is_zero() || time > TOKEN_LIFETIME_MAX => Err("it may be 1s to 365d".to_owned()),
+        Some(time) if time.is_zero() || time > TOKEN_LIFETIME_MAX => {
+            Err("must be between 1s and 365d".to_owned())
+        }
         Some(time) => Ok(time),
-        None => Err("write a number and s, m, h or d, like 30d".to_owned()),
+        None => Err("must be a number followed by s, m, h or d, such as 30d".to_owned()),
     }
 }
 
@@ -172,7 +173,7 @@ Examples:
   source <(rumormill completions bash)
   rumormill completions fish > ~/.config/fish/completions/rumormill.fish")]
 pub(crate) struct CompletionsArgs {
-    /// The shell
+    /// The shell to generate the script for
     pub(crate) shell: clap_complete::Shell,
 }
 
@@ -182,18 +183,18 @@ Examples:
   rumormill man | man -l -
   rumormill man run > /usr/local/share/man/man1/rumormill-run.1")]
 pub(crate) struct ManArgs {
-    /// The command [default: the program itself]
+    /// The command to document [default: rumormill itself]
     pub(crate) command: Vec<String>,
 }
 
-/// What happens in a demo.
+/// A scripted workload for a demo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Scenario {
-    /// Every node increments one counter at once; it ends exact
+    /// All nodes increment one counter concurrently and converge on the exact sum
     Counter,
-    /// Settings are changed here and there; a watcher on each node tells when they arrive
+    /// Settings change on different nodes, and a watcher on each node reports their arrival
     Config,
-    /// Each node's service, as all nodes see it, while nodes fail and come back
+    /// Nodes fail and recover, and every node reports the health of all services
     Health,
 }
 
@@ -205,30 +206,31 @@ Examples:
   rumormill demo --nodes 20 --strategy plumtree --no-open
   rumormill demo --processes")]
 pub(crate) struct DemoArgs {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=i64::from(DEMO_NODES_MAX)))]
     pub(crate) nodes: u16,
-    /// Where the first node listens; the others take the ports after it
+    /// Listen address of the first node; the others use the following ports
     #[arg(long, default_value = DEFAULT_LISTEN)]
     pub(crate) listen: SocketAddr,
-    /// What happens in it [default: nothing but what you do]
+    /// Scripted workload to run [default: no workload]
     #[arg(long, value_enum, conflicts_with = "manual")]
     pub(crate) scenario: Option<Scenario>,
-    /// Make each node a process of its own
+    /// Run each node in its own process
     #[arg(long)]
     pub(crate) processes: bool,
-    /// Print a QR code by which phones in this network become members [default: this machine's address, the port after the nodes']
+    /// Print a QR code that lets phones on this network join the cluster [default: this machine's address and
+    /// the port after the last node's]
     #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["processes", "manual", "insecure", "scenario"])]
     pub(crate) room: Option<Option<SocketAddr>>,
     /// Do not open the dashboard in a browser
     #[arg(long)]
     pub(crate) no_open: bool,
-    /// The simplest form: fixed nodes, one string, and a send to one random peer each time you press Enter
+    /// Run a minimal demo with fixed nodes and one string. Each press of Enter sends it to one random peer
     #[arg(long, conflicts_with_all = ["processes", "no_open", "page", "origins", "hosts"])]
     pub(crate) manual: bool,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
-    /// Start the nodes without a key
+    /// Start the nodes without a cluster key
     #[arg(long)]
     pub(crate) insecure: bool,
     #[command(flatten)]
@@ -239,8 +241,8 @@ pub(crate) struct DemoArgs {
 
 #[derive(Debug, Clone, Default, ClapArgs)]
 #[command(after_help = "\
-Values come from the file, then variables RUMORMILL_* (RUMORMILL_INTERVAL_MS for --interval-ms), then flags, each over
-the one before. SIGHUP reads them again; SIGTERM leaves the cluster and ends.
+Flags override environment variables (such as RUMORMILL_INTERVAL_MS for --interval-ms), which override the configuration \
+file. SIGHUP reloads the configuration. SIGTERM makes the node leave the cluster and exit.
 
 Examples:
   rumormill run
@@ -248,96 +250,99 @@ Examples:
   rumormill run --config node.yaml --print-config
   rumormill keygen && rumormill run --listen 0.0.0.0:7700 --advertise http://10.0.0.1:7700")]
 pub(crate) struct RunArgs {
-    /// Configuration file (.yaml, .yml, .toml or .json). A file that holds only a list is read as nodes to join
+    /// Configuration file (.yaml, .yml, .toml or .json). A file that contains only a list is read as the
+    /// nodes to join
     #[arg(long, value_name = "FILE", env = "RUMORMILL_CONFIG", value_parser = words::path_flag())]
     pub(crate) config: Option<PathBuf>,
-    /// The node's name, unique in its cluster [default: as in its data, or else the machine's name and the port]
+    /// Node name, unique in the cluster [default: the name in the data directory, else the host name and the
+    /// port]
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// Address and port for everything: gossip, API, dashboard [default: 127.0.0.1:7700]
+    /// Address and port for gossip, the HTTP API and the dashboard [default: 127.0.0.1:7700]
     #[arg(long)]
     pub(crate) listen: Option<String>,
-    /// URL at which other nodes reach this one, if not where it listens
+    /// URL at which other nodes reach this node, if it differs from the listen address
     #[arg(long, value_name = "URL")]
     pub(crate) advertise: Option<String>,
-    /// Answer DNS queries for NAME.service.rumormill and NAME.node.rumormill here, like 127.0.0.1:7753
+    /// Serve DNS for NAME.service.rumormill and NAME.node.rumormill on this address, such as 127.0.0.1:7753
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) dns: Option<String>,
-    /// A label of this node that all others see, like zone=eu-1; may be given several times
+    /// Tag that is visible to all members, such as zone=eu-1; can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
     pub(crate) tag: Vec<String>,
-    /// A node to join through; may be given several times. A name may stand for several nodes
+    /// Seed node to join through; can be repeated. A host name may resolve to several nodes
     #[arg(long, value_name = "URL")]
     pub(crate) join: Vec<String>,
-    /// A file that holds a list of nodes to join through, in JSON or YAML
+    /// JSON or YAML file with a list of seed nodes
     #[arg(long, value_name = "FILE", value_parser = words::path_flag())]
     pub(crate) join_file: Option<PathBuf>,
-    /// The cluster's name; nodes of other clusters are refused [default: rumormill]
+    /// Cluster name; nodes of other clusters are rejected [default: rumormill]
     #[arg(long)]
     pub(crate) cluster: Option<String>,
-    /// The file with the cluster's keys [default: where `rumormill keygen` puts it, if it is there]
+    /// File with the cluster keys [default: the file that `rumormill keygen` writes, if it exists]
     #[arg(long, value_name = "FILE", value_parser = words::path_flag())]
     pub(crate) key_file: Option<PathBuf>,
-    /// The node's own certificate in PEM, for browsers and other nodes [default: one that the node makes for itself]
+    /// PEM certificate to present to browsers and other nodes [default: a self-signed certificate]
     #[arg(long, value_name = "FILE", value_parser = words::path_flag())]
     pub(crate) tls_cert: Option<PathBuf>,
-    /// The private key of that certificate, in PEM
+    /// PEM private key of the certificate
     #[arg(long, value_name = "FILE", value_parser = words::path_flag())]
     pub(crate) tls_key: Option<PathBuf>,
-    /// The CA, in PEM, that has to have signed the certificate of every node; people need none
+    /// PEM certificate of the CA that must have signed every node's certificate. Clients need no certificate
     #[arg(long, value_name = "FILE", value_parser = words::path_flag())]
     pub(crate) tls_ca: Option<PathBuf>,
-    /// Run without a key, even where other machines reach the node: whoever does may read and write
+    /// Run without a cluster key, even if other machines can reach the node. Anyone who can connect can read
+    /// and write
     #[arg(long)]
     pub(crate) insecure: bool,
-    /// A folder for the node's data: it comes back with what it had, and finds its cluster by itself
-    /// [default: it keeps nothing on disk]
+    /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
+    /// automatically [default: keep data in memory only]
     #[arg(long, value_name = "FOLDER", value_parser = words::path_flag())]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Most bytes of keys and values that the node takes from its writers [default: 1073741824]
+    /// Limit on the total size of keys and values [default: 1073741824]
     #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) store_bytes_max: Option<u64>,
     /// Limit on the store's estimated memory use; 0 disables it [default: derived from the cgroup memory limit, if any]
     #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) store_memory_max: Option<u64>,
-    /// How long the node goes on serving after SIGTERM while /readyz says that it is not ready, in milliseconds
-    /// [default: 1000]
+    /// Time to keep serving after SIGTERM while /readyz reports not ready, in milliseconds [default: 1000]
     #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) drain_ms: Option<u64>,
-    /// How long the goodbye may take when the node is told to stop, in milliseconds [default: 5000]
+    /// Time limit for leaving the cluster gracefully, in milliseconds [default: 5000]
     #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) leave_timeout_ms: Option<u64>,
     #[command(flatten)]
     pub(crate) pages: PageArgs,
     #[command(flatten)]
     pub(crate) tuning: TuningArgs,
-    /// Print the configuration with the origin of each value, and end
+    /// Print the configuration with the origin of each value, and exit
     #[arg(long)]
     pub(crate) print_config: bool,
     /// Print the configuration as JSON
     #[arg(long, requires = "print_config")]
     pub(crate) json: bool,
-    /// End when stdin does: how a node started by another program ends with it
+    /// Exit when stdin is closed, so that the node exits with its parent process
     #[arg(long, hide = true)]
     pub(crate) until_stdin_ends: bool,
-    /// What was said of the log, which holds for all commands.
+    /// The global logging options.
     #[arg(skip)]
     pub(crate) log: LogArgs,
 }
 
-/// What a node has to do with pages in a browser.
+/// The dashboard directory and the options for browser access.
 #[derive(Debug, Clone, Default, ClapArgs)]
-#[command(next_help_heading = "Pages")]
+#[command(next_help_heading = "Browser access")]
 pub(crate) struct PageArgs {
-    /// The folder with the dashboard's files, as `cargo xtask bundle` builds it [default: what is built into the program]
+    /// Directory with the dashboard's files, as built by `cargo xtask bundle` [default: the built-in
+    /// dashboard]
     #[arg(long, value_name = "FOLDER", value_parser = words::path_flag())]
     pub(crate) page: Option<PathBuf>,
-    /// An origin whose pages may use the node, like `https://gossip.example`; may be given several times. The node's own
-    /// page may, and those of nodes at loopback addresses
+    /// Allow browser requests from this origin, such as `https://gossip.example`; can be repeated. The node's
+    /// own dashboard and those of nodes on loopback addresses are always allowed
     #[arg(long, value_name = "ORIGIN")]
     pub(crate) origins: Vec<String>,
-    /// A name by which browsers and programs find the node; may be given several times. Numbers, localhost and the names
-    /// in the node's own configuration are known
+    /// Allow this name in the Host header; can be repeated. IP addresses, localhost and the names in the
+    /// node's configuration are always allowed
     #[arg(long, value_name = "NAME")]
     pub(crate) hosts: Vec<String>,
 }
@@ -345,26 +350,27 @@ pub(crate) struct PageArgs {
 #[derive(Debug, Clone, Default, ClapArgs)]
 #[command(next_help_heading = "Tuning")]
 pub(crate) struct TuningArgs {
-    /// How news spreads: random, tree, hybrid or plumtree [default: hybrid]
+    /// Dissemination strategy: random, tree, hybrid or plumtree [default: hybrid]
     #[arg(long, value_parser = words::word::<Strategy>)]
     pub(crate) strategy: Option<Strategy>,
-    /// For the strategy random only: who gives in an exchange, push, pull or push-pull [default: push-pull]
+    /// Direction of an exchange with the random strategy: push, pull or push-pull [default: push-pull]
     #[arg(long, value_parser = words::word::<Mode>)]
     pub(crate) mode: Option<Mode>,
-    /// Members asked each interval [default: 1]
+    /// Number of members contacted per round [default: 1]
     #[arg(long, value_parser = whole::<u32>, allow_negative_numbers = true)]
     pub(crate) fanout: Option<u32>,
-    /// Children per node of the tree [default: 2]
+    /// Number of children per node in the broadcast tree [default: 2]
     #[arg(long, value_parser = whole::<u32>, allow_negative_numbers = true)]
     pub(crate) arity: Option<u32>,
-    /// Time between rounds in milliseconds [default: 1000]
+    /// Interval between gossip rounds, in milliseconds [default: 1000]
     #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) interval_ms: Option<u64>,
-    /// How long a member has to answer, directly or through others, before it is suspected, in milliseconds
+    /// Time for a member to respond to a direct or indirect probe before it is suspected, in milliseconds
     /// [default: 1000]
     #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) probe_ms: Option<u64>,
-    /// What a node may send: unlimited, or JSON like {"bucket": {"capacity": 256, "refill_per_s": 128, "reserve": 32}}
+    /// Rate limit for sending: unlimited, or JSON such as {"bucket": {"capacity": 256, "refill_per_s": 128,
+    /// "reserve": 32}}
     #[arg(long)]
     pub(crate) limiter: Option<String>,
 }
@@ -377,12 +383,12 @@ pub(crate) struct SimArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Sim {
-    /// Measure how one change on one node spreads over a quiet cluster
+    /// Measure how a single write spreads through an idle cluster
     Spread(SpreadArgs),
-    /// Run a scenario under every checker, over one seed or many
+    /// Run a scenario with all checkers, for one or more seeds
     #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
     Run(crate::sim::RunArgs),
-    /// Run random scenarios under every checker until a property does not hold
+    /// Run random scenarios with all checkers until one finds a violation
     #[command(
         after_help = "Examples:\n  rumormill sim swarm --minutes 10\n  rumormill sim swarm --seeds 0..1000"
     )]
@@ -391,43 +397,43 @@ pub(crate) enum Sim {
 
 #[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct SpreadArgs {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=i64::from(rumormill_sim::scenario::NODES_MAX)))]
     pub(crate) nodes: u32,
-    /// How news spreads: random, tree, hybrid or plumtree
+    /// Dissemination strategy: random, tree, hybrid or plumtree
     #[arg(long, default_value_t = Strategy::default())]
     pub(crate) strategy: Strategy,
-    /// Who gives in a random exchange: push, pull or push-pull
+    /// Direction of an exchange with the random strategy: push, pull or push-pull
     #[arg(long, default_value_t = Mode::default())]
     pub(crate) mode: Mode,
-    /// Members asked each interval
+    /// Number of members contacted per round
     #[arg(long, default_value_t = 1)]
     pub(crate) fanout: u32,
-    /// Children per node of the tree
+    /// Number of children per node in the broadcast tree
     #[arg(long, default_value_t = 2)]
     pub(crate) arity: u32,
-    /// Share of messages lost, 0 to 1
+    /// Fraction of messages that are lost, from 0 to 1
     #[arg(long, default_value_t = 0.0, value_parser = share)]
     pub(crate) loss: f64,
-    /// Time that a message takes, in milliseconds
+    /// One-way message latency, in milliseconds
     #[arg(long, default_value_t = 10)]
     pub(crate) latency_ms: u64,
-    /// Nodes in each zone, but for the last: 40,20 makes three
+    /// Number of nodes in each zone except the last; 40,20 creates three zones
     #[arg(long, value_delimiter = ',')]
     pub(crate) zones: Vec<u32>,
-    /// Time that a message takes from one zone to another, in milliseconds
+    /// One-way latency between zones, in milliseconds
     #[arg(long, default_value_t = 80, requires = "zones")]
     pub(crate) zone_latency_ms: u64,
-    /// Draw once for each two nodes how many milliseconds a message takes between them, like 10..150
+    /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
     #[arg(long, value_parser = span)]
     pub(crate) distances_ms: Option<(u64, u64)>,
-    /// Time between rounds, in milliseconds
+    /// Interval between gossip rounds, in milliseconds
     #[arg(long, default_value_t = 1_000)]
     pub(crate) interval_ms: u64,
-    /// Seed of the first run; the runs after it take the seeds after it
+    /// Seed of the first run; later runs use the following seeds
     #[arg(long, default_value_t = 1)]
     pub(crate) seed: u64,
-    /// How many runs
+    /// Number of runs
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(crate) runs: u32,
     /// Print one line of JSON per run
@@ -443,7 +449,7 @@ pub(crate) struct BenchArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Bench {
-    /// Measure how long changes take to reach every node, and what that and being idle costs
+    /// Measure propagation latency, and the cost of writes and of an idle cluster
     Spread(BenchSpreadArgs),
 }
 
@@ -453,34 +459,35 @@ Examples:
   rumormill bench spread --nodes 100 --updates 200
   rumormill bench spread --nodes 100 --processes --json | tail -1")]
 pub(crate) struct BenchSpreadArgs {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     pub(crate) nodes: u16,
-    /// Make each node a process of its own
+    /// Run each node in its own process
     #[arg(long)]
     pub(crate) processes: bool,
-    /// The file with the nodes' keys [default: they have none, and speak no TLS]
+    /// File with the cluster keys [default: no keys and no TLS]
     #[arg(long, value_name = "FILE", value_parser = words::path_flag())]
     pub(crate) key_file: Option<PathBuf>,
-    /// Let all nodes write to one key, not each to its own: each message then also names up to three earlier writes
+    /// Write to one shared key instead of one key per node. Each message then also names up to three earlier
+    /// writes
     #[arg(long)]
     pub(crate) one_key: bool,
-    /// How many changes, one after another, each on a node chosen at random
+    /// Number of sequential writes, each on a random node
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(crate) updates: u32,
-    /// Time between a change that has arrived and the next, in milliseconds
+    /// Pause between the arrival of one write and the next write, in milliseconds
     #[arg(long, default_value_t = 50)]
     pub(crate) pause_ms: u64,
-    /// How long to measure what the nodes do when idle, in seconds
+    /// Duration of the idle measurement, in seconds
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     pub(crate) idle_s: u64,
-    /// Chooses the nodes that write
+    /// Seed for choosing the nodes that write
     #[arg(long, default_value_t = 1)]
     pub(crate) seed: u64,
-    /// Address of all nodes, and the first port of those that are processes
+    /// Listen address of the nodes. With --processes, the port is that of the first node
     #[arg(long, default_value = "127.0.0.1:7800")]
     pub(crate) listen: SocketAddr,
-    /// Print one line of JSON per change, and one with the figures
+    /// Print one line of JSON per write and one with the summary
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
@@ -510,12 +517,12 @@ mod tests {
     use rumormill_core::Duration;
 
     #[test]
-    fn the_definition_is_consistent() {
+    fn command_line_definition_is_consistent() {
         Args::command().debug_assert();
     }
 
     #[test]
-    fn flags_stand_over_defaults() {
+    fn tuning_flags_override_defaults() {
         let args = TuningArgs { interval_ms: Some(5_000), probe_ms: Some(300), ..TuningArgs::default() };
         let tuning = args.tuning().expect("no limiter was given");
         assert_eq!(tuning.interval_us, Duration::from_secs(5));
