@@ -12,8 +12,8 @@ const BATCH: u64 = 1_000;
 
 fn open(path: &Path, life: u64) -> Opened<Folder> {
     let writer = Writer { node: NodeId::new("a").expect("a valid name"), generation: Generation(life) };
-    let folder = Folder::take(path).expect("nobody uses it");
-    Disk::open(folder, "costs", writer, Limits::default()).expect("its own folder")
+    let folder = Folder::take(path).expect("the directory is not locked");
+    Disk::open(folder, "costs", writer, Limits::default()).expect("open the directory")
 }
 
 fn set(store: &mut Store, number: u64) {
@@ -40,7 +40,7 @@ fn main() {
     let Opened { mut disk, mut store, .. } = open(&path, 1);
     for first in (0..count).step_by(BATCH as usize) {
         (first..count.min(first + BATCH)).for_each(|number| set(&mut store, number));
-        disk.commit(store.save(), &[]).expect("it is written");
+        disk.commit(store.save(), &[]).expect("the commit succeeds");
     }
     println!("written in commits of {BATCH} in {:.1} s", start.elapsed().as_secs_f64());
 
@@ -50,17 +50,17 @@ fn main() {
                 (0..changes).for_each(|n| set(&mut store, (round * changes + n) * 7_919 % count));
                 let changed = store.save();
                 let start = Clock::now();
-                disk.commit(changed, &[]).expect("it is written");
+                disk.commit(changed, &[]).expect("the commit succeeds");
                 start.elapsed().as_secs_f64() * 1_000.0
             })
             .collect();
         times.sort_by(f64::total_cmp);
         println!("a commit of {changes}: median {:.1} ms, slowest of 100 {:.1} ms", times[50], times[99]);
     }
-    let size = std::fs::metadata(path.join("state.redb")).expect("it is there").len();
+    let size = std::fs::metadata(path.join("state.redb")).expect("the path exists").len();
     println!("{} MB on disk, {} MB in memory", size / 1_000_000, memory_mb());
 
-    for (life, how) in [(2, "after a clean end"), (3, "after that")] {
+    for (life, how) in [(2, "after a clean shutdown"), (3, "on a second start")] {
         drop(disk);
         let start = Clock::now();
         let opened = open(&path, life);
@@ -69,5 +69,5 @@ fn main() {
         disk = opened.disk;
     }
     drop(disk);
-    std::fs::remove_dir_all(&path).expect("it was there");
+    std::fs::remove_dir_all(&path).expect("the path exists");
 }

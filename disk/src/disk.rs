@@ -13,18 +13,20 @@ use std::io;
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Another process has the data open.
-    #[error("another process uses this data: stop it, or give this node a data directory of its own")]
+    #[error(
+        "the data directory is in use by another process; stop that process, or choose another directory"
+    )]
     InUse,
     /// The file has an unsupported format version.
     #[error(
-        "this data was written by another version (format {0}): start that version, or move the data away: \
-         the node then gets its state from the others"
+        "the data was written by another version (format {0}); run that version, or move the data away so that \
+         the node fetches its state from its peers"
     )]
     Format(u32),
     /// The data belongs to another node or cluster.
     #[error(
-        "this is the data of node '{node}' of the cluster '{cluster}': start under these names, or give this \
-         node a data directory of its own"
+        "the data belongs to node '{node}' of cluster '{cluster}'; start with these names, or choose another \
+         data directory"
     )]
     Foreign {
         /// The cluster name stored in the file.
@@ -33,21 +35,21 @@ pub enum OpenError {
         node: String,
     },
     /// An I/O operation failed.
-    #[error("the data cannot be opened: {0}")]
+    #[error("failed to access the data: {0}")]
     Refused(String),
 }
 
 impl From<io::Error> for OpenError {
     fn from(error: io::Error) -> Self {
         use io::ErrorKind::{AlreadyExists, NotADirectory, PermissionDenied, ReadOnlyFilesystem};
-        let what_to_do = match error.kind() {
-            AlreadyExists | NotADirectory => {
-                "; a file stands there, and it must be a folder: name another one"
+        let advice = match error.kind() {
+            AlreadyExists | NotADirectory => "; the path is not a directory, so choose another one",
+            PermissionDenied | ReadOnlyFilesystem => {
+                "; give this user write permission, or choose another directory"
             }
-            PermissionDenied | ReadOnlyFilesystem => "; let this user write there, or name another folder",
             _ => "",
         };
-        Self::Refused(format!("{error}{what_to_do}"))
+        Self::Refused(format!("{error}{advice}"))
     }
 }
 
@@ -70,13 +72,13 @@ pub enum CommitError {
     Refused(String),
     /// The file was damaged or removed. The next commit must contain the whole store; see
     /// [`Store::forget_saved`].
-    #[error("the file on disk was lost, and a new one begins: {0}")]
+    #[error("the state file was lost and will be rewritten: {0}")]
     Lost(SetAside),
 }
 
 /// A damaged file that was quarantined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{why}; it is kept as {name}")]
+#[error("{why}; quarantined as {name}")]
 pub struct SetAside {
     /// The file's new name.
     pub name: String,
@@ -184,14 +186,14 @@ impl<M: Medium> Disk<M> {
         })?;
         match file.owner()? {
             Some(owner) if owner != self.owner => Err(Failure::Foreign(owner)),
-            None if self.is_begun => Err(Failure::Damaged("an empty file is in its place".into())),
+            None if self.is_begun => Err(Failure::Damaged("the file was replaced by an empty one".into())),
             _ => Ok(file),
         }
     }
 
     fn write(&mut self, contacts: &[Address]) -> Result<(), Failure> {
         if self.file.is_some() && !self.medium.is_in_place() {
-            return Err(Failure::Damaged("somebody removed or replaced it".into()));
+            return Err(Failure::Damaged("the file was removed or replaced".into()));
         }
         let file = match self.file.take() {
             Some(file) => file,

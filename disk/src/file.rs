@@ -73,7 +73,7 @@ impl File {
     }
 
     fn database(&self) -> &Database {
-        self.0.as_ref().expect("it is taken only to be dropped")
+        self.0.as_ref().expect("the database is taken only on drop")
     }
 
     /// Returns the owner, or `None` if nothing has been committed.
@@ -84,7 +84,7 @@ impl File {
             None => Ok(None),
             Some(FORMAT) => match (self.about("cluster", text)?, self.about("node", text)?) {
                 (Some(cluster), Some(node)) => Ok(Some(Owner { cluster, node })),
-                _ => Err(Failure::Damaged("it does not say whose it is".into())),
+                _ => Err(Failure::Damaged("the file does not name its owner".into())),
             },
             Some(other) => Err(Failure::Format(other)),
         }
@@ -104,7 +104,7 @@ impl File {
             };
             let Some(value) = table.get(name)? else { return Ok(None) };
             let value = read(value.value());
-            value.map(Some).ok_or_else(|| Error::Corrupted(format!("its {name} cannot be read")))
+            value.map(Some).ok_or_else(|| Error::Corrupted(format!("failed to decode the metadata '{name}'")))
         })
     }
 

@@ -61,10 +61,10 @@ impl Medium for Folder {
 
     fn set_aside(&self) -> io::Result<String> {
         if !self.path.join(FILE).try_exists()? {
-            return Ok("nothing, because nothing was left".to_owned());
+            return Ok("nothing (the file no longer exists)".to_owned());
         }
         let mut names = (1..).map(|number| self.path.join(format!("{FILE}.damaged-{number}")));
-        let free = names.find(|name| !name.exists()).expect("numbers do not end");
+        let free = names.find(|name| !name.exists()).expect("an unused name exists");
         fs::rename(self.path.join(FILE), &free)?;
         self.flush()?;
         Ok(free.display().to_string())
@@ -100,7 +100,7 @@ fn is_ours(answer: Result<(), TryLockError>) -> Result<(), OpenError> {
         Err(TryLockError::WouldBlock) => Err(OpenError::InUse),
         // Some network file systems do not support locks. The database also tries to take its own lock.
         Err(TryLockError::Error(error)) if error.kind() != io::ErrorKind::Unsupported => {
-            let hint = "the folder's file system cannot lock files; name a folder on a disk of this machine";
+            let hint = "failed to lock the data directory; choose a directory on a local disk";
             Err(OpenError::Refused(format!("{error}: {hint}")))
         }
         _ => Ok(()),
@@ -158,10 +158,10 @@ mod tests {
     /// prometheus/prometheus #13390.
     #[test]
     fn unsupported_locks_are_accepted_and_failed_locks_are_reported() {
-        let system_says = |number| is_ours(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));
+        let with_errno = |number| is_ours(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));
         let (no_locks_available, not_implemented, not_supported) = (37, 38, 95);
-        let refused = system_says(no_locks_available).expect_err("two processes could use it").to_string();
-        assert!(refused.contains("name a folder on a disk of this machine"), "{refused}");
-        assert!(system_says(not_implemented).is_ok() && system_says(not_supported).is_ok());
+        let refused = with_errno(no_locks_available).expect_err("a failed lock is an error").to_string();
+        assert!(refused.contains("choose a directory on a local disk"), "{refused}");
+        assert!(with_errno(not_implemented).is_ok() && with_errno(not_supported).is_ok());
     }
 }

@@ -113,13 +113,15 @@ pub enum StartError {
     #[error(transparent)]
     Origin(#[from] InvalidOrigin),
     /// The dashboard directory contains no `index.html`.
-    #[error("there is no index.html in {0}, so it holds no page")]
+    #[error("the dashboard directory {0} contains no index.html")]
     Page(PathBuf),
     /// The node listens on a wildcard or link-local address, and no advertised address is configured.
-    #[error("a node that listens on {0} must be told at which address others reach it")]
+    #[error("a node that listens on {0} needs an advertised address that its peers can dial")]
     Advertise(SocketAddr),
     /// The node would be reachable from other machines, but has no cluster key.
-    #[error("a node without a key is for its own machine only, and {0} means that others reach it")]
+    #[error(
+        "a node without a cluster key must be reachable only from its own machine, but {0} exposes it to others"
+    )]
     NoKey(String),
     /// The configured certificate cannot be used.
     #[error(transparent)]
@@ -380,7 +382,7 @@ impl NodeBuilder {
                 return Err(StartError::Advertise(local));
             }
             None => {
-                Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket's address fits a URL")
+                Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket address is a valid host")
             }
         };
         let protection = match (&self.keys, others_reach(local, &self.origins, &self.hosts)) {
@@ -454,7 +456,7 @@ impl NodeBuilder {
         driver.after_outputs =
             |driver| driver.capacity.log_changes(driver.engine.id(), driver.engine.state());
         if protection == Protection::None {
-            warn!(node = %id, "INSECURE: no key keeps strangers out; `rumormill keygen` makes one");
+            warn!(node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
         }
         let disk = disk.map(|disk| Keeper::new(id.clone(), disk, self.pace));
         driver.listener.disk = disk.as_ref().map(|(_, watch)| watch.clone());
@@ -525,11 +527,11 @@ async fn open_disk(
             opened => opened,
         }
     };
-    let opened = tokio::task::spawn_blocking(open).await.expect("storage answers with errors");
+    let opened = tokio::task::spawn_blocking(open).await.expect("the storage code does not panic");
     let Opened { disk, store, contacts, set_aside } =
         opened.map_err(|source| StartError::Disk { folder: folder.clone(), source })?;
     if let Some(damaged) = set_aside {
-        error!(folder = %folder.display(), "the data on disk is damaged, and the node starts empty: {damaged}");
+        error!(folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
     }
     Ok((store, contacts, Some(disk)))
 }

@@ -36,10 +36,12 @@ const LAST_COMMIT_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FlushError {
     /// The node has no data directory.
-    #[error("this node keeps nothing on disk: start it with a data directory")]
+    #[error("this node has no data directory; configure one to use durable writes")]
     NoDisk,
     /// Writing to disk failed for the given reason. A running node keeps retrying.
-    #[error("the write stands and spreads, but the disk refuses it ({0}); it is tried again")]
+    #[error(
+        "the write was applied and will be replicated, but is not on disk yet ({0}); the node keeps retrying"
+    )]
     Refused(String),
     /// The node has stopped.
     #[error(transparent)]
@@ -212,7 +214,7 @@ impl Keeper {
             match outcome {
                 Ok(()) => {
                     if is_refused {
-                        info!(%node, "the disk takes what changes again");
+                        info!(%node, "disk writes succeed again");
                     }
                     progress.send_modify(|progress| {
                         progress.committed = taken.load(Ordering::SeqCst);
@@ -222,7 +224,7 @@ impl Keeper {
                 }
                 Err(CommitError::Refused(why)) => {
                     if !is_refused {
-                        error!(%node, %why, "the disk refuses what has changed; the node goes on, and tries again");
+                        error!(%node, %why, "failed to write to disk; serving from memory and retrying");
                     }
                     progress.send_modify(|progress| {
                         progress.failures += 1;
@@ -255,11 +257,11 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("rumormill-burst-{}", std::process::id()));
         let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&folder);
         builder.pace = Pace { every: Duration::from_secs(24 * 3_600), changes_max: 10 };
-        let node = builder.start().await.expect("it starts");
-        let commits = async || node.status().await.expect("it runs").disk.expect("it has one").commits;
+        let node = builder.start().await.expect("start");
+        let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
         for burst in 1..=3 {
             for at in 0..10 {
-                assert_eq!(commits().await, burst - 1, "fewer wait for their time");
+                assert_eq!(commits().await, burst - 1, "a smaller batch waits for the interval");
                 node.set(&format!("k/{burst}/{at}"), at).await.expect("set");
             }
             let committed = async {
@@ -267,9 +269,9 @@ mod tests {
                     sleep(Duration::from_millis(5)).await
                 }
             };
-            timeout(Duration::from_secs(30), committed).await.expect("the tenth change makes it commit");
+            timeout(Duration::from_secs(30), committed).await.expect("the tenth change triggers a commit");
         }
         node.shutdown().await;
-        std::fs::remove_dir_all(&folder).expect("the folder is the test's");
+        std::fs::remove_dir_all(&folder).expect("remove the data directory");
     }
 }

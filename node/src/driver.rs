@@ -479,7 +479,7 @@ where
             && line.orders.frames.try_send(frame).is_err()
         {
             // The link's task has exited, and its event is still queued for the engine.
-            debug!(remote = %line.remote, "a frame for a link that has just ended");
+            debug!(remote = %line.remote, "dropped a frame for a closed link");
         }
     }
 
@@ -499,7 +499,7 @@ where
         drop(self.reports);
         let ended = timeout(link::CLOSE_TIMEOUT, async { while self.tasks.join_next().await.is_some() {} });
         if ended.await.is_err() {
-            debug!("links that did not close in time were dropped");
+            debug!("dropped links that did not close in time");
         }
     }
 }

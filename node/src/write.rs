@@ -82,13 +82,13 @@ pub enum ChangeError {
     #[error(transparent)]
     Key(#[from] InvalidKey),
     /// The key starts with [`OWN_PREFIX`].
-    #[error("keys that begin with '{OWN_PREFIX}' are the nodes' own; choose another one")]
+    #[error("keys that start with '{OWN_PREFIX}' are reserved; choose another key")]
     Own,
     /// The value is too large or too deeply nested.
     #[error(transparent)]
     Value(#[from] InvalidValue),
     /// The TTL is outside the range from [`TTL_MIN`] to [`TTL_MAX`].
-    #[error("a time to live may be {} ms to {} days", TTL_MIN.as_millis(), TTL_MAX.as_secs() / 86_400)]
+    #[error("the TTL must be between {} ms and {} days", TTL_MIN.as_millis(), TTL_MAX.as_secs() / 86_400)]
     Ttl,
     /// The key holds another kind of value, the counter would overflow, or the set is full.
     #[error(transparent)]
@@ -103,8 +103,8 @@ pub enum ChangeError {
     },
     /// The write would grow a store that has reached `store_bytes_max`.
     #[error(
-        "the node holds {bytes} bytes of keys and values, and its setting `store_bytes_max` allows no more: delete keys, give \
-         them times to live, or raise it on all nodes"
+        "the store is full: its {bytes} bytes of keys and values have reached `store_bytes_max`; delete keys, give them \
+         TTLs, or raise the limit on all nodes"
     )]
     Full {
         /// The total size of the stored keys and values, in bytes.
@@ -123,7 +123,7 @@ pub enum ChangeError {
         limit: u64,
     },
     /// The node is leaving or has left its cluster, so the write might not be replicated.
-    #[error("the node leaves the cluster, so a write might reach nobody; ask another one")]
+    #[error("the node is leaving the cluster and no longer accepts writes; use another node")]
     Left,
     /// The node has stopped.
     #[error(transparent)]
@@ -145,10 +145,10 @@ impl Exceeded {
 fn unmet(key: &Key, current: Option<&EntryView>) -> String {
     match current {
         Some(entry) => format!(
-            "'{key}' does not read as this write expects: it is a {} with version {} now; read it again and decide anew",
+            "precondition failed: '{key}' is now a {} with version {}; read it again before retrying",
             entry.kind, entry.version
         ),
-        None => format!("'{key}' does not read as this write expects: there is nothing under it now"),
+        None => format!("precondition failed: '{key}' does not exist"),
     }
 }
 
@@ -192,7 +192,7 @@ impl NodeHandle {
         condition: Condition,
     ) -> Result<EntryView, ChangeError> {
         let change = Change::Set { value: value.into(), ttl: None };
-        Ok(self.change(key, change, condition).await?.entry.expect("what was just set is there"))
+        Ok(self.change(key, change, condition).await?.entry.expect("the register was just written"))
     }
 
     /// Sets a register that expires after `ttl` on each node's own clock, unless it is set again.
@@ -207,7 +207,7 @@ impl NodeHandle {
     ) -> Result<EntryView, ChangeError> {
         let change = Change::Set { value: value.into(), ttl: Some(ttl) };
         let written = self.change(key, change, Condition::Always).await?;
-        Ok(written.entry.expect("what was just set is there"))
+        Ok(written.entry.expect("the register was just written"))
     }
 
     /// Writes to a multi-value register, superseding all values that this node has seen.
@@ -223,7 +223,7 @@ impl NodeHandle {
         value: impl Into<serde_json::Value>,
     ) -> Result<EntryView, ChangeError> {
         let written = self.change(key, Change::Put(value.into()), Condition::Always).await?;
-        Ok(written.entry.expect("what was just put is there"))
+        Ok(written.entry.expect("the register was just written"))
     }
 
     /// Adds `by`, which may be negative, to a counter. Returns the new sum on this node.
@@ -307,7 +307,7 @@ impl NodeHandle {
             self.pass_gate().await?;
         }
         self.call(move |driver| {
-            if !still_in(&driver.engine) {
+            if !is_active_member(&driver.engine) {
                 return Err(ChangeError::Left);
             }
             if condition != Condition::Always {
@@ -325,7 +325,7 @@ impl NodeHandle {
                 driver.capacity.admit(store, || change.growth(store, &key)).map_err(Exceeded::into_error)?;
             }
             let now = driver.now();
-            let (kind, what) = (change.kind(), change.in_words());
+            let (kind, what) = (change.kind(), change.describe());
             let changed = change.make(&mut driver.engine, &key, now)?;
             if changed {
                 note(driver, &key, what);
@@ -422,7 +422,7 @@ impl Checked {
         }
     }
 
-    fn in_words(&self) -> String {
+    fn describe(&self) -> String {
         match self {
             Self::Set(_, None) => "set".to_owned(),
             Self::Set(_, Some(ttl)) => format!("set for {ttl}"),
@@ -452,7 +452,7 @@ pub(crate) fn micros(span: Duration) -> rumormill_core::Duration {
     rumormill_core::Duration::from_micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX))
 }
 
-fn still_in(engine: &Engine<Store>) -> bool {
+fn is_active_member(engine: &Engine<Store>) -> bool {
     let own = engine.members().status(engine.id());
     !engine.is_stopped() && own.is_none_or(Status::is_active)
 }

@@ -32,10 +32,10 @@ pub enum WriteError {
         existing: Kind,
     },
     /// The increment would overflow the counter's signed 64-bit range.
-    #[error("the counter '{0}' cannot be changed by that much")]
+    #[error("the counter '{0}' would overflow; use a smaller amount")]
     CounterOverflow(Key),
     /// The set has the maximum number of elements, which is the second field.
-    #[error("the set '{0}' has as many elements as a set may have ({1})")]
+    #[error("the set '{0}' is full ({1} elements); remove an element first")]
     SetFull(Key, u32),
 }
 

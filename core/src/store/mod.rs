@@ -332,7 +332,7 @@ impl Store {
             self.memory.add_group(place.group());
             self.len += 1;
         }
-        let group = groups.get_mut(place.group()).expect("it was made if there was none");
+        let group = groups.get_mut(place.group()).expect("the group was just inserted");
         group.parts = group.parts + u32::from(after.is_visible) - u32::from(before.is_visible);
         group.sum += i128::from(after.sum) - i128::from(before.sum);
         if group.parts == 0 {

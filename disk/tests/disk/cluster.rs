@@ -15,14 +15,14 @@ use rumormill_sim::{check_on, swarm};
 fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let (mut dice, platter) = (Rng::new(journal.seed), Platter::new(journal.seed));
     platter.restore(journal.image.to_vec());
-    let open = || Disk::open(platter.clone(), "sim", writer.clone(), limits).expect("its own disk");
+    let open = || Disk::open(platter.clone(), "sim", writer.clone(), limits).expect("open the disk");
     let mut disk = open().disk;
     for commit in journal.finished() {
         disk.commit(commit.changes.clone(), &commit.contacts).expect("the power is on");
     }
     if journal.is_torn {
         platter.fail_after(dice.below(20));
-        let last = journal.commits.last().expect("one was under way");
+        let last = journal.commits.last().expect("a commit was in progress");
         let _ = disk.commit(last.changes.clone(), &last.contacts);
     }
     platter.kill();
@@ -50,7 +50,7 @@ fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     }
     platter.flip();
     let opened =
-        Disk::open(platter.clone(), "sim", writer, limits).expect("damage keeps no node from starting");
+        Disk::open(platter.clone(), "sim", writer, limits).expect("a damaged file does not prevent a start");
     platter.kill();
     drop(opened.disk);
     Found {
@@ -74,7 +74,7 @@ fn forgetful(journal: &Journal, writer: Writer, limits: Limits) -> Found {
 #[test]
 fn commits_survive_a_cluster_wide_power_failure() {
     for seed in seeds(100) {
-        let checked = check_on(&swarm::power_scenario(seed), real).expect("a swarm makes sense");
+        let checked = check_on(&swarm::power_scenario(seed), real).expect("a valid scenario");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
 }
@@ -82,13 +82,13 @@ fn commits_survive_a_cluster_wide_power_failure() {
 #[test]
 fn cluster_survives_some_damaged_disks() {
     for seed in seeds(100) {
-        let checked = check_on(&swarm::power_scenario(seed), rotten).expect("a swarm makes sense");
+        let checked = check_on(&swarm::power_scenario(seed), rotten).expect("a valid scenario");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
 }
 
 #[test]
 fn checkers_detect_a_disk_that_loses_commits() {
-    let check = |seed| check_on(&swarm::power_scenario(seed), forgetful).expect("a swarm makes sense");
+    let check = |seed| check_on(&swarm::power_scenario(seed), forgetful).expect("a valid scenario");
     assert!((0..100).any(|seed| check(seed).violation.is_some()));
 }

@@ -20,7 +20,7 @@ fn commits_survive_a_power_failure_at_any_point() {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
         let mut committed = None;
         for life in 1..8 {
-            let opened = open(platter.clone(), "a", life).expect("its own disk");
+            let opened = open(platter.clone(), "a", life).expect("open the disk");
             assert_eq!(opened.set_aside, None, "seed {seed}, life {life}");
             let (mut disk, mut store) = (opened.disk, opened.store);
             if let Some((before, under_way)) = committed {
@@ -47,12 +47,12 @@ fn commits_survive_a_killed_process() {
     for seed in seeds(20) {
         let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
         for life in 1..5 {
-            let opened = open(platter.clone(), "a", life).expect("its own disk");
+            let opened = open(platter.clone(), "a", life).expect("open the disk");
             assert_eq!((read(&opened.store, "life"), opened.set_aside), ((life > 1).then(|| life - 1), None));
             let (mut disk, mut store) = (opened.disk, opened.store);
             write(&mut store, &mut dice);
             set(&mut store, "life", life);
-            disk.commit(store.save(), &[]).expect("it is written");
+            disk.commit(store.save(), &[]).expect("the commit succeeds");
             platter.kill();
             drop(disk);
             platter.revive();
@@ -68,7 +68,7 @@ fn flipped_bit_is_detected_or_harmless() {
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         write(&mut store, &mut dice);
-        disk.commit(store.save(), &[]).expect("it is written");
+        disk.commit(store.save(), &[]).expect("the commit succeeds");
         drop(disk);
         platter.flip();
         match open(platter, "a", 2) {
@@ -101,7 +101,7 @@ fn running_node_recovers_from_a_flipped_bit() {
             platter.flip();
         }
         drop(disk);
-        let opened = open(platter, "a", 2).expect("damage keeps no node from starting");
+        let opened = open(platter, "a", 2).expect("a damaged file does not prevent a start");
         let is_whole = opened.store.version() == store.version();
         assert!(is_whole || opened.set_aside.is_some(), "seed {seed}");
     }
@@ -115,7 +115,7 @@ fn failed_commits_are_written_once_space_is_available() {
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         write(&mut store, &mut dice);
-        disk.commit(store.save(), &[]).expect("it is written");
+        disk.commit(store.save(), &[]).expect("the commit succeeds");
         platter.limit_space(platter.len());
         let refused = loop {
             for _ in 0..20 {
@@ -129,10 +129,10 @@ fn failed_commits_are_written_once_space_is_available() {
         write(&mut store, &mut dice);
         disk.commit(store.save(), &[]).expect_err("it is still full");
         platter.limit_space(usize::MAX);
-        disk.commit(store.save(), &[]).expect("there is room");
+        disk.commit(store.save(), &[]).expect("space is available");
         drop(disk);
         platter.cycle_power();
-        assert_eq!(open(platter, "a", 2).expect("its own disk").store.version(), store.version());
+        assert_eq!(open(platter, "a", 2).expect("open the disk").store.version(), store.version());
     }
 }
 
@@ -146,13 +146,13 @@ fn disk_that_ignores_syncs_yields_an_earlier_state() {
         platter.be_lazy(500_000);
         for _ in 0..10 {
             write(&mut store, &mut dice);
-            disk.commit(store.save(), &[]).expect("it says that it is written");
+            disk.commit(store.save(), &[]).expect("the commit succeeds");
             versions.push(store.version());
         }
         platter.kill();
         drop(disk);
         platter.cycle_power();
-        let opened = open(platter, "a", 2).expect("damage keeps no node from starting");
+        let opened = open(platter, "a", 2).expect("a damaged file does not prevent a start");
         assert!(versions.contains(&opened.store.version()), "seed {seed}");
     }
 }
@@ -163,13 +163,13 @@ fn old_copy_of_a_disk_opens() {
     let opened = open(platter.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);
     set(&mut store, "k", 1);
-    disk.commit(store.save(), &[]).expect("it is written");
+    disk.commit(store.save(), &[]).expect("the commit succeeds");
     let copy = platter.copy();
     set(&mut store, "k", 2);
-    disk.commit(store.save(), &[]).expect("it is written");
+    disk.commit(store.save(), &[]).expect("the commit succeeds");
     drop(disk);
     platter.restore(copy);
-    assert_eq!(read(&open(platter, "a", 2).expect("its own disk").store, "k"), Some(1));
+    assert_eq!(read(&open(platter, "a", 2).expect("open the disk").store, "k"), Some(1));
 }
 
 /// This happens when a machine is cloned.
@@ -179,14 +179,14 @@ fn cloned_disk_counts_no_increment_twice() {
     let opened = open(platter.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);
     increment(&mut store, 1);
-    disk.commit(store.save(), &[]).expect("it is written");
+    disk.commit(store.save(), &[]).expect("the commit succeeds");
     increment(&mut store, 10);
     drop(disk);
     let clone = Platter::new(2);
     clone.restore(platter.copy());
 
-    let mut one = open(platter, "a", 2).expect("its own disk").store;
-    let mut other = open(clone, "a", 3).expect("its own disk, copied").store;
+    let mut one = open(platter, "a", 2).expect("open the disk").store;
+    let mut other = open(clone, "a", 3).expect("open the cloned disk").store;
     increment(&mut one, 100);
     increment(&mut other, 1_000);
     for _ in 0..2 {
@@ -205,5 +205,5 @@ fn increment(store: &mut Store, by: i64) {
 fn repair(to: &mut Store, from: &mut Store) {
     let theirs = from.digest(None);
     let question = to.digest(Some(&theirs));
-    to.merge(from.delta(&question, NOW).expect("it tells enough").delta, None, NOW).expect("a valid delta");
+    to.merge(from.delta(&question, NOW).expect("a response").delta, None, NOW).expect("a valid delta");
 }

@@ -13,20 +13,20 @@ fn place(name: &str) -> PathBuf {
 }
 
 fn take(path: &Path) -> Folder {
-    Folder::take(path).expect("nobody uses it")
+    Folder::take(path).expect("the directory is not locked")
 }
 
 #[test]
 fn reopening_returns_committed_data_and_contacts() {
     let path = place("comes-back");
-    let mut opened = open(take(&path), "a", 1).expect("a new folder");
+    let mut opened = open(take(&path), "a", 1).expect("a new directory");
     assert!(opened.store.is_empty() && opened.contacts.is_empty());
     set(&mut opened.store, "k", 1);
-    opened.disk.commit(opened.store.save(), &[address("b")]).expect("it is written");
+    opened.disk.commit(opened.store.save(), &[address("b")]).expect("the commit succeeds");
     set(&mut opened.store, "never committed", 1);
     drop(opened);
 
-    let opened = open(take(&path), "a", 2).expect("its own folder");
+    let opened = open(take(&path), "a", 2).expect("open the directory");
     assert_eq!((read(&opened.store, "k"), opened.store.len()), (Some(1), 1));
     assert_eq!((opened.contacts, opened.set_aside), (vec![address("b")], None));
 }
@@ -34,9 +34,9 @@ fn reopening_returns_committed_data_and_contacts() {
 #[test]
 fn directory_is_locked_while_in_use() {
     let path = place("in-use");
-    let opened = open(take(&path), "a", 1).expect("a new folder");
+    let opened = open(take(&path), "a", 1).expect("a new directory");
     let refused = Folder::take(&path).expect_err("it is in use").to_string();
-    assert!(refused.contains("another process uses this data: stop it"), "{refused}");
+    assert!(refused.contains("in use by another process; stop that process"), "{refused}");
     drop(opened);
     take(&path);
 }
@@ -44,25 +44,25 @@ fn directory_is_locked_while_in_use() {
 #[test]
 fn data_of_another_node_is_rejected_and_unchanged() {
     let path = place("foreign");
-    let mut opened = open(take(&path), "a", 1).expect("a new folder");
+    let mut opened = open(take(&path), "a", 1).expect("a new directory");
     set(&mut opened.store, "k", 1);
-    opened.disk.commit(opened.store.save(), &[]).expect("it is written");
+    opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
     drop(opened);
     let refused = open(take(&path), "b", 1).expect_err("it is the data of a").to_string();
-    assert!(refused.contains("node 'a' of the cluster 'test': start under these names"), "{refused}");
-    assert_eq!(open(take(&path), "a", 2).expect("its own folder").store.len(), 1);
+    assert!(refused.contains("node 'a' of cluster 'test'; start with these names"), "{refused}");
+    assert_eq!(open(take(&path), "a", 2).expect("open the directory").store.len(), 1);
 }
 
 #[test]
 fn damaged_file_is_quarantined_and_the_store_starts_empty() {
     let path = place("damaged");
     for (number, garbage) in [(1, &b"this is not a database"[..]), (2, &[7; 100_000][..])] {
-        let mut opened = open(take(&path), "a", number).expect("a folder of its own");
+        let mut opened = open(take(&path), "a", number).expect("open the directory");
         set(&mut opened.store, "k", 1);
-        opened.disk.commit(opened.store.save(), &[]).expect("it is written");
+        opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
         drop(opened);
-        fs::write(path.join("state.redb"), garbage).expect("it can be written");
-        let opened = open(take(&path), "a", number + 10).expect("damage keeps no node from starting");
+        fs::write(path.join("state.redb"), garbage).expect("write the file");
+        let opened = open(take(&path), "a", number + 10).expect("a damaged file does not prevent a start");
         assert!(opened.store.is_empty());
         let aside = opened.set_aside.expect("the file was damaged").name;
         assert!(aside.ends_with(&format!("state.redb.damaged-{number}")), "{aside}");
@@ -73,9 +73,9 @@ fn damaged_file_is_quarantined_and_the_store_starts_empty() {
 #[test]
 fn file_in_place_of_the_directory_is_an_error() {
     let path = place("not-a-folder");
-    fs::write(&path, "a file").expect("it can be written");
+    fs::write(&path, "a file").expect("write the file");
     assert!(matches!(Folder::take(&path), Err(OpenError::Refused(_))));
-    fs::remove_file(&path).expect("it was there");
+    fs::remove_file(&path).expect("the path exists");
 }
 
 #[cfg(unix)]
@@ -83,11 +83,12 @@ fn file_in_place_of_the_directory_is_an_error() {
 fn only_the_owner_can_read_the_files() {
     use std::os::unix::fs::PermissionsExt;
     let path = place("permissions");
-    let mode = |name: &str| fs::metadata(path.join(name)).expect("it is there").permissions().mode() & 0o777;
-    drop(open(take(&path), "a", 1).expect("a new folder"));
+    let mode =
+        |name: &str| fs::metadata(path.join(name)).expect("the path exists").permissions().mode() & 0o777;
+    drop(open(take(&path), "a", 1).expect("a new directory"));
     assert_eq!((mode(""), mode("state.redb"), mode("lock")), (0o700, 0o600, 0o600));
-    fs::set_permissions(path.join("state.redb"), fs::Permissions::from_mode(0o644)).expect("it is ours");
-    drop(open(take(&path), "a", 2).expect("its own folder"));
+    fs::set_permissions(path.join("state.redb"), fs::Permissions::from_mode(0o644)).expect("set permissions");
+    drop(open(take(&path), "a", 2).expect("open the directory"));
     assert_eq!(mode("state.redb"), 0o600);
 }
 
@@ -105,37 +106,37 @@ fn data_that_another_user_shares_with_the_group_opens() {
         let mut opened = open(take(Path::new(&path)), "a", 2).expect("the group may write there");
         assert_eq!(read(&opened.store, "k"), Some(1));
         set(&mut opened.store, "k", 2);
-        return opened.disk.commit(opened.store.save(), &[]).expect("it is written");
+        return opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
     }
     let path = std::env::temp_dir().join(format!("rumormill-shared-{}", std::process::id()));
-    let mut opened = open(take(&path), "a", 1).expect("a new folder");
+    let mut opened = open(take(&path), "a", 1).expect("a new directory");
     set(&mut opened.store, "k", 1);
-    opened.disk.commit(opened.store.save(), &[]).expect("it is written");
+    opened.disk.commit(opened.store.save(), &[]).expect("the commit succeeds");
     drop(opened);
 
     let (owner, other, group) = (3001, 3002, 2000);
-    let entries = fs::read_dir(&path).expect("it is there").map(|entry| entry.expect("readable").path());
+    let entries = fs::read_dir(&path).expect("the path exists").map(|entry| entry.expect("readable").path());
     let is_given = entries.chain([path.clone()]).all(|at| {
         let mode = if at.is_dir() { 0o770 } else { 0o660 };
-        fs::set_permissions(&at, fs::Permissions::from_mode(mode)).expect("its owner may");
+        fs::set_permissions(&at, fs::Permissions::from_mode(mode)).expect("set permissions");
         chown(&at, Some(owner), Some(group)).is_ok()
     });
     if is_given {
         // The other user may not have access to the build directory.
         let program = path.with_extension("test");
-        fs::copy(std::env::current_exe().expect("it runs"), &program).expect("there is room");
+        fs::copy(std::env::current_exe().expect("it runs"), &program).expect("copy the test binary");
         let mut again = std::process::Command::new(&program);
         again.args(["--exact", "folder::data_that_another_user_shares_with_the_group_opens", "--nocapture"]);
         let output = again.env(AS_ANOTHER, &path).gid(group).uid(other).output().expect("it runs");
-        fs::remove_file(program).expect("it was there");
+        fs::remove_file(program).expect("the path exists");
         assert!(
             output.status.success(),
             "{}",
             String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
         );
-        assert_eq!(read(&open(take(&path), "a", 3).expect("root may").store, "k"), Some(2));
+        assert_eq!(read(&open(take(&path), "a", 3).expect("root can open the data").store, "k"), Some(2));
     } else {
-        eprintln!("left out: only root can give data to another user");
+        eprintln!("skipped: only root can change the owner of a file");
     }
-    fs::remove_dir_all(path).expect("it was there");
+    fs::remove_dir_all(path).expect("the path exists");
 }

@@ -46,7 +46,7 @@ impl Platter {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("nobody panics with it")
+        self.0.lock().expect("the lock is not poisoned")
     }
 
     /// Makes the power fail after this many further changes.

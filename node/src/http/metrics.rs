@@ -26,7 +26,7 @@ pub(crate) async fn metrics(
     let text = node.call(move |driver| render(driver, &requests, lost)).await?;
     let text = text.map_err(|error| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
-        problem(status, "metrics", "No metrics", error.to_string())
+        problem(status, "metrics", "Failed to collect metrics", error.to_string())
     })?;
     let kind = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
     Ok(([(header::CONTENT_TYPE, kind)], text))
@@ -46,79 +46,122 @@ fn render(
         })
     };
     let labels = ["kind", "direction"];
-    page.counters("messages_total", "Messages by kind and direction.", labels, directions(|t| t.messages))?;
+    page.counters(
+        "messages_total",
+        "Gossip messages, by kind and direction.",
+        labels,
+        directions(|t| t.messages),
+    )?;
     page.counters(
         "message_bytes_total",
-        "Bytes of messages by kind and direction, without the transport's own.",
+        "Bytes of gossip messages, by kind and direction, excluding transport overhead.",
         labels,
         directions(|t| t.bytes),
     )?;
     let closed = CloseCode::ALL.into_iter().map(|code| ([code.as_str()], stats.closed(code)));
-    page.counters("links_closed_total", "Links that this node closed, by why.", ["code"], closed)?;
-    page.counter("links_broken_total", "Links that could not be made, or broke.", stats.broken_links)?;
-    page.counter("links_dialed_total", "Links dialled.", stats.dials)?;
-    page.counter("rounds_total", "Rounds begun.", stats.rounds)?;
-    page.counter("probes_failed_total", "Probes that nobody answered in time.", stats.probes_failed)?;
-    page.counter("refutations_total", "Suspicions of this node that it denied.", stats.refutations)?;
-    page.counter("members_forgotten_total", "Members that were gone for too long.", stats.forgotten)?;
-    page.counter("throttled_total", "Sends that the limiter put off.", stats.throttled)?;
-    page.counter("news_overflows_total", "Times that news was left to repair.", stats.overflows)?;
+    page.counters(
+        "links_closed_total",
+        "Peer connections that this node closed, by close code.",
+        ["code"],
+        closed,
+    )?;
+    page.counter(
+        "links_broken_total",
+        "Peer connections that failed or could not be established.",
+        stats.broken_links,
+    )?;
+    page.counter("links_dialed_total", "Outgoing peer connection attempts.", stats.dials)?;
+    page.counter("rounds_total", "Gossip rounds started.", stats.rounds)?;
+    page.counter("probes_failed_total", "Probes that timed out.", stats.probes_failed)?;
+    page.counter("refutations_total", "Suspicions of this node that it refuted.", stats.refutations)?;
+    page.counter(
+        "members_forgotten_total",
+        "Members that were removed from the member list after they failed or left.",
+        stats.forgotten,
+    )?;
+    page.counter("throttled_total", "Sends deferred by the rate limiter.", stats.throttled)?;
+    page.counter(
+        "news_overflows_total",
+        "Number of times a peer's send queue overflowed and its updates were left to anti-entropy.",
+        stats.overflows,
+    )?;
 
     let count = |status| engine.members().iter().filter(|member| member.status == status).count() as u64;
     let members = Status::ALL.map(|status| ([status.as_str()], count(status)));
-    page.gauges("members", "Members by status, this node included.", ["status"], members)?;
-    page.gauge("links", "Links, being dialled or established.", engine.link_count().into())?;
+    page.gauges("members", "Members by status, including this node.", ["status"], members)?;
+    page.gauge("links", "Peer connections that are open or being established.", engine.link_count().into())?;
     page.gauge(
         "local_health",
-        "0 is healthy; more: waits so many times longer.",
+        "Lifeguard local health score. 0 is healthy; higher values lengthen this node's probe timeouts.",
         engine.local_health().into(),
     )?;
-    page.gauge("pending_peers", "Members to whom something is owed.", engine.pending_peers().into())?;
+    page.gauge("pending_peers", "Peers with queued messages.", engine.pending_peers().into())?;
     if let Some(tokens) = engine.tokens(driver.now()) {
-        page.gauge("limiter_tokens", "Tokens left to send with; absent without a limit.", tokens.into())?;
+        page.gauge(
+            "limiter_tokens",
+            "Tokens left in the rate limiter; absent without a rate limit.",
+            tokens.into(),
+        )?;
     }
     let states = [SyncState::Starting, SyncState::Syncing, SyncState::Synced, SyncState::Incomplete];
     let states = states.map(|state| ([state.as_str()], u64::from(state == engine.sync_status().state)));
     page.gauges("sync_state", "1 for the current state of the first sync, otherwise 0.", ["state"], states)?;
     page.gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
-    page.gauge("store_bytes", "Size of all keys and values.", engine.state().bytes() as u64)?;
+    page.gauge("store_bytes", "Total size of all keys and values.", engine.state().bytes() as u64)?;
     page.capacity(driver)?;
     page.counter(
         "store_mended_total",
-        "Values written again because a peer had lost them. Not zero: a defect.",
+        "Values rewritten because a peer had lost them. A value above 0 indicates a bug or faulty memory.",
         engine.state().mended(),
     )?;
-    page.gauge("store_version", "Writes that the store has seen.", engine.state().version().writes)?;
+    page.gauge(
+        "store_version",
+        "Number of writes that the store has seen.",
+        engine.state().version().writes,
+    )?;
     if let Some(disk) = driver.listener.disk.as_ref().map(DiskWatch::view) {
-        page.counter("disk_commits_total", "Times that what had changed was written to disk.", disk.commits)?;
+        page.counter("disk_commits_total", "Commits to the data directory.", disk.commits)?;
         let refuses = u64::from(disk.refused.is_some());
-        page.gauge("disk_refuses", "1 while the disk does not take what changes: it is full, say.", refuses)?;
+        page.gauge(
+            "disk_refuses",
+            "1 while writes to the data directory fail, for example because the disk is full.",
+            refuses,
+        )?;
     }
     if let Some(left) = driver.proofs.as_ref().and_then(|proofs| proofs.tls().left(SystemTime::now())) {
-        let help = "How long the node's certificate is still good; absent if it made that for itself.";
+        let help = "Time until the node's certificate expires; absent for a generated certificate.";
         page.gauge("certificate_expires_in_seconds", help, left.as_secs())?;
     }
     if let Some(lost) = log_lines_dropped {
         page.counter(
             "log_lines_dropped_total",
-            "Log lines that nobody read in time, or that could not be written.",
+            "Log lines dropped because the output was too slow or failed.",
             lost,
         )?;
     }
-    page.gauge("followers", "Watchers and dashboards that follow this node.", driver.listener.followers())?;
+    page.gauge("followers", "Watchers and dashboards subscribed to this node.", driver.listener.followers())?;
     let behind = driver.listener.most_behind();
-    page.gauge("followers_behind", "Most changes that wait for one of them.", behind)?;
+    page.gauge("followers_behind", "Largest number of changes queued for one watcher or dashboard.", behind)?;
     page.0.register(Box::new(requests.collector()))?;
     page.histogram(&driver.listener.timings.propagation)?;
     page.histogram(&driver.listener.timings.merge)?;
     if let Some(ahead_s) = driver.ahead_of_peers() {
-        page.float("clock_ahead_seconds", "How far this machine's clock is ahead of other nodes'.", ahead_s)?;
+        page.float(
+            "clock_ahead_seconds",
+            "Offset of this machine's clock from the median of its peers' clocks.",
+            ahead_s,
+        )?;
     }
-    page.gauge("uptime_seconds", "How long the node has run.", driver.clock.uptime().as_secs())?;
+    page.gauge("uptime_seconds", "Time since the node started.", driver.clock.uptime().as_secs())?;
     page.process()?;
     let config = engine.config();
     let build = ([VERSION, config.id.as_str(), &config.cluster], 1);
-    page.gauges("build_info", "Always 1; says what runs here.", ["version", "node", "cluster"], [build])?;
+    page.gauges(
+        "build_info",
+        "Always 1. The labels identify the version, node and cluster.",
+        ["version", "node", "cluster"],
+        [build],
+    )?;
     TextEncoder::new().encode_to_string(&page.0.gather())
 }
 

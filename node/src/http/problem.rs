@@ -62,19 +62,20 @@ pub(super) fn not_ready(detail: String, sync: Box<SyncView>) -> Failure {
 
 /// Returns the response for a node at its connection limit. It closes the connection to free the slot.
 pub(super) fn full() -> Response {
-    let detail = "as many connections are open already as this node has room for; close one and try again";
-    let mut response = problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "No room", detail).into_response();
+    let detail = "the node has reached its connection limit; close a connection and retry";
+    let mut response =
+        problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many connections", detail).into_response();
     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     response
 }
 
 pub(crate) fn no_such_key(key: &str) -> Failure {
-    let detail = format!("there is nothing under '{key}' on this node");
+    let detail = format!("the key '{key}' does not exist on this node");
     problem(StatusCode::NOT_FOUND, "no-such-key", "No such key", detail)
 }
 
 pub(crate) fn no_such_service(name: &str) -> Failure {
-    let detail = format!("this node offers no service '{name}'; ask the node that does");
+    let detail = format!("this node has no service '{name}'; send the request to the node that publishes it");
     problem(StatusCode::NOT_FOUND, "no-such-service", "No such service", detail)
 }
 
@@ -101,16 +102,16 @@ impl From<Stopped> for Failure {
 
 impl From<InvalidKey> for Failure {
     fn from(error: InvalidKey) -> Self {
-        problem(StatusCode::BAD_REQUEST, "invalid-key", "Not a key", error.to_string())
+        problem(StatusCode::BAD_REQUEST, "invalid-key", "Invalid key", error.to_string())
     }
 }
 
 impl From<WriteError> for Failure {
     fn from(error: WriteError) -> Self {
         let (kind, title) = match &error {
-            WriteError::WrongKind { .. } => ("wrong-kind", "Another kind of value"),
+            WriteError::WrongKind { .. } => ("wrong-kind", "Wrong kind of value"),
             WriteError::CounterOverflow(_) => ("counter-overflow", "Out of range"),
-            WriteError::SetFull(..) => ("set-full", "No room"),
+            WriteError::SetFull(..) => ("set-full", "Set is full"),
         };
         problem(StatusCode::CONFLICT, kind, title, error.to_string())
     }
@@ -121,7 +122,7 @@ impl From<ChangeError> for Failure {
         let detail = error.to_string();
         match error {
             ChangeError::Key(error) => error.into(),
-            ChangeError::Own => problem(StatusCode::FORBIDDEN, "own-key", "A key of the nodes", detail),
+            ChangeError::Own => problem(StatusCode::FORBIDDEN, "own-key", "Reserved key", detail),
             ChangeError::Value(InvalidValue::TooDeep) => {
                 problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-value", "Too deep", detail)
             }
@@ -133,16 +134,18 @@ impl From<ChangeError> for Failure {
             }
             ChangeError::Write(error) => error.into(),
             ChangeError::PreconditionFailed { current, .. } => {
-                let title = "Not as expected";
+                let title = "Precondition failed";
                 let Failure(problem, extension) =
                     problem(StatusCode::PRECONDITION_FAILED, "precondition-failed", title, detail);
                 Self(Problem { current, ..problem }, extension)
             }
             ChangeError::Full { .. } | ChangeError::MemoryFull { .. } => {
-                problem(StatusCode::INSUFFICIENT_STORAGE, "full", "No room", detail)
+                problem(StatusCode::INSUFFICIENT_STORAGE, "full", "Store is full", detail)
             }
             ChangeError::NotReady(error) => not_ready(detail, error.sync),
-            ChangeError::Left => problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node leaves", detail),
+            ChangeError::Left => {
+                problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node is leaving", detail)
+            }
             ChangeError::Stopped(error) => error.into(),
         }
     }
@@ -152,9 +155,9 @@ impl From<FlushError> for Failure {
     fn from(error: FlushError) -> Self {
         let detail = error.to_string();
         match error {
-            FlushError::NoDisk => problem(StatusCode::CONFLICT, "no-disk", "No disk", detail),
+            FlushError::NoDisk => problem(StatusCode::CONFLICT, "no-disk", "No data directory", detail),
             FlushError::Refused(_) => {
-                problem(StatusCode::INSUFFICIENT_STORAGE, "disk-refuses", "Not on disk", detail)
+                problem(StatusCode::INSUFFICIENT_STORAGE, "disk-refuses", "Disk write failed", detail)
             }
             FlushError::Stopped(error) => error.into(),
         }
@@ -167,7 +170,7 @@ impl From<PublishError> for Failure {
             PublishError::Stopped(error) => error.into(),
             PublishError::Invalid(error) => {
                 let status = StatusCode::UNPROCESSABLE_ENTITY;
-                problem(status, "invalid-service", "Not a service", error.to_string())
+                problem(status, "invalid-service", "Invalid service", error.to_string())
             }
         }
     }
@@ -177,16 +180,16 @@ impl From<JoinError> for Failure {
     fn from(error: JoinError) -> Self {
         match error {
             JoinError::Address(error) => {
-                problem(StatusCode::BAD_REQUEST, "invalid-address", "Not an address", error.to_string())
+                problem(StatusCode::BAD_REQUEST, "invalid-address", "Invalid address", error.to_string())
             }
             error @ JoinError::NoSuchHost { .. } => {
                 problem(StatusCode::BAD_GATEWAY, "no-such-host", "No such host", error.to_string())
             }
             error @ JoinError::Myself => {
-                problem(StatusCode::CONFLICT, "myself", "The same node", error.to_string())
+                problem(StatusCode::CONFLICT, "myself", "Cannot join itself", error.to_string())
             }
             error @ JoinError::OutOfReach(_) => {
-                problem(StatusCode::CONFLICT, "out-of-reach", "Out of reach", error.to_string())
+                problem(StatusCode::CONFLICT, "out-of-reach", "Node not reachable", error.to_string())
             }
             JoinError::Stopped(error) => error.into(),
         }
@@ -201,7 +204,9 @@ impl From<ForgetNodeError> for Failure {
             ForgetNodeError::Refused(ForgetError::Unknown) => {
                 problem(StatusCode::NOT_FOUND, "no-such-member", "No such member", detail)
             }
-            ForgetNodeError::Refused(_) => problem(StatusCode::CONFLICT, "not-down", "Not down", detail),
+            ForgetNodeError::Refused(_) => {
+                problem(StatusCode::CONFLICT, "not-down", "Member is not down", detail)
+            }
         }
     }
 }
@@ -218,7 +223,7 @@ impl From<LogError> for Failure {
             LogError::Stopped(error) => error.into(),
             error => {
                 let status = StatusCode::UNPROCESSABLE_ENTITY;
-                problem(status, "invalid-value", "Not a value for it", error.to_string())
+                problem(status, "invalid-value", "Invalid value", error.to_string())
             }
         }
     }
@@ -246,15 +251,16 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
             let (kind, title) = match rejection.status() {
                 StatusCode::PAYLOAD_TOO_LARGE => ("value-too-large", "Too large"),
                 StatusCode::UNSUPPORTED_MEDIA_TYPE => ("not-json", "Not JSON"),
-                _ => ("invalid-body", "Not the body that is expected here"),
+                _ => ("invalid-body", "Invalid request body"),
             };
             let detail = match rejection.status() {
-                StatusCode::PAYLOAD_TOO_LARGE => format!("a body may be {BODY_BYTES_MAX} bytes at most"),
-                StatusCode::UNSUPPORTED_MEDIA_TYPE => {
-                    "the body must be JSON, and the request say so: `content-type: application/json`"
-                        .to_owned()
+                StatusCode::PAYLOAD_TOO_LARGE => {
+                    format!("the request body must not exceed {BODY_BYTES_MAX} bytes")
                 }
-                _ => plainly(&rejection.body_text()),
+                StatusCode::UNSUPPORTED_MEDIA_TYPE => {
+                    "the body must be JSON, sent with `content-type: application/json`".to_owned()
+                }
+                _ => rejection_detail(&rejection.body_text()),
             };
             problem(rejection.status(), kind, title, detail)
         })
@@ -285,14 +291,14 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
 }
 
 /// Removes axum's prefix from a rejection message and adds a reference to the OpenAPI document.
-fn plainly(text: &str) -> String {
-    const BEGINNINGS: [&str; 3] = [
+fn rejection_detail(text: &str) -> String {
+    const PREFIXES: [&str; 3] = [
         "Failed to deserialize the JSON body into the target type: ",
         "Failed to parse the request body as JSON: ",
         "Failed to deserialize query string: ",
     ];
-    let why = BEGINNINGS.iter().find_map(|beginning| text.strip_prefix(beginning)).unwrap_or(text);
-    format!("{why}; what is expected here stands in /api/v1/openapi.json")
+    let why = PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix)).unwrap_or(text);
+    format!("{why}; see /api/v1/openapi.json for the expected format")
 }
 
 /// Extracts the query string.
@@ -305,7 +311,12 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Asked<T> {
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Failure> {
         let query = Query::<T>::from_request_parts(parts, state).await;
         query.map(|Query(query)| Self(query)).map_err(|rejection: QueryRejection| {
-            problem(rejection.status(), "invalid-query", "Not a query", plainly(&rejection.body_text()))
+            problem(
+                rejection.status(),
+                "invalid-query",
+                "Invalid query",
+                rejection_detail(&rejection.body_text()),
+            )
         })
     }
 }
@@ -320,7 +331,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Named {
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Failure> {
         let path = Path::<String>::from_request_parts(parts, state).await;
         path.map(|Path(name)| Self(name)).map_err(|rejection: PathRejection| {
-            problem(rejection.status(), "invalid-path", "Not a path", rejection.body_text())
+            problem(rejection.status(), "invalid-path", "Invalid path", rejection.body_text())
         })
     }
 }

@@ -25,7 +25,7 @@ async fn dashboard_and_alerts_use_existing_metrics() {
     let data = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("monitored");
     let node = node("monitored").data_dir(data).start().await.expect("start");
     let page = ask(&node, "GET", "/metrics", &[], "").await.body;
-    let told: BTreeSet<&str> = page
+    let exported: BTreeSet<&str> = page
         .lines()
         .filter(|line| !line.starts_with('#'))
         .filter_map(|line| line.split(['{', ' ']).next())
@@ -33,15 +33,15 @@ async fn dashboard_and_alerts_use_existing_metrics() {
     for (place, text) in [("alerts", ALERTS), ("dashboard", DASHBOARD)] {
         let named = named(text);
         assert!(named.len() > 5, "{place} names {named:?}");
-        let unknown: Vec<_> = named.difference(&told).collect();
-        assert!(unknown.is_empty(), "{place}: a node tells no {unknown:?}");
+        let unknown: Vec<_> = named.difference(&exported).collect();
+        assert!(unknown.is_empty(), "{place}: unknown metrics {unknown:?}");
     }
     serde_json::from_str::<serde_json::Value>(DASHBOARD).expect("the dashboard is JSON");
 }
 
 /// Waits until the node reports its clock offset from its peers, and returns it in seconds.
 async fn ahead_s(node: &NodeHandle) -> f64 {
-    until("the node to know another one's clock", async || {
+    until("the clock offset metric", async || {
         let page = ask(node, "GET", "/metrics", &[], "").await.body;
         let value = page.lines().find_map(|line| line.strip_prefix("rumormill_clock_ahead_seconds "));
         value.map(|value| value.parse().expect("a number"))

@@ -26,11 +26,11 @@ use tokio::time::sleep;
 use tracing::warn;
 
 /// Delay between the attempts of `watch` to reconnect.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// Number of members that `report` queries concurrently, so that a few unreachable ones do not delay the
 /// others.
-const ASKED_AT_ONCE: usize = 16;
+const REPORT_CONCURRENCY: usize = 16;
 
 /// Maximum number of characters of a value that a table shows.
 const VALUE_CHARS_MAX: usize = 60;
@@ -90,7 +90,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("node", status.node.to_string()),
         ("cluster", status.cluster.clone()),
         ("status", status.status.to_string()),
-        ("address", status.address.clone().unwrap_or_else(|| "cannot be dialled".to_owned())),
+        ("address", status.address.clone().unwrap_or_else(|| "none (cannot be dialled)".to_owned())),
         ("members", members.join(", ")),
         ("store", format!("{} entries, {} writes seen, hash {}", store.keys, store.version, store.hash)),
         ("capacity", capacity(store, extension.capacity.as_ref())),
@@ -102,7 +102,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("limiter", limiter(done.tokens, done.throttled)),
         ("links", done.links.to_string()),
         ("strategy", strategy(&status)),
-        ("strangers", strangers(status.protection).to_owned()),
+        ("access", access(status.protection).to_owned()),
         ("tls", tls(&status)),
         ("uptime", seconds(status.uptime_ms)),
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
@@ -115,7 +115,7 @@ fn names(DnsView { listen, left_out }: DnsView) -> String {
     if left_out.is_empty() {
         listen
     } else {
-        format!("{listen}; LEFT OUT, no valid name: {}", left_out.join(", "))
+        format!("{listen}; OMITTED, not valid DNS names: {}", left_out.join(", "))
     }
 }
 
@@ -139,8 +139,8 @@ fn capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
 
 fn disk(disk: Option<&DiskView>) -> String {
     match disk {
-        None => "none; what it has is in memory".to_owned(),
-        Some(DiskView { refused: Some(why), .. }) => format!("REFUSES what changes: {why}"),
+        None => "none; data is kept in memory only".to_owned(),
+        Some(DiskView { refused: Some(why), .. }) => format!("WRITES ARE FAILING: {why}"),
         Some(DiskView { commits, .. }) => format!("{commits} commits"),
     }
 }
@@ -161,22 +161,24 @@ async fn accept_loss(target: &Target) -> anyhow::Result<()> {
 fn repair(store: &StoreView) -> String {
     match &store.repair {
         Some(repair) => format!("{} of {} entries, from {}", repair.keys, repair.of, repair.from),
-        None => "none under way".to_owned(),
+        None => "none in progress".to_owned(),
     }
 }
 
 fn limiter(tokens: Option<u32>, throttled: u64) -> String {
     match tokens {
-        Some(tokens) => format!("{tokens} tokens left, {throttled} sends put off"),
+        Some(tokens) => format!("{tokens} tokens left, {throttled} sends deferred"),
         None => "none".to_owned(),
     }
 }
 
-fn strangers(protection: Protection) -> &'static str {
+fn access(protection: Protection) -> &'static str {
     match protection {
-        Protection::Key => "kept out by the cluster's key",
-        Protection::Loopback => "kept out, because only its own machine reaches it; it has no key",
-        Protection::None => "INSECURE: whoever reaches it can read and write; `rumormill keygen` makes a key",
+        Protection::Key => "requires the cluster key or a token",
+        Protection::Loopback => "this machine only; no cluster key",
+        Protection::None => {
+            "INSECURE: anyone who can connect can read and write; create a key with `rumormill keygen`"
+        }
     }
 }
 
@@ -185,22 +187,22 @@ fn tls(status: &StatusView) -> String {
     const DAY_US: u64 = 24 * 3_600 * 1_000_000;
     let Some(expires_us) = status.certificate_expires_us else {
         let is_spoken = status.protection == Protection::Key;
-        return if is_spoken { "with a certificate that the node has made" } else { "none" }.to_owned();
+        return if is_spoken { "self-signed certificate" } else { "none" }.to_owned();
     };
     let left_us = expires_us.saturating_sub(status.at_us);
     match left_us / DAY_US {
-        _ if left_us == 0 => "THE CERTIFICATE HAS ENDED: browsers refuse it; renew it".to_owned(),
+        _ if left_us == 0 => "THE CERTIFICATE HAS EXPIRED: browsers reject it; renew it".to_owned(),
         days if Duration::from_micros(left_us) < RENEW_BEFORE => {
-            format!("THE CERTIFICATE ENDS in {days} days; renew it")
+            format!("THE CERTIFICATE EXPIRES in {days} days; renew it")
         }
-        days => format!("with its own certificate, good for {days} days"),
+        days => format!("configured certificate, valid for {days} days"),
     }
 }
 
 fn strategy(status: &StatusView) -> String {
     let tuning = &status.tuning;
     format!(
-        "{}, fanout {}, arity {}, a round each {}",
+        "{}, fanout {}, arity {}, one round every {}",
         tuning.strategy, tuning.fanout, tuning.arity, tuning.interval_us
     )
 }
@@ -263,8 +265,9 @@ async fn set(
     target: &Target,
 ) -> anyhow::Result<()> {
     let value = if value_json {
-        let why =
-            |error| Exit::usage(format!("'{value}' is not JSON ({error}); leave --value-json out for text"));
+        let why = |error| {
+            Exit::usage(format!("'{value}' is not JSON ({error}); omit --value-json to store a string"))
+        };
         serde_json::from_str(value).map_err(why)?
     } else {
         Json(to_raw_value(value)?)
@@ -285,9 +288,9 @@ async fn delete(key: &str, target: &Target) -> anyhow::Result<()> {
     if target.json {
         print_json(&gone)
     } else if gone.deleted {
-        print(&format!("{} is gone\n", gone.key))
+        print(&format!("{} was deleted\n", gone.key))
     } else {
-        print(&format!("{} was not there\n", gone.key))
+        print(&format!("{} does not exist\n", gone.key))
     }
 }
 
@@ -306,20 +309,20 @@ async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
                 if target.json {
                     print_json(&change)?
                 } else {
-                    print(&in_words(&change))?
+                    print(&format_change(&change))?
                 }
                 continue;
             }
             Ok(Some(None)) => {
                 warn!(
-                    "the node cannot tell what has changed meanwhile; all that is there follows, and the rest is gone"
+                    "the watch could not be resumed; all current keys follow, and any other key no longer exists"
                 );
                 if target.json {
                     print_json(&json!({ "reset": true }))?;
                 }
                 continue;
             }
-            Ok(None) => format!("{} has ended the watch", target.url),
+            Ok(None) => format!("{} closed the watch stream", target.url),
             Err(error) => error.to_string(),
         };
         follow::tell_outage(&why);
@@ -328,13 +331,13 @@ async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
                 return Err(explain(error));
             }
             follow::tell_outage(&error.to_string());
-            sleep(ASK_AGAIN_AFTER).await;
+            sleep(RECONNECT_DELAY).await;
         }
         follow::tell_return();
     }
 }
 
-fn in_words(change: &WatchEvent) -> String {
+fn format_change(change: &WatchEvent) -> String {
     let from = change.from.as_ref().map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
     // Counters and sets that existed before the watch began have no timestamp.
     let is_known = change.at_us > 0;
@@ -354,7 +357,7 @@ async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {
     if target.json {
         return print_json(&list);
     }
-    print(&format!("{node} counts as one that has left, and is in no list in half a minute\n"))
+    print(&format!("{node} is marked as left and will be removed from all member lists within 30 s\n"))
 }
 
 /// Collects diagnostics from all members. The result has an error in place of each member that did not
@@ -364,9 +367,9 @@ async fn report(target: &Target) -> anyhow::Result<()> {
     let list: MemberList = asked.get("members").await.map_err(explain)?;
     let ask = async |member: &MemberView| {
         let said = match &member.address {
-            _ if member.is_self => all_of(&asked).await,
+            _ if member.is_self => diagnostics(&asked).await,
             Some(address) => match asked.at_member(address) {
-                Ok(client) => all_of(&client.meant_for(&member.id)).await,
+                Ok(client) => diagnostics(&client.meant_for(&member.id)).await,
                 Err(error) => Err(error),
             },
             None => Ok(json!({ "error": "it cannot be dialled" })),
@@ -374,11 +377,11 @@ async fn report(target: &Target) -> anyhow::Result<()> {
         let said = said.unwrap_or_else(|error| json!({ "error": error.to_string() }));
         json!({ "node": member.id, "status_here": member.status, "said": said })
     };
-    let nodes: Vec<Value> = stream::iter(&list.members).map(ask).buffered(ASKED_AT_ONCE).collect().await;
+    let nodes: Vec<Value> = stream::iter(&list.members).map(ask).buffered(REPORT_CONCURRENCY).collect().await;
     print_json(&json!({ "asked": target.url, "by": env!("CARGO_PKG_VERSION"), "nodes": nodes }))
 }
 
-async fn all_of(node: &Client) -> Result<Value, ClientError> {
+async fn diagnostics(node: &Client) -> Result<Value, ClientError> {
     let mut said = serde_json::Map::new();
     for part in ["status", "members", "services", "config", "minutes", "trace"] {
         said.insert(part.to_owned(), node.get(part).await?);
@@ -406,12 +409,12 @@ async fn join(other: String, target: &Target) -> anyhow::Result<()> {
     let JoinBody { url } = body;
     match joining.found {
         None => Err(anyhow!(
-            "nobody has let it in at {url} yet; {} goes on asking, and its log says why",
+            "the join through {url} has not succeeded yet; {} keeps retrying, and its log shows the cause",
             target.url
         )),
         Some(_) if target.json => Ok(()),
         Some(found) => print(&format!(
-            "joined through {found}; `rumormill members --url {}` shows who is there\n",
+            "joined through {found}; `rumormill members --url {}` lists the members\n",
             target.url
         )),
     }
@@ -424,7 +427,7 @@ async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
     if target.json {
         return print_json(&revoked);
     }
-    print(&format!("the token {} is worth nothing from now on\n", revoked.token))
+    print(&format!("the token {} is revoked\n", revoked.token))
 }
 
 /// Returns the value's JSON text, truncated for a table.

@@ -91,7 +91,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                     drain(&node, &settings, &mut ends).await;
                 }
                 leave(&node, &settings, &mut ends).await;
-                tell_left_behind(&node, &args, &settings).await;
+                warn_of_unreplicated_keys(&node, &args, &settings).await;
                 break;
             }
             () = hangups.next() => {
@@ -107,15 +107,15 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
             }
             keys = watched.changed() => exchange(&node, keys).await,
             () = &mut parent => {
-                info!("the program that started this node is gone");
+                info!("the parent process closed stdin; stopping");
                 break;
             }
             ending = node.left() => {
-                tell_left_behind(&node, &args, &settings).await;
+                warn_of_unreplicated_keys(&node, &args, &settings).await;
                 node.shutdown().await;
                 return match ending {
                     ExitReason::NameTaken { other } => Err(name_taken(&node, other)),
-                    ExitReason::Failed => Err(anyhow!("the engine failed, which is a defect; start the node again")),
+                    ExitReason::Failed => Err(anyhow!("the engine failed, which is a bug; restart the node")),
                     _ => Ok(()),
                 };
             }
@@ -142,9 +142,13 @@ fn unsaved(error: FlushError) -> anyhow::Error {
 async fn start_with_dns(builder: NodeBuilder, settings: &Settings) -> anyhow::Result<NodeHandle> {
     let Some(listen) = &settings.dns else { return builder.start().await.map_err(start::explain) };
     let dns = DnsServer::bind(listen).await;
-    let dns = dns.with_context(|| format!("cannot answer DNS on {listen} (--dns names another address)"))?;
+    let dns =
+        dns.with_context(|| format!("cannot serve DNS on {listen} (choose another address with --dns)"))?;
     if !dns.local_addr().ip().is_loopback() {
-        warn!(dns = listen, "whoever reaches this address can look up nodes and services, without a key");
+        warn!(
+            dns = listen,
+            "DNS is unauthenticated: anyone who can reach this address can look up nodes and services"
+        );
     }
     let node = builder.start().await.map_err(start::explain)?;
     dns.start(&node, settings.dns_ttl_s).await?;
@@ -162,12 +166,12 @@ fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
 /// Reports the node as not ready and keeps serving for `drain_ms`, so that load balancers stop sending
 /// requests.
 async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends) {
-    info!(for_ms = settings.drain_ms, "told to stop; not ready any more");
+    info!(for_ms = settings.drain_ms, "shutting down; reporting not ready while requests drain");
     // A node that has stopped is not ready anyway.
     let _ = node.drain().await;
     tokio::select! {
         () = sleep(Duration::from_millis(settings.drain_ms)) => {}
-        _ = ends.next() => info!("told to stop again; not waiting for balancers"),
+        _ = ends.next() => info!("received a second signal; skipping the drain period"),
     }
 }
 
@@ -177,22 +181,22 @@ async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends)
     let limit = Duration::from_millis(settings.leave_timeout_ms);
     tokio::select! {
         left = timeout(limit, node.leave_within(limit)) => if left.is_err() {
-            warn!(after_ms = settings.leave_timeout_ms, "the goodbye took too long; the others will find out by themselves");
+            warn!(after_ms = settings.leave_timeout_ms, "graceful leave timed out; peers will detect this node as down");
         },
-        _ = ends.next() => warn!("told to stop again; ending without a goodbye"),
+        _ = ends.next() => warn!("received another signal; exiting without a graceful leave"),
     }
 }
 
 /// Warns about keys that no other node is known to have. There is no warning if the node has a data
 /// directory, or if a parent process stops all nodes together, as a demo does.
-async fn tell_left_behind(node: &NodeHandle, args: &RunArgs, settings: &Settings) {
+async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: &Settings) {
     if let Ok(keys @ 1..) = node.left_behind().await
         && settings.data_dir.is_none()
         && !args.until_stdin_ends
     {
         warn!(
             keys,
-            "nobody else is known to have these keys, and this node has no data folder: they may be lost. If other nodes stay, a longer leave_timeout_ms gives them time to take over"
+            "some keys may be lost: no other node is known to have them, and this node has no data directory. If other nodes remain, increase leave_timeout_ms to allow more time for the handoff"
         );
     }
 }
@@ -203,8 +207,8 @@ async fn exchange(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
         Err(error) => Err(error.to_string()),
     };
     match exchanged {
-        Ok(()) => info!("took over the keys in the key file"),
-        Err(why) => error!(%why, "the key file holds a mistake; going on with the keys as before"),
+        Ok(()) => info!("reloaded the cluster keys"),
+        Err(why) => error!(%why, "failed to reload the key file; keeping the previous keys"),
     }
 }
 
@@ -214,7 +218,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
     let next = match config::load(args, std::env::vars_os()) {
         Ok(next) => next,
         Err(invalid) => {
-            error!(%invalid, "the configuration holds a mistake; going on as before");
+            error!(%invalid, "failed to reload the configuration; keeping the previous settings");
             return settings;
         }
     };
@@ -222,15 +226,15 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
     if next.log != settings.log || next.log.as_ref().is_some_and(|filter| *filter != log.filter()) {
         let filter = next.log.as_deref().unwrap_or("info");
         if let Err(why) = node.set_log_filter(filter).await {
-            error!(%why, "the configuration holds a mistake; going on as before");
+            error!(%why, "failed to reload the configuration; keeping the previous settings");
             return settings;
         }
     }
     if let Err(why) = node.tune(next.tuning).await {
-        error!(%why, "the configuration was not taken over");
+        error!(%why, "failed to apply the reloaded configuration");
         return settings;
     }
-    info!(log = log.filter(), tuning = ?next.tuning, "read the configuration again");
+    info!(log = log.filter(), tuning = ?next.tuning, "reloaded the configuration");
     let fixed = known()
         .into_iter()
         .filter(|key| key.field.is_none() && !["log", "services"].contains(&key.name.as_str()));
@@ -239,7 +243,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
     });
     let changed: Vec<String> = changed.map(|key| key.name).collect();
     if !changed.is_empty() {
-        warn!(keys = changed.join(", "), "these change only when the node is started again");
+        warn!(keys = changed.join(", "), "these settings take effect only after a restart");
     }
     // Keep the old values of the other settings, so that the next reload warns about them again.
     Settings { log: next.log, tuning: next.tuning, services: next.services, ..settings }

@@ -17,14 +17,14 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
         StartError::Name { .. } => Exit::usage(format!("{error}; choose another with --name")),
         StartError::Advertise(local) => {
             let example = format!("--advertise http://THIS-HOST:{}", local.port());
-            Exit::usage(format!("{error}; say so with --advertise, for example {example}"))
+            Exit::usage(format!("{error}; set one with --advertise, for example {example}"))
         }
         StartError::NoKey(_) => Exit::usage(format!(
-            "{error}; make a key with `rumormill keygen`, copy it to all machines of the cluster and start again, or let \
-             strangers in with --insecure"
+            "{error}; create a key with `rumormill keygen` and copy it to all machines of the cluster, or allow \
+             unauthenticated access with --insecure"
         )),
         StartError::OutOfReach(_) => Exit::usage(format!(
-            "{error}; let it listen on an address that they can reach, for example --listen 0.0.0.0:7700 --advertise \
+            "{error}; listen on an address that the other nodes can reach, for example --listen 0.0.0.0:7700 --advertise \
              http://THIS-HOST:7700"
         )),
         StartError::Page(_) => Exit::usage(format!("{error}; `cargo xtask bundle` builds one in dist/")),

@@ -14,7 +14,7 @@ impl File {
     }
 
     fn write(&self, text: &str) {
-        std::fs::write(&self.0, text).expect("a file for the test");
+        std::fs::write(&self.0, text).expect("write a temporary file");
     }
 
     fn path(&self) -> &str {
@@ -34,7 +34,7 @@ fn print_config_shows_values_and_origins() {
     let file = File::new("printed.yaml", "fanout: 3\narity: 3\n");
     let mut command =
         rumormill(&["run", "--config", file.path(), "--arity", "4", "--print-config", "--json"]);
-    let printed = command.env("RUMORMILL_NAME", "from-environment").output().expect("run rumormill");
+    let printed = command.env("RUMORMILL_NAME", "from-environment").output().expect("run the binary");
     let printed: Value = serde_json::from_slice(&printed.stdout).expect("JSON");
     assert_eq!(printed["fanout"], json!({ "value": 3, "origin": file.path() }));
     assert_eq!(printed["arity"], json!({ "value": 4, "origin": "--arity" }));
@@ -59,8 +59,12 @@ fn print_config_shows_values_and_origins() {
     fails(&["run", "--config", "none.yaml"], 2, &["none.yaml", "cannot be read"]);
     fails(&["run", "--config", "node.conf"], 2, &["node.conf", "cannot be read"]);
     fails(&["run", "--limiter", "none", "--listen", "127.0.0.1:0"], 2, &["--limiter", "unlimited"]);
-    fails(&["run", "--log", "rumormill=shout", "--listen", "127.0.0.1:0"], 2, &["--log", "no log filter"]);
-    let output = rumormill(&["run"]).env("RUMORMILL_FANUOT", "2").output().expect("run rumormill");
+    fails(
+        &["run", "--log", "rumormill=shout", "--listen", "127.0.0.1:0"],
+        2,
+        &["--log", "is not a valid log filter"],
+    );
+    let output = rumormill(&["run"]).env("RUMORMILL_FANUOT", "2").output().expect("run the binary");
     assert_eq!(output.status.code(), Some(2));
     assert!(text(&output.stderr).contains("RUMORMILL_FANUOT"), "{output:?}");
 }
@@ -79,8 +83,8 @@ fn sighup_reloads_the_configuration() {
 
     file.write("fanout: many\n");
     signal("-HUP", node.running.0.id());
-    until("the mistake in the log", || node.logged("'fanout' cannot be"));
-    assert_eq!(fanout(), Some(3), "it goes on as before");
+    until("the error in the log", || node.logged("'fanout' cannot be"));
+    assert_eq!(fanout(), Some(3), "the previous value is kept");
 
     let changed = ask_http(&node.url, "PATCH", "/api/v1/config", r#"{"log": "warn", "fanout": 1}"#);
     assert_eq!((&changed["log"], &changed["fanout"]), (&json!("warn"), &json!(1)));
@@ -88,7 +92,11 @@ fn sighup_reloads_the_configuration() {
     assert_eq!(refused["status"], 422);
     let refused = ask_http(&node.url, "PATCH", "/api/v1/config", r#"{"log": "info", "fanout": 99}"#);
     assert_eq!(refused["status"], 422);
-    assert_eq!((&config()["log"], &config()["fanout"]), (&json!("warn"), &json!(1)), "all of it or nothing");
+    assert_eq!(
+        (&config()["log"], &config()["fanout"]),
+        (&json!("warn"), &json!(1)),
+        "a rejected request changes nothing"
+    );
     let refused = ask_http(&node.url, "PATCH", "/api/v1/config", r#"{"fanuot": 9}"#);
     assert!(
         refused["detail"].as_str().is_some_and(|detail| detail.contains("did you mean 'fanout'?")),
@@ -98,7 +106,7 @@ fn sighup_reloads_the_configuration() {
     file.write("fanout: 2\ncluster: other\n");
     signal("-HUP", node.running.0.id());
     until("the fanout of the file", || (fanout() == Some(2)).then_some(()));
-    until("a word about the cluster", || node.logged("only when the node is started again"));
+    until("the warning about the cluster name", || node.logged("take effect only after a restart"));
     assert_eq!(node.ask(&["status"])["cluster"], "rumormill", "that needs a restart");
 }
 
@@ -112,11 +120,11 @@ fn rejected_origin_is_logged_once_with_working_advice() {
     let node = Process::start("proxied", "127.0.0.1:0", &["--insecure"]);
     for _ in 0..2 {
         let refused = put(&node, own);
-        let advice = refused["detail"].as_str().expect("it says why");
+        let advice = refused["detail"].as_str().expect("a detail message");
         assert!(advice.contains("add 'https://gossip.example' to its setting `origins`"), "{advice}");
     }
     put(&node, "https://other.example");
-    until("the second refusal in the log", || node.logged("https://other.example"));
+    until("the second rejection in the log", || node.logged("https://other.example"));
     assert_eq!(node.times_logged("add 'https://gossip.example' to its setting `origins`"), 1);
 
     let node = Process::start("advised", "127.0.0.1:0", &["--insecure", "--origins", own]);
@@ -135,9 +143,9 @@ fn ask_http_with(url: &str, method: &str, path: &str, headers: &str, body: &str)
     let head = format!("{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n{headers}");
     let length = body.len();
     write!(stream, "{head}content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}")
-        .expect("the node reads");
+        .expect("send the request");
     let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("the node answers");
-    let (_, body) = answer.split_once("\r\n\r\n").expect("an HTTP answer");
+    stream.read_to_string(&mut answer).expect("read the response");
+    let (_, body) = answer.split_once("\r\n\r\n").expect("an HTTP response");
     serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body}"))
 }

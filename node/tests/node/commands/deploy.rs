@@ -57,7 +57,7 @@ struct Container {
 /// respectively.
 fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container> {
     let count = containers.len();
-    let first: SocketAddr = free_ports(count.try_into().expect("a few")).parse().expect("an address");
+    let first: SocketAddr = free_ports(count.try_into().expect("a small count")).parse().expect("an address");
     let mut urls = BTreeMap::<String, Vec<String>>::new();
     for ((name, _), port) in containers.iter().zip(first.port()..) {
         for name in [name, service] {
@@ -72,8 +72,11 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
             "0.0.0.0:7700" => url.replace("http://", ""),
             "/etc/rumormill/key" => key.clone(),
             list if list.starts_with("http://") => {
-                let found =
-                    |url| urls.get(url).unwrap_or_else(|| panic!("{name}: nobody is at {url}")).join(",");
+                let found = |url| {
+                    urls.get(url)
+                        .unwrap_or_else(|| panic!("{name}: no container has the URL {url}"))
+                        .join(",")
+                };
                 list.split(',').map(found).collect::<Vec<_>>().join(",")
             }
             _ => value,
@@ -82,15 +85,15 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
             of_image().into_iter().chain(added).map(|(name, value)| (name, here(value))).collect();
         let command = [words(after("ENTRYPOINT ", DOCKERFILE)), words(after("CMD ", DOCKERFILE))].concat();
         let mut command = in_container(&command, &environment);
-        let process = Running(command.stderr(Stdio::piped()).spawn().expect("run rumormill"));
+        let process = Running(command.stderr(Stdio::piped()).spawn().expect("run the binary"));
         Container { process, environment, url }
     };
     let mut containers: Vec<_> = containers.into_iter().map(run).collect();
     for container in &mut containers {
         until("all members", || {
-            if container.process.0.try_wait().expect("it is a child").is_some() {
-                let said = container.process.0.stderr.take().map(std::io::read_to_string);
-                panic!("{:?} ended: {said:?}", container.environment);
+            if container.process.0.try_wait().expect("wait").is_some() {
+                let stderr = container.process.0.stderr.take().map(std::io::read_to_string);
+                panic!("{:?} ended: {stderr:?}", container.environment);
             }
             let members = container.output(&["rumormill", "members", "--json"]);
             (text(&members.stdout).matches(r#""status":"alive""#).count() == count).then_some(())
@@ -103,7 +106,7 @@ impl Container {
     /// Runs a command as if inside the container, where the default URL reaches this node.
     fn output(&self, words: &[&str]) -> Output {
         let mut command = in_container(words, &self.environment);
-        command.env("RUMORMILL_URL", &self.url).output().expect("run rumormill")
+        command.env("RUMORMILL_URL", &self.url).output().expect("run the binary")
     }
 }
 
@@ -124,7 +127,7 @@ fn compose_nodes_form_a_healthy_cluster() {
 #[test]
 fn kubernetes_pods_form_a_ready_cluster() {
     let parts: Vec<Value> = serde_saphyr::from_multiple(KUBERNETES).expect("YAML");
-    let set = parts.iter().find(|part| part["kind"] == "StatefulSet").expect("there is one");
+    let set = parts.iter().find(|part| part["kind"] == "StatefulSet").expect("a StatefulSet");
     let container = &set["spec"]["template"]["spec"]["containers"][0];
     let service = set["spec"]["serviceName"].as_str().expect("a name");
     let pod = |number| {
@@ -162,10 +165,13 @@ fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
     let further: Vec<_> = further.split(' ').collect();
     Process::start_by(command, "service", "127.0.0.1:0", &further).holds("service", "alive");
 
-    let mistaken =
-        output(&["run", "--listen", "nowhere"]).status.code().expect("it ends by itself").to_string();
+    let usage_status =
+        output(&["run", "--listen", "nowhere"]).status.code().expect("an exit code").to_string();
     let prevented = after("RestartPreventExitStatus=", UNIT);
-    assert!(prevented.split(' ').any(|status| status == mistaken), "{mistaken} is not in {prevented}");
+    assert!(
+        prevented.split(' ').any(|status| status == usage_status),
+        "{usage_status} is not in {prevented}"
+    );
 }
 
 #[test]
@@ -185,5 +191,5 @@ fn example_configuration_uses_existing_settings() {
             printed.lines().find(|line| line.starts_with(&format!("{key}: "))).expect("each is printed");
         assert!(line.ends_with("-shown.yaml"), "{line}");
     }
-    std::fs::remove_file(path).expect("path exists");
+    std::fs::remove_file(path).expect("the file exists");
 }

@@ -25,7 +25,7 @@ fn start(name: &str, listen: &str, data: &Path, further: &[&str]) -> Process {
 }
 
 pub(super) fn client(url: &str) -> Client {
-    let keys = file::read_or_create(&home().join("rumormill").join("key")).expect("it was made");
+    let keys = file::read_or_create(&home().join("rumormill").join("key")).expect("the key file exists");
     Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
 }
 
@@ -34,13 +34,13 @@ pub(super) fn client(url: &str) -> Client {
 async fn unnamed_node_takes_the_name_stored_in_its_data() {
     let path = place("unnamed");
     let builder = || Node::builder().listen("127.0.0.1:0").data_dir(&path);
-    let node = builder().name("first").start().await.expect("an empty folder");
+    let node = builder().name("first").start().await.expect("an empty directory");
     node.set("k", 1).await.expect("a register");
     node.shutdown().await;
     let node = builder().start().await.expect("its own data");
     assert_eq!((node.id().as_str(), node.get("k").await), ("first", Ok(Some(1.into()))));
     node.shutdown().await;
-    builder().name("second").start().await.expect_err("another's data");
+    builder().name("second").start().await.expect_err("the data belongs to another node");
 }
 
 /// The writes that were acknowledged as durable.
@@ -101,7 +101,7 @@ fn durable_writes_survive_killing_all_nodes() {
             (acknowledged.lock().expect("no writer panics").keys.len() > before + 50).then_some(())
         });
         nodes.iter().for_each(|node| kill(node.running.0.id()));
-        writers.into_iter().for_each(|writer| writer.join().expect("a writer ends"));
+        writers.into_iter().for_each(|writer| writer.join().expect("a writer finishes"));
         nodes.clear();
         nodes.extend(
             names.iter().zip(&places).zip(&listen).map(|((name, place), at)| start(name, at, place, &[])),
@@ -121,7 +121,7 @@ fn durable_writes_survive_killing_all_nodes() {
             nodes.iter().all(has_all).then_some(())
         });
         let hash = |node: &Process| node.ask(&["status"])["store"]["hash"].clone();
-        until("all nodes to be equal", || {
+        until("all nodes to converge", || {
             nodes.iter().all(|node| hash(node) == hash(&nodes[0])).then_some(())
         });
     }
@@ -139,7 +139,7 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
     a.ask(&["revoke", token.trim()]);
     for mut node in [a, b] {
         super::terminate(&node.running.0);
-        until("the node to exit", || node.running.0.try_wait().expect("poll child"));
+        until("the node to exit", || node.running.0.try_wait().expect("waitable"));
     }
     let [a, b] = [("a", 0), ("b", 1)].map(|(name, at)| start(name, &listen[at], &places[at], &[]));
     // Send the request immediately, before the node can have received the revocation from its peer.
@@ -157,11 +157,11 @@ fn data_directory_is_restricted_to_one_process_and_one_node() {
     assert_eq!(node.ask(&["status"])["disk"]["refused"], Value::Null);
     let text = data.display().to_string();
     let run = ["run", "--listen", "127.0.0.1:0", "--data-dir", &text, "--name"];
-    fails(&[&run[..], &["a"]].concat(), 1, &["another process uses this data: stop it", &text]);
+    fails(&[&run[..], &["a"]].concat(), 1, &["in use by another process; stop that process", &text]);
     let mut node = node;
     super::terminate(&node.running.0);
-    until("the node to exit", || node.running.0.try_wait().expect("poll child"));
-    fails(&[&run[..], &["b"]].concat(), 1, &["node 'a' of the cluster 'rumormill': start under these names"]);
+    until("the node to exit", || node.running.0.try_wait().expect("waitable"));
+    fails(&[&run[..], &["b"]].concat(), 1, &["node 'a' of cluster 'rumormill'; start with these names"]);
     let node = start("a", "127.0.0.1:0", &data, &[]);
     assert_eq!(node.ask(&["get", "colour"])["value"], "blue");
 }
@@ -177,11 +177,11 @@ fn removed_state_file_is_rewritten() {
         runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&body))).is_ok()
     };
     assert!(write("before"));
-    std::fs::remove_file(data.join("state.redb")).expect("path exists");
-    until("a write that is promised", || write("after").then_some(()));
+    std::fs::remove_file(data.join("state.redb")).expect("the path exists");
+    until("a durable write", || write("after").then_some(()));
     // hapostgres/pg_auto_failover #993: a cleanup job removes the whole directory.
-    std::fs::remove_dir_all(&data).expect("path exists");
-    until("a write that is promised", || write("later").then_some(()));
+    std::fs::remove_dir_all(&data).expect("the path exists");
+    until("a durable write", || write("later").then_some(()));
     kill(node.running.0.id());
     drop(node);
     let node = start("a", "127.0.0.1:0", &data, &[]);
@@ -190,7 +190,7 @@ fn removed_state_file_is_rewritten() {
     }
     let file = data.join("state.redb").display().to_string();
     let run = ["run", "--listen", "127.0.0.1:0", "--data-dir", &file];
-    fails(&run, 1, &["it must be a folder"]);
+    fails(&run, 1, &["the path is not a directory"]);
 }
 
 #[test]
@@ -200,7 +200,9 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     old.ask(&["incr", "visits", "42"]);
     let send = |method, path: &str, body: Value| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-        runtime.block_on(client(&old.url).send::<Value>(method, path, Some(&body))).expect("it is written")
+        runtime
+            .block_on(client(&old.url).send::<Value>(method, path, Some(&body)))
+            .expect("the write succeeds")
     };
     send(Method::PUT, "keys/soon", json!({ "value": 1, "ttl_ms": 3_600_000 }));
     send(Method::PUT, "keys/over", json!({ "value": 1, "ttl_ms": 4_000 }));
@@ -211,9 +213,9 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     let backup = succeeds(&["backup", "--url", &old.url]);
     assert_eq!(backup.lines().count(), 6, "{backup}");
     let file = place("backup.jsonl");
-    std::fs::create_dir_all(file.parent().expect("it lies in a folder")).expect("create test fixture");
-    std::fs::write(&file, &backup).expect("create test fixture");
-    until("a value to exit", || (old.ask(&["keys"])["keys"].as_array()?.len() == 5).then_some(()));
+    std::fs::create_dir_all(file.parent().expect("a parent directory")).expect("a writable directory");
+    std::fs::write(&file, &backup).expect("a writable directory");
+    until("a value to expire", || (old.ask(&["keys"])["keys"].as_array()?.len() == 5).then_some(()));
 
     let new = Process::start("new", "127.0.0.1:0", &[]);
     new.ask(&["set", "colour", "red"]);
@@ -226,7 +228,7 @@ fn backup_of_every_kind_restores_into_another_cluster() {
             .collect::<Vec<_>>()
     };
     assert_eq!(read(&new), read(&old));
-    assert_eq!(new.ask(&["get", "colour"])["value"], "red", "what is there stays");
+    assert_eq!(new.ask(&["get", "colour"])["value"], "red", "an existing key is kept");
     assert!(new.ask(&["get", "soon"])["expires_us"].is_u64());
     assert_eq!(
         new.ask(&["restore", &file]),
@@ -246,7 +248,7 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     let mixed = r#"{"key":"visits","kind":"set","value":["a"]}"#.to_owned()
         + "\n"
         + r#"{"key":"late","kind":"register","value":1}"#;
-    std::fs::write(&file, mixed).expect("create test fixture");
+    std::fs::write(&file, mixed).expect("a writable directory");
     let restored = output(&["restore", &file, "--url", &new.url]);
     let said = text(&restored.stderr);
     assert_eq!(restored.status.code(), Some(1), "{said}");
@@ -254,14 +256,14 @@ fn backup_of_every_kind_restores_into_another_cluster() {
         assert!(said.contains(part), "{said}");
     }
     assert_eq!(new.ask(&["get", "late"])["value"], 1, "the rest is restored");
-    std::fs::write(&file, "{}").expect("create test fixture");
+    std::fs::write(&file, "{}").expect("a writable directory");
     fails(&["restore", &file, "--url", &new.url], 2, &["line 1 is not one of a backup"]);
 }
 
 #[test]
 fn node_with_a_full_disk_keeps_serving_and_reports_it() {
     let data = place("full");
-    std::fs::create_dir_all(&data).expect("create test fixture");
+    std::fs::create_dir_all(&data).expect("a writable directory");
     // Runs a command with a 2 MB file system that is almost filled by another file.
     let on_small_disk = || {
         let mut command = Command::new("unshare");
@@ -271,7 +273,7 @@ fn node_with_a_full_disk_keeps_serving_and_reports_it() {
         command
     };
     if !on_small_disk().arg("true").status().is_ok_and(|status| status.success()) {
-        return eprintln!("left out: this system lets nobody mount a disk for one program");
+        return eprintln!("skipped: this system does not allow mounting a tmpfs in a user namespace");
     }
     let mut command = on_small_disk();
     command.arg(env!("CARGO_BIN_EXE_rumormill")).env("XDG_CONFIG_HOME", home());
@@ -291,17 +293,21 @@ fn node_with_a_full_disk_keeps_serving_and_reports_it() {
         }
     };
     assert_eq!(refused.status().map(|status| status.as_u16()), Some(507), "{refused}");
-    assert!(refused.to_string().contains("the write stands and spreads"), "{refused}");
+    assert!(refused.to_string().contains("the write was applied and will be replicated"), "{refused}");
     let why = |node: &Process| node.ask(&["status"])["disk"]["refused"].as_str().map(str::to_owned);
     assert!(why(&node).is_some_and(|why| why.contains("No space left")), "{:?}", why(&node));
-    assert_eq!(node.ask(&["keys"])["keys"].as_array().map(Vec::len), Some(writes as usize), "it goes on");
-    node.logged("the disk refuses what has changed").expect("it says so once");
+    assert_eq!(
+        node.ask(&["keys"])["keys"].as_array().map(Vec::len),
+        Some(writes as usize),
+        "the node keeps serving"
+    );
+    node.logged("failed to write to disk").expect("the failure is logged");
 
     // The mount is visible only through the root directory of the node's process.
     let root = format!("/proc/{}/root{}", node.running.0.id(), data.display());
-    std::fs::remove_file(format!("{root}/filler")).expect("path exists");
-    until("the disk to take what changes", || why(&node).is_none().then_some(()));
-    write(writes + 1).expect("there is room");
+    std::fs::remove_file(format!("{root}/filler")).expect("the path exists");
+    until("disk writes to succeed", || why(&node).is_none().then_some(()));
+    write(writes + 1).expect("space was freed");
 }
 
 /// A small tmpfs in a private mount namespace. It exists until this value is dropped.

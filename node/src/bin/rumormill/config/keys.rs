@@ -76,16 +76,16 @@ pub(crate) fn known() -> Vec<Key> {
         node("data_dir", Allowed::Path, None),
         node("listen", Allowed::Text, Some(DEFAULT_LISTEN.into())),
         node("advertise", Allowed::Text, None),
-        node("join", Allowed::List("nodes' URLs, like http://127.0.0.1:7700"), Some(json!([]))),
-        node("tags", Allowed::List("labels, like zone=eu-1"), Some(json!([]))),
+        node("join", Allowed::List("node URLs, such as http://127.0.0.1:7700"), Some(json!([]))),
+        node("tags", Allowed::List("tags, such as zone=eu-1"), Some(json!([]))),
         node("zone_tag", Allowed::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", Allowed::Services, Some(json!([]))),
         node("dns", Allowed::Text, None),
         node("dns_ttl_s", Allowed::Number { min: 0, max: 86_400 }, Some(0.into())),
         node("join_file", Allowed::Path, None),
         node("page", Allowed::Path, None),
-        node("origins", Allowed::List("origins of pages, like https://gossip.example"), Some(json!([]))),
-        node("hosts", Allowed::List("names of hosts, like gossip.example"), Some(json!([]))),
+        node("origins", Allowed::List("origins, such as https://gossip.example"), Some(json!([]))),
+        node("hosts", Allowed::List("host names, such as gossip.example"), Some(json!([]))),
         node("log", Allowed::Text, Some("info".into())),
         node("log_format", Allowed::OneOf(&["text", "json"]), Some("text".into())),
         node("store_bytes_max", Allowed::Number { min: 0, max: u64::MAX }, Some(STORE_BYTES_MAX.into())),
@@ -199,7 +199,7 @@ impl Allowed {
 impl std::fmt::Display for Allowed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Text | Self::Path => f.write_str("it must be text (put it in quotes)"),
+            Self::Text | Self::Path => f.write_str("it must be a string (put it in quotes)"),
             Self::List(what) => write!(f, "it must be a list of {what}"),
             Self::OneOf(words) => write!(f, "it must be one of {}", words.join(", ")),
             Self::Services => f.write_str(r#"it must be a list, like [{"name": "shop", "port": 8080}]"#),
@@ -221,5 +221,5 @@ pub(crate) fn unknown(name: &str) -> String {
     let names: Vec<String> = known().into_iter().map(|key| key.name).collect();
     let near = suggest(name, names.iter().map(String::as_str))
         .map_or_else(String::new, |near| format!(" (did you mean '{near}'?)"));
-    format!("there is no key '{name}'{near}; the keys are {}", names.join(", "))
+    format!("unknown key '{name}'{near}; valid keys are {}", names.join(", "))
 }

@@ -57,7 +57,7 @@ pub(crate) fn file(path: &Path) -> Result<Layer, Invalid> {
             _ => {
                 return Err(Invalid::new(
                     origin,
-                    "it must hold keys and their values, or a list of nodes to join",
+                    "it must contain a map of settings, or a list of nodes to join",
                 ));
             }
         },
@@ -92,7 +92,7 @@ fn urls(list: &serde_json::Value) -> Result<Vec<String>, String> {
         let url = node.as_str().or_else(|| node["url"].as_str()).or_else(|| node["address"].as_str());
         url.map(str::to_owned).ok_or_else(|| {
             format!(
-                "{node} is no node; a list of nodes holds URLs, or objects with a \"url\" or an \"address\""
+                "{node} is not a node; a list of nodes contains URLs, or objects with a \"url\" or an \"address\""
             )
         })
     };
@@ -122,7 +122,7 @@ pub(crate) fn environment(
         let name = name.to_lowercase();
         match keys.iter().find(|key| key.plain_name() == name) {
             Some(Key { allowed, .. }) if given.to_str().is_none() && !matches!(allowed, Allowed::Path) => {
-                return Err(Invalid::new(variable, "it holds bytes that are no text in UTF-8"));
+                return Err(Invalid::new(variable, "the value is not valid UTF-8"));
             }
             Some(key) => layer.put(&key.name, &variable, key.allowed.read(&text)),
             None => return Err(Invalid::new(variable, keys::unknown(&name))),

@@ -195,7 +195,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
     }
     check_texts(&given)?;
     if let Some(folder) = pages.folder.as_ref().filter(|folder| !folder.join("index.html").is_file()) {
-        let why = "it must be a folder with an index.html, as `cargo xtask bundle` builds it in dist/";
+        let why = "it must be a directory with an index.html, such as dist/ after `cargo xtask bundle`";
         let (_, origin) = &given["page"];
         return Err(Invalid::new(origin, format!("'page' cannot be \"{}\": {why}", folder.display())));
     }
@@ -252,8 +252,8 @@ fn certificate(
         None => Ok(None),
         Some((_, origin)) => Err(Invalid::new(
             origin,
-            "'tls.cert' and 'tls.key' belong together, and 'tls.ca' needs both, because a node that wants certificates of \
-             others needs one itself: name both files",
+            "'tls.cert' and 'tls.key' must be set together, and 'tls.ca' requires both, because a node that verifies \
+             its peers' certificates needs one itself",
         )),
     }
 }
@@ -340,9 +340,8 @@ fn tuning(given: &Given) -> Result<Tuning, Invalid> {
             fields[field] = key.allowed.as_field(value);
         }
     }
-    let tuning: Tuning = serde_json::from_value(fields).map_err(|error| {
-        Invalid::new("configuration", format!("{error}; this is a defect of this program"))
-    })?;
+    let tuning: Tuning = serde_json::from_value(fields)
+        .map_err(|error| Invalid::new("configuration", format!("{error}; this is a bug in rumormill")))?;
     tuning.check().map_err(|error| {
         let key = key_of(error);
         let origin = key.and_then(|key| given.get(key)).map_or(DEFAULT, |(_, origin)| origin.as_str());
@@ -366,7 +365,7 @@ fn key_of(error: ConfigError) -> Option<&'static str> {
         ConfigError::Links => "links_max",
         ConfigError::Limiter(_) => "limiter",
         ConfigError::Cluster => "cluster",
-        #[allow(unreachable_patterns, reason = "core's limits grow, and each speaks for itself")]
+        #[allow(unreachable_patterns, reason = "new variants have self-contained messages")]
         _ => return None,
     })
 }

@@ -70,7 +70,7 @@ struct CheckFields {
 }
 
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "it must be a text or a list of texts (put numbers in quotes)")]
+#[serde(untagged, expecting = "it must be a string or a list of strings (put numbers in quotes)")]
 enum Words {
     Line(String),
     List(Box<[String]>),
@@ -84,7 +84,7 @@ pub(super) fn read(list: &Value) -> Result<Vec<Declared>, String> {
     for fields in list {
         let name = fields.name.clone();
         if all.iter().any(|other| other.service.name == name) {
-            return Err(format!("'{name}' is there twice; a node has one service of each name"));
+            return Err(format!("'{name}' is defined twice; service names must be unique on a node"));
         }
         all.push(declared(fields).map_err(|why| format!("'{name}': {why}"))?);
     }
@@ -147,7 +147,7 @@ mod tests {
             (json!({ "tcp": "a:1", "command": "true" }), "exactly one"),
             (json!({ "command": [] }), "exactly one"),
             (json!({ "command": "a | b" }), "without a shell"),
-            (json!({ "command": ["sleep", 1] }), "[0].check.command: it must be a text"),
+            (json!({ "command": ["sleep", 1] }), "[0].check.command: it must be a string"),
             (json!({ "tcp": "8080" }), "an address and a port"),
             (json!({ "http": "https://a/" }), "curl"),
             (json!({ "http": "http://a:99999/" }), "must be a URL"),

@@ -13,13 +13,13 @@ impl Folder {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let path = std::env::temp_dir().join(format!("rumormill-config-{}-{number}", std::process::id()));
-        fs::create_dir_all(&path).expect("a folder for the test");
+        fs::create_dir_all(&path).expect("create a temporary directory");
         Self(path)
     }
 
     fn file(&self, name: &str, text: &str) -> PathBuf {
         let path = self.0.join(name);
-        fs::write(&path, text).expect("a file for the test");
+        fs::write(&path, text).expect("write a temporary file");
         path
     }
 }
@@ -72,7 +72,8 @@ fn each_layer_overrides_the_previous_one() {
         [("RUMORMILL_LIMITER", r#"{"window": {"tokens": 45, "period_us": 1000000, "reserve": 0}}"#)];
     let settings = load_all(Some(&file), &variables, &[]).expect("one limiter, not two");
     assert!(matches!(settings.tuning.limiter, rumormill_core::LimiterConfig::Window { tokens: 45, .. }));
-    let settings = load_all(Some(&file), &variables, &["--limiter", "unlimited"]).expect("a word");
+    let settings = load_all(Some(&file), &variables, &["--limiter", "unlimited"])
+        .expect("the flag replaces the limiter");
     assert_eq!(settings.tuning.limiter, rumormill_core::LimiterConfig::Unlimited);
 }
 
@@ -99,8 +100,8 @@ fn all_file_formats_are_equivalent() {
         let Tuning { strategy, cycles, limiter: read, .. } = settings.tuning;
         assert_eq!((strategy, cycles, read), (rumormill_core::Strategy::Tree, false, limiter), "{name}");
     }
-    let empty =
-        load_all(Some(&folder.file("empty.yaml", "# nothing yet\n")), &[], &[]).expect("nothing is fine");
+    let empty = load_all(Some(&folder.file("empty.yaml", "# nothing yet\n")), &[], &[])
+        .expect("an empty file is valid");
     assert_eq!(empty.tuning, Tuning::default());
 }
 
@@ -123,7 +124,8 @@ fn dotted_key_can_be_set_in_every_layer() {
             assert_eq!(load_all(Some(&printed), &[], &[]).expect("valid").certificate, settings.certificate);
         }
     }
-    let unknown = load_all(Some(&folder.file("a.yaml", "tls: {crt: a}\n")), &[], &[]).expect_err("no key");
+    let unknown =
+        load_all(Some(&folder.file("a.yaml", "tls: {crt: a}\n")), &[], &[]).expect_err("an unknown key");
     assert!(unknown.to_string().contains("'tls.crt' (did you mean 'tls.cert'?)"), "{unknown}");
 }
 
@@ -152,7 +154,7 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     };
     check("a.yaml", "fanuot: 2\n", &["'fanuot'", "did you mean 'fanout'?", "interval_ms"]);
     check("a.yaml", "interval: 2\n", &["'interval'", "did you mean 'interval_ms'?"]);
-    check("a.yaml", "zzz: 2\n", &["no key 'zzz'; the keys are"]);
+    check("a.yaml", "zzz: 2\n", &["unknown key 'zzz'; valid keys are"]);
     check("a.yaml", "fanout: two\n", &["'fanout' cannot be \"two\"", "whole number from 0 to 64"]);
     check("a.yaml", "fanout: 65\n", &["'fanout' cannot be 65", "from 0 to 64"]);
     check("a.yaml", "fanout: -1\n", &["'fanout' cannot be -1"]);
@@ -174,20 +176,25 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     check("a.yaml", "join: ['ftp://a']\n", &["'join'", "ftp://a", "http://127.0.0.1:7700"]);
     check("a.yaml", "page: none\n", &["'page' cannot be \"none\"", "index.html", "cargo xtask bundle"]);
     check("a.yaml", "origins: https://a\n", &["'origins'", "list of origins", "https://gossip.example"]);
-    check("a.yaml", "origins: ['https://a/b']\n", &["'origins'", "'https://a/b' is no origin"]);
-    check("a.yaml", "hosts: ['a:80']\n", &["'hosts'", "'a:80' is no name", "like gossip.example"]);
+    check("a.yaml", "origins: ['https://a/b']\n", &["'origins'", "'https://a/b' is not a valid origin"]);
+    check(
+        "a.yaml",
+        "hosts: ['a:80']\n",
+        &["'hosts'", "'a:80' is not a valid host name", "such as gossip.example"],
+    );
     check("a.yaml", "name: [\n", &["is not YAML"]);
     check("a.yaml", "name: a\nname: b\n", &["is not YAML", "name"]);
-    check("a.yaml", "just text\n", &["keys and their values"]);
+    check("a.yaml", "just text\n", &["a map of settings"]);
     check("a.json", "{", &["is not JSON"]);
-    check("a.json", "[1]", &["1 is no node"]);
+    check("a.json", "[1]", &["1 is not a node"]);
     check("a.toml", "name = \n", &["TOML"]);
 
-    let missing = load_all(Some(&folder.0.join("none.yaml")), &[], &[]).expect_err("not there");
+    let missing = load_all(Some(&folder.0.join("none.yaml")), &[], &[]).expect_err("a missing file");
     assert!(missing.to_string().contains("none.yaml: cannot be read"), "{missing}");
-    let variable = load_all(None, &[("RUMORMILL_FANOUT", "two")], &[]).expect_err("no number").to_string();
+    let variable =
+        load_all(None, &[("RUMORMILL_FANOUT", "two")], &[]).expect_err("an invalid number").to_string();
     assert!(variable.starts_with("RUMORMILL_FANOUT: 'fanout' cannot be \"two\""), "{variable}");
-    let variable = load_all(None, &[("RUMORMILL_FANUOT", "2")], &[]).expect_err("no key").to_string();
+    let variable = load_all(None, &[("RUMORMILL_FANUOT", "2")], &[]).expect_err("an unknown key").to_string();
     assert!(variable.contains("did you mean 'fanout'?"), "{variable}");
     let flag = load_all(None, &[], &["--fanout", "65"]).expect_err("out of range");
     assert_eq!(flag.origin, "--fanout");
@@ -195,11 +202,11 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
 
 #[test]
 fn demo_reads_only_browser_settings_from_the_environment() {
-    let told =
+    let variables =
         [("RUMORMILL_ORIGINS", "http://a:1, http://b:2"), ("RUMORMILL_NAME", "a"), ("RUMORMILL_ODD", "")];
-    let told = told.map(|(name, value)| (name.into(), value.into()));
+    let variables = variables.map(|(name, value)| (name.into(), value.into()));
     let args = PageArgs { hosts: vec!["c".to_owned()], ..PageArgs::default() };
-    let Pages { folder, origins, hosts } = pages(&args, told).expect("valid");
+    let Pages { folder, origins, hosts } = pages(&args, variables).expect("valid");
     assert_eq!(folder, None);
     assert_eq!(
         (origins, hosts),
@@ -219,7 +226,7 @@ fn kubernetes_service_variables_are_ignored() {
         ("RUMORMILL_URL", "http://127.0.0.1:1"),
         ("RUMORMILL_TOKEN", "t0ken"),
     ];
-    assert_eq!(load_all(None, &injected, &[]).expect("none of it").listen, DEFAULT_LISTEN);
+    assert_eq!(load_all(None, &injected, &[]).expect("the variables are ignored").listen, DEFAULT_LISTEN);
 }
 
 #[test]
