@@ -2,6 +2,7 @@
 //! the error and exits with status 2.
 
 mod ask;
+mod help;
 mod key;
 
 pub(crate) use ask::{
@@ -11,6 +12,7 @@ pub(crate) use key::KeyArgs;
 
 use crate::words;
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
+use help::GroupedHelp;
 use rumormill_api::Role;
 use rumormill_core::{Mode, Strategy};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN};
@@ -29,7 +31,8 @@ const DEMO_NODES_MAX: u16 = 1_000;
     version,
     about = "An eventually consistent key-value store with gossip replication, service discovery and a dashboard",
     after_help = "To get started, run `rumormill demo`. It starts five local nodes and opens the dashboard.",
-    max_term_width = 100
+    max_term_width = help::WIDTH,
+    grouped_help()
 )]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -42,10 +45,10 @@ pub(crate) struct Args {
 pub(crate) struct LogArgs {
     /// Log filter for stderr: off, error, warn, info, debug, trace, or a list such as
     /// rumormill_node=debug,warn [default: RUST_LOG, else info for `run` and warn for other commands]
-    #[arg(long, global = true, value_name = "LEVEL")]
+    #[arg(long, global = true, help_heading = "Logging", value_name = "LEVEL")]
     pub(crate) log: Option<String>,
     /// Log format [default: text]
-    #[arg(long, global = true, value_enum, ignore_case = true)]
+    #[arg(long, global = true, help_heading = "Logging", value_enum, ignore_case = true)]
     pub(crate) log_format: Option<LogFormat>,
 }
 
@@ -316,10 +319,10 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) tuning: TuningArgs,
     /// Print the configuration with the origin of each value, and exit
-    #[arg(long)]
+    #[arg(long, help_heading = None)]
     pub(crate) print_config: bool,
     /// Print the configuration as JSON
-    #[arg(long, requires = "print_config")]
+    #[arg(long, help_heading = None, requires = "print_config")]
     pub(crate) json: bool,
     /// Exit when stdin is closed, so that the node exits with its parent process
     #[arg(long, hide = true)]
@@ -519,6 +522,29 @@ mod tests {
     #[test]
     fn command_line_definition_is_consistent() {
         Args::command().debug_assert();
+    }
+
+    #[test]
+    fn help_lists_every_command_once_and_only_general_ones_as_other() {
+        let help = Args::command().render_help().to_string();
+        for command in Args::command().get_subcommands() {
+            assert_eq!(help.matches(&format!("\n  {} ", command.get_name())).count(), 1, "{help}");
+        }
+        let other = help.split("\n\n").find(|section| section.starts_with("Other commands:"));
+        let names = other.expect("the last group").lines().skip(1).filter_map(|line| line.split(' ').nth(2));
+        assert_eq!(names.collect::<Vec<_>>(), ["completions", "man", "help"]);
+    }
+
+    #[test]
+    fn connection_and_logging_options_have_their_own_headings() {
+        let help =
+            Args::try_parse_from(["rumormill", "service", "add", "--help"]).expect_err("help").to_string();
+        for (heading, option) in
+            [("Connection:", "--key-file"), ("Logging:", "--log "), ("Options:", "--json")]
+        {
+            let section = help.split("\n\n").find(|section| section.starts_with(heading));
+            assert!(section.is_some_and(|section| section.contains(option)), "{heading} {help}");
+        }
     }
 
     #[test]
