@@ -4,9 +4,7 @@ use crate::commands::{Process, rumormill, succeeds, until};
 use crate::support::{Client, all_equal, ask, check_problem, metric, node};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Reply, ServerMessage};
 use rumormill_node::{Change, ChangeError, Condition, NodeHandle};
-use serde_json::{Value, json};
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use serde_json::json;
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -122,68 +120,89 @@ fn nearly_full_store_is_reported_in_the_log_and_in_status() {
     assert_eq!(node.times_logged("the store is full"), 1);
 }
 
-/// A keep-alive HTTP connection, which is fast enough to write tens of thousands of keys.
-struct Connection(BufReader<TcpStream>);
-
-impl Connection {
-    fn open(node: &Process) -> Self {
-        Self(BufReader::new(TcpStream::connect(node.listen()).expect("connect")))
-    }
-
-    /// Sends a request for the key with this number. Returns the status code and the body.
-    fn send(&mut self, method: &str, number: u32) -> (u16, String) {
-        let body = if method == "PUT" { r#"{"value":1}"# } else { "" };
-        let request = format!(
-            "{method} /api/v1/keys/job-{number:07} HTTP/1.1\r\nhost: localhost\r\n\
-             content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        self.0.get_mut().write_all(request.as_bytes()).expect("send");
-        let lines = self.0.by_ref().lines().map(|line| line.expect("a header line"));
-        let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-        let length = head.iter().find_map(|line| line.strip_prefix("content-length: "));
-        let mut body = vec![0; length.expect("a content length").parse().expect("a number")];
-        self.0.read_exact(&mut body).expect("a body");
-        (head[0][9..12].parse().expect("a status code"), String::from_utf8(body).expect("UTF-8"))
-    }
-}
-
-/// Returns the resident heap and stack memory of a node, in bytes.
+/// Measuring resident memory requires `/proc`.
 #[cfg(target_os = "linux")]
-fn anonymous_memory(node: &Process) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", node.running.0.id())).expect("read");
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).expect("RssAnon");
-    line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") * 1024
-}
+mod memory {
+    use super::*;
+    use serde_json::Value;
+    use std::io::{BufRead, BufReader, Read, Write};
+    use std::net::TcpStream;
+    use std::ops::Range;
 
-/// The default limit leaves as much memory again as headroom, so the process may grow by twice the limit.
-#[test]
-#[cfg(target_os = "linux")]
-fn memory_limit_stops_a_client_that_writes_tiny_keys() {
-    const LIMIT: u64 = 10 << 20;
-    let limit = LIMIT.to_string();
-    let first = Process::start("a", "127.0.0.1:0", &["--insecure", "--store-memory-max", &limit]);
-    let mut command = rumormill(&[]);
-    command.env("RUMORMILL_STORE_MEMORY_MAX", &limit);
-    let second = Process::start_by(command, "b", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
-    let status = |node: &Process| -> Value { node.ask(&["status", "--insecure"]) };
-    let nodes = [&first, &second].map(|node| (node, anonymous_memory(node)));
+    /// A keep-alive HTTP connection, which is fast enough to write tens of thousands of keys.
+    struct Connection(BufReader<TcpStream>);
 
-    let mut connection = Connection::open(&first);
-    let mut responses = (0..100_000).map(|number| (number, connection.send("PUT", number)));
-    let (keys, (code, body)) = responses.find(|(_, (code, _))| *code != 200).expect("a rejected write");
-    assert!(code == 507 && body.contains("store_memory_max"), "{code}: {body}");
-    until("all keys to be replicated", || (status(&second)["store"]["keys"] == keys).then_some(()));
-    for (node, before) in nodes {
-        let growth = anonymous_memory(node) - before;
-        assert!((LIMIT / 2..2 * LIMIT).contains(&growth), "{keys} keys took {growth} bytes");
-        let capacity = &status(node)["capacity"];
-        assert_eq!((&capacity["level"], &capacity["memory_max"]), (&json!("full"), &json!(LIMIT)));
+    impl Connection {
+        fn open(node: &Process) -> Self {
+            Self(BufReader::new(TcpStream::connect(node.listen()).expect("connect")))
+        }
+
+        /// Sends one pipelined request for each key number. Returns the status codes and bodies.
+        fn send_all(&mut self, method: &str, numbers: Range<usize>) -> Vec<(u16, String)> {
+            let body = if method == "PUT" { r#"{"value":1}"# } else { "" };
+            let headers = format!(
+                "host: localhost\r\ncontent-type: application/json\r\ncontent-length: {}",
+                body.len()
+            );
+            let request =
+                |number| format!("{method} /api/v1/keys/job-{number:07} HTTP/1.1\r\n{headers}\r\n\r\n{body}");
+            let requests: String = numbers.clone().map(request).collect();
+            self.0.get_mut().write_all(requests.as_bytes()).expect("send");
+            numbers.map(|_| self.response()).collect()
+        }
+
+        /// Sends one request and returns the status code.
+        fn send(&mut self, method: &str, number: usize) -> u16 {
+            self.send_all(method, number..number + 1)[0].0
+        }
+
+        fn response(&mut self) -> (u16, String) {
+            let lines = self.0.by_ref().lines().map(|line| line.expect("a header line"));
+            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+            let length = head.iter().find_map(|line| line.strip_prefix("content-length: "));
+            let mut body = vec![0; length.expect("a content length").parse().expect("a number")];
+            self.0.read_exact(&mut body).expect("a body");
+            (head[0][9..12].parse().expect("a status code"), String::from_utf8(body).expect("UTF-8"))
+        }
     }
-    assert_eq!(Connection::open(&second).send("PUT", keys).0, 507, "the peer is full too");
 
-    let mut connection = Connection::open(&first);
-    assert_eq!(connection.send("PUT", 0).0, 200, "an overwrite needs no memory");
-    assert_eq!(connection.send("DELETE", 0).0, 200);
-    assert_eq!(connection.send("PUT", keys).0, 200, "a delete makes room immediately");
+    /// Returns the resident heap and stack memory of a node, in bytes.
+    fn anonymous_memory(node: &Process) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", node.running.0.id())).expect("read");
+        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).expect("RssAnon");
+        line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") * 1024
+    }
+
+    #[test]
+    fn memory_limit_stops_a_client_that_writes_tiny_keys() {
+        const LIMIT: u64 = 2 << 20;
+        // The caches of recent rumors, changes and trace records, whose size does not depend on the limit.
+        const CACHES: u64 = 8 << 20;
+        let limit = LIMIT.to_string();
+        let first = Process::start("a", "127.0.0.1:0", &["--insecure", "--store-memory-max", &limit]);
+        let mut command = rumormill(&[]);
+        command.env("RUMORMILL_STORE_MEMORY_MAX", &limit);
+        let second = Process::start_by(command, "b", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
+        let status = |node: &Process| -> Value { node.ask(&["status", "--insecure"]) };
+        let nodes = [&first, &second].map(|node| (node, anonymous_memory(node)));
+
+        let mut connection = Connection::open(&first);
+        let responses = (0..100).flat_map(|batch| connection.send_all("PUT", batch * 100..(batch + 1) * 100));
+        let (keys, (code, body)) =
+            responses.enumerate().find(|(_, (code, _))| *code != 200).expect("a rejected write");
+        assert!(code == 507 && body.contains("store_memory_max"), "{code}: {body}");
+        until("all keys to be replicated", || (status(&second)["store"]["keys"] == keys).then_some(()));
+        for (node, before) in nodes {
+            let growth = anonymous_memory(node) - before;
+            assert!((LIMIT..LIMIT + CACHES).contains(&growth), "{keys} keys took {growth} bytes");
+            let capacity = &status(node)["capacity"];
+            assert_eq!((&capacity["level"], &capacity["memory_max"]), (&json!("full"), &json!(LIMIT)));
+        }
+        assert_eq!(Connection::open(&second).send("PUT", keys), 507, "the peer is full too");
+
+        let mut connection = Connection::open(&first);
+        assert_eq!(connection.send("PUT", 0), 200, "an overwrite needs no memory");
+        assert_eq!(connection.send("DELETE", 0), 200);
+        assert_eq!(connection.send("PUT", keys), 200, "a delete makes room immediately");
+    }
 }
