@@ -178,7 +178,8 @@ mod tests {
         }
         (0..5).for_each(|number| drop(store.delete(&key(number), NOW)));
         assert_eq!((store.memory(), store.tombstone_memory()), (empty, 5 * 264 + 280));
-        expire(&mut store, NOW + store.limits.deletes_us);
+        let due = NOW + store.limits.deletes_us;
+        expire(&mut store, due);
         assert_eq!((store.memory(), store.tombstone_memory()), (empty, 0));
     }
 

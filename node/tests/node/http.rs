@@ -74,7 +74,7 @@ async fn invalid_requests_return_specific_problems() {
         ("PUT", "/api/v1/keys/k", large.as_str(), 413, "value-too-large", "65536 bytes"),
         ("PUT", "/api/v1/keys/k", huge.as_str(), 413, "value-too-large", "524288 bytes at most"),
         ("POST", "/api/v1/counters/text", "{}", 409, "wrong-kind", "'text' is a register"),
-        ("POST", "/api/v1/counters/max", "{}", 409, "counter-overflow", "cannot be changed by that much"),
+        ("POST", "/api/v1/counters/max", "{}", 409, "counter-overflow", "would overflow"),
         ("POST", "/api/v1/counters/c", r#"{"by": 1.5}"#, 422, "invalid-body", "expected i64"),
         ("POST", "/api/v1/join", r#"{"url": "wss://x"}"#, 400, "invalid-address", "TLS"),
         ("POST", "/api/v1/join", r#"{"url": "ftp://x"}"#, 400, "invalid-address", "http://127.0.0.1:7700"),
@@ -140,7 +140,7 @@ async fn join_and_leave_routes_change_membership() {
     assert_eq!((left.status, &left.json()["status"]), (200, &json!("left")), "{left:?}");
     crate::support::holds(&there, here.id(), Status::Left).await;
     let answer = ask(&here, "PUT", "/api/v1/keys/k", &[], r#"{"value": 1}"#).await;
-    check_problem(&answer, 503, "left", "leaves the cluster");
+    check_problem(&answer, 503, "left", "leaving the cluster");
     assert_eq!(answer.headers["retry-after"], "1");
 }
 
@@ -298,7 +298,7 @@ async fn write_waits_for_requested_acks() {
         &put("/api/v1/keys/k3?durable=true").await,
         409,
         "no-disk",
-        "start it with a data directory",
+        "has no data directory",
     );
     assert_eq!(
         nodes[0].get("k3").await.expect("the node is running"),

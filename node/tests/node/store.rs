@@ -179,7 +179,7 @@ async fn api_supports_conditional_requests() {
     let node = node("conditions").start().await.expect("start");
     let put =
         async |name, value| ask(&node, "PUT", "/api/v1/keys/k", &[(name, value)], r#"{"value": 1}"#).await;
-    check_problem(&put("if-match", "*").await, 412, "precondition-failed", "nothing under it");
+    check_problem(&put("if-match", "*").await, 412, "precondition-failed", "does not exist");
     let first = put("if-none-match", "*").await;
     assert_eq!(first.status, 200, "{first:?}");
     let tag = first.headers["etag"].clone();

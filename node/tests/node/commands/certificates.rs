@@ -18,7 +18,7 @@ fn cli_needs_no_client_certificate_and_reports_expiry() {
     node.ask(&["set", "k", "v"]);
     assert_eq!(node.ask(&["get", "k"])["value"], json!("v"));
     let status = succeeds(&["status", "--url", &node.url]);
-    assert!(status.contains("THE CERTIFICATE ENDS in 9 days; renew it"), "{status}");
+    assert!(status.contains("THE CERTIFICATE EXPIRES in 9 days; renew it"), "{status}");
     until("an expiry warning", || node.logged("the node's certificate expires in 9 days"));
 }
 
@@ -29,7 +29,7 @@ fn invalid_tls_options_are_rejected_at_startup() {
     let (cert, key, authority) =
         (text(&one.cert), text(&one.key), one.ca.as_deref().map(text).expect("CA file"));
     let check = |flags: &[&str], parts: &[&str]| fails(&[&run, flags].concat(), 2, parts);
-    check(&["--tls-cert", cert], &["--tls-cert: ", "'tls.key'", "name both"]);
+    check(&["--tls-cert", cert], &["--tls-cert: ", "'tls.key'", "must be set together"]);
     check(&["--tls-ca", authority], &["--tls-ca: ", "'tls.cert' and 'tls.key'"]);
     check(&["--tls-cert", cert, "--tls-key", "none.pem"], &["none.pem: ", "specify a PEM file"]);
     check(&["--tls-cert", cert, "--tls-key", text(&other.key)], &[text(&other.key), cert, "does not match"]);

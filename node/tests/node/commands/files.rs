@@ -111,7 +111,7 @@ fn non_utf8_paths_are_preserved() {
     let refused = rumormill(&["run"]).env("RUMORMILL_NAME", std::ffi::OsStr::from_bytes(b"caf\xE9")).output();
     assert!(
         text(&refused.expect("run rumormill").stderr)
-            .contains("RUMORMILL_NAME: it holds bytes that are no text")
+            .contains("RUMORMILL_NAME: the value is not valid UTF-8")
     );
 }
 

@@ -45,7 +45,7 @@ fn key_file_is_reloaded_on_change() {
 
     fs::write(&path, "hunter2\n").expect("modify key file");
     signal("-HUP", node.running.0.id());
-    until("the key file error to be logged", || node.logged("going on with the keys as before"));
+    until("the key file error to be logged", || node.logged("keeping the previous keys"));
     fs::remove_file(&path).expect("modify key file");
     succeeds(&[&["keygen"], &named[..]].concat());
     // Send no signal this time, so that only polling can detect the change.

@@ -119,7 +119,7 @@ fn join_fails_if_peer_is_unreachable() {
     fails(
         &["join", "http://127.0.0.1:9", "--url", &node.url],
         1,
-        &["nobody has let it in", "goes on asking"],
+        &["has not succeeded yet", "keeps retrying"],
     );
     let other = Process::start("other", "127.0.0.1:0", &[]);
     assert_eq!(node.ask(&["join", &other.url])["found"], "other");
@@ -321,7 +321,7 @@ fn values_may_start_with_hyphen_and_exit_codes_identify_errors() {
         let printed = succeeds(&[&["set"][..], &url, &["temperature", value]].concat());
         assert_eq!(printed, format!("temperature = {value}\n"));
     }
-    fails(&[&["get", "missing"][..], &url].concat(), 3, &["nothing under 'missing'"]);
+    fails(&[&["get", "missing"][..], &url].concat(), 3, &["'missing' does not exist"]);
     fails(&["get", "missing", "--url", "http://127.0.0.1:9"], 1, &["refused"]);
     for key in ["a/../b", "/c", "a//b"] {
         fails(&[&["set", key, "1"][..], &url].concat(), 2, &["paths lose them"]);

@@ -42,7 +42,7 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
     );
     assert!(succeeds(&[&["members"][..], &url].concat()).contains("the asked node"));
     assert!(succeeds(&[&["status"][..], &url].concat()).contains("members   2 alive"));
-    fails(&[&["get", "none"][..], &url].concat(), 3, &["nothing under 'none'"]);
+    fails(&[&["get", "none"][..], &url].concat(), 3, &["'none' does not exist"]);
     fails(&[&["set", "hits", "1"][..], &url].concat(), 1, &["'hits' is a counter"]);
     fails(&[&["set", "k", "{", "--value-json"][..], &url].concat(), 2, &["not JSON", "--value-json"]);
 
@@ -157,7 +157,7 @@ fn rolling_restart_loses_no_data() {
         until("the node to exit", || node.running.0.try_wait().expect("poll child"));
     }
     until("the last node to log its unreplicated keys", || {
-        nodes[2].logged("nobody else is known to have these keys")
+        nodes[2].logged("no other node is known to have them")
     });
-    assert_eq!(nodes[0].times_logged("nobody else"), 0);
+    assert_eq!(nodes[0].times_logged("some keys may be lost"), 0);
 }

@@ -74,8 +74,9 @@ fn noted<'a>(about: &'a str, what: &str) -> Option<&'a str> {
 }
 
 fn subcommands(help: &str) -> impl Iterator<Item = &str> {
-    let list = help.split_once("\nCommands:\n").map_or("", |(_, rest)| rest);
-    let lines = list.lines().take_while(|line| !line.is_empty());
+    // The top-level help has several lists, with headings such as `Data commands:`.
+    let lists = help.split("\n\n").filter_map(|section| section.split_once("ommands:\n"));
+    let lines = lists.flat_map(|(_, list)| list.lines());
     let names =
         lines.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next());
     names.filter(|name| *name != "help")

@@ -144,7 +144,7 @@ async fn revoked_or_expired_token_closes_its_connections() {
     // A revocation cannot be deleted.
     let own = ask_with(&nodes[0], &admin, "GET", "/api/v1/keys?prefix=rumormill:", "").await.json();
     let path = format!("/api/v1/keys/{}", own["keys"][0]["key"].as_str().expect("the revocation is stored"));
-    check_problem(&ask_with(&nodes[0], &admin, "DELETE", &path, "").await, 403, "own-key", "the nodes' own");
+    check_problem(&ask_with(&nodes[0], &admin, "DELETE", &path, "").await, 403, "own-key", "are reserved");
 
     let short = Keys::from(key).token(CLUSTER, Role::Read, Duration::from_secs(2));
     let mut socket = observe(&nodes[0], &short).await.expect("the token allows reads");
