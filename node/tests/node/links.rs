@@ -56,18 +56,18 @@ async fn check(messages: Vec<Message>, code: u16, label: &str, reason: &str) {
 
 #[tokio::test]
 async fn garbage_handshake_closes_link() {
-    check(vec![Message::binary(vec![255; 100])], 4400, "malformed", "not a greeting").await;
+    check(vec![Message::binary(vec![255; 100])], 4400, "malformed", "not a Rumormill handshake").await;
 }
 
 #[tokio::test]
 async fn empty_handshake_closes_link() {
-    check(vec![Message::binary(Bytes::new())], 4400, "malformed", "not a greeting").await;
+    check(vec![Message::binary(Bytes::new())], 4400, "malformed", "not a Rumormill handshake").await;
 }
 
 #[tokio::test]
 async fn truncated_handshake_closes_link() {
     let whole = encode_hello(&hello(), Codec::Postcard);
-    check(vec![Message::Binary(whole.slice(..4))], 4400, "malformed", "not a greeting").await;
+    check(vec![Message::Binary(whole.slice(..4))], 4400, "malformed", "not a Rumormill handshake").await;
 }
 
 #[tokio::test]
@@ -164,7 +164,7 @@ async fn handshake_timeout_closes_link() {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
     let (code, why) = client.closed().await;
-    assert_eq!((code, why.as_str()), (4408, "no greeting in time"));
+    assert_eq!((code, why.as_str()), (4408, "the handshake timed out"));
     assert_eq!(metric(&node, "rumormill_links_closed_total{code=\"timeout\"}").await, 1);
 }
 

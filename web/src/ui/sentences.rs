@@ -391,7 +391,7 @@ mod tests {
             writes: 1,
             cause: Cause::Tree,
         };
-        let text = "n1 → n2: rumor, 1 write, 48 B, because this node tells the peer what is new";
+        let text = "n1 → n2: rumor, 1 write, 48 B, because this node forwards updates to the peer";
         check(TraceEvent::Node(sent), Topic::Message, text);
         let lost = TraceEvent::Lost { to: id("n2"), number: 1, kind: MessageKind::Delta, fate: Fate::Cut };
         assert_eq!(check(lost, Topic::Loss, "n1 → n2: delta lost, at the cut").other, Some(id("n2")));

@@ -133,9 +133,9 @@ fn unreachable_seed_is_logged_once() {
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url, "--join", dead]);
     first.holds("second", "alive");
     // The node retries after 0.2, 0.4, 0.8, ... s and logs a warning after 10 s.
-    until("a warning", || second.logged("nobody to join there"));
+    until("a warning", || second.logged("failed to join; retrying"));
     thread::sleep(Duration::from_secs(15));
-    assert_eq!(second.times_logged("nobody to join there"), 1);
+    assert_eq!(second.times_logged("failed to join; retrying"), 1);
 }
 
 /// See fabric8io/elasticsearch-cloud-kubernetes #90.
@@ -304,7 +304,7 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
     });
     signal("-STOP", silent.running.0.id());
     let complaint = complaints.next().expect("a warning").expect("valid UTF-8");
-    assert!(complaint.contains("no sign of life"), "{complaint}");
+    assert!(complaint.contains("no data or keep-alive"), "{complaint}");
     signal("-CONT", silent.running.0.id());
     silent.ask(&["set", "k", "after"]);
     while !changes.next().expect("a change").expect("valid UTF-8").contains("after") {}

@@ -261,7 +261,7 @@ mod tests {
             fact(&looked, "What became of it"),
             "came in at b, 2.0 ms ± 300 µs after it was sent, with news"
         );
-        assert_eq!(fact(&looked, "Because"), "this node tells the peer what is new");
+        assert_eq!(fact(&looked, "Because"), "this node forwards updates to the peer");
         assert_eq!((fact(&looked, "Carries").as_str(), fact(&looked, "Size").as_str()), ("2 writes", "40 B"));
     }
 
@@ -269,7 +269,7 @@ mod tests {
     fn what_came_in_is_explained_by_its_sender() {
         let line = received("a", "b", 7, 10_000);
         let told = looked(&line, Some(&past(vec![sent("b", None, 7, 9_000)], 0)));
-        assert_eq!(fact(&told, "Because"), "this node tells the peer what is new");
+        assert_eq!(fact(&told, "Because"), "this node forwards updates to the peer");
         assert!(fact(&told, "What became of it").starts_with("came in, 1.0 ms ±"));
         assert_eq!(fact(&looked(&line, None), "Because"), "b is asked…");
         assert_eq!(fact(&looked(&line, None), "What became of it"), "came in, with news");
