@@ -1,4 +1,4 @@
-//! What the outcomes say: the figures of each strategy in each case, and which one to take, in a sentence or two. Pure.
+//! Summarises the outcomes of each strategy and case, and recommends a strategy.
 
 use super::cases::{Case, STRATEGIES};
 use crate::format::{bytes, span};
@@ -7,34 +7,34 @@ use crate::runs::{Band, Queue, band};
 use crate::ui::settings::title;
 use rumormill_core::Strategy;
 
-/// The figures of one strategy in one case.
+/// The results of one strategy in one case.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cell {
     pub runs: u32,
-    /// Runs in which all nodes that are up got the write.
+    /// The number of runs in which all running nodes received the write.
     pub complete: u32,
-    /// How long it took: the median of all runs, in microseconds; none if most were not complete.
+    /// The median duration in microseconds; `None` if most runs were incomplete.
     pub took_us: Option<u64>,
-    /// How many nodes did not get the write in the worst run.
+    /// The number of nodes that missed the write in the worst run.
     pub missed: u64,
     pub up: u32,
-    /// What was sent from the write until all had it or nobody else would get it: the median.
+    /// The median number of bytes sent between the write and its last receipt.
     pub bytes: u64,
-    /// How it spread in all runs.
+    /// Coverage percentiles over all runs.
     pub band: Band,
-    /// The seed of a run that is like most.
+    /// The seed of a typical run.
     pub seed: u64,
 }
 
-/// The cells of all strategies, those of the first one first; none for one without a run yet.
+/// All cells, grouped by strategy; `None` where no run has finished.
 pub type Cells = Vec<Option<Cell>>;
 
-/// The figures so far.
+/// Returns the results so far.
 pub fn cells(queue: &Queue) -> Cells {
     (0..STRATEGIES.len() * Case::ALL.len()).map(|plan| cell(queue.outcomes(plan))).collect()
 }
 
-/// None without a run.
+/// Summarises `outcomes`, or returns `None` if there are none.
 pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     let band = band::band(outcomes)?;
     let median = |of: &dyn Fn(&Outcome) -> Option<u64>| {
@@ -42,7 +42,7 @@ pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     };
     let took_us = median(&|outcome| Some(outcome.took_us.unwrap_or(u64::MAX))).filter(|us| *us < u64::MAX);
     let missed = median(&|outcome| Some(outcome.missed.into()));
-    // Of several that are like most, the first seed: more runs rarely change it.
+    // Choose the first typical seed, so that further runs rarely change it.
     let is_typical = |outcome: &&Outcome| {
         outcome.took_us == took_us && (took_us.is_some() || Some(outcome.missed.into()) == missed)
     };
@@ -58,14 +58,14 @@ pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     })
 }
 
-/// Which strategy to take, and which to leave; none while there is one without a run.
+/// Returns the recommendation, or `None` until every cell has a result.
 pub fn answer(cells: &Cells) -> Option<String> {
     let all: Vec<&Cell> = cells.iter().map(Option::as_ref).collect::<Option<_>>()?;
     all.first()?;
     let rows = || STRATEGIES.into_iter().zip(all.chunks(Case::ALL.len()));
     let is_sure = |row: &[&Cell]| row.iter().all(|cell| cell.complete == cell.runs);
     let calm_us = |row: &[&Cell]| row[0].took_us.unwrap_or(u64::MAX);
-    // The bare tree repairs nothing by itself, so it is no answer, however little it sends.
+    // Never recommend the plain tree, which has no anti-entropy repair.
     let sure = || rows().filter(|(strategy, row)| *strategy != Strategy::Tree && is_sure(row));
     let quickest = sure().min_by_key(|(_, row)| calm_us(row));
     let cheapest = sure().min_by_key(|(_, row)| row[0].bytes);
@@ -111,7 +111,7 @@ pub fn answer(cells: &Cells) -> Option<String> {
     Some(said)
 }
 
-/// A strategy's name within a sentence.
+/// Returns a strategy's name for use in a sentence.
 fn called(strategy: Strategy) -> String {
     match strategy {
         Strategy::Random => "random push-pull".to_owned(),
@@ -123,7 +123,7 @@ fn called(strategy: Strategy) -> String {
 mod tests {
     use super::*;
 
-    /// A run that took so long, or missed somebody, and what it sent.
+    /// Returns an outcome with the given duration, missed nodes and bytes.
     fn outcome(took_us: Option<u64>, missed: u32, bytes: u64) -> Outcome {
         let steps = vec![(0, 0.1), (took_us.unwrap_or(9), 1.0)];
         Outcome { seed: 1, steps, took_us, missed, up: 45, bytes }
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_nobody_out_is_named_by_what_it_is_good_at() {
+    fn answer_names_strengths_of_reliable_strategies() {
         let tree = "Tree can leave out 14 of 45 nodes when messages get lost.";
         check(
             5_000,
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn plumtree_is_measured_with_a_grown_tree() {
+    fn plumtree_is_measured_after_warm_up() {
         let plans = crate::compare::cases::plans(&Default::default()).expect("a valid setup");
         let mut queue = Queue::default();
         queue.aim_at(plans.into_iter().step_by(Case::ALL.len()).collect(), 3);
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn figures_are_medians_and_a_typical_run_can_be_played() {
+    fn cell_reports_medians_and_typical_seed() {
         let outcomes = [5, 9, 7].map(|ms| Outcome { seed: ms, ..outcome(Some(ms * 1_000), 0, ms) });
         let mut cell = cell(&outcomes).expect("there are runs");
         assert_eq!((cell.took_us, cell.bytes, cell.seed), (Some(7_000), 7, 7));

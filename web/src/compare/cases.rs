@@ -1,5 +1,4 @@
-//! What is compared: four strategies in four cases, on the cluster of a setup. And that setup as text in the
-//! page's address. Pure.
+//! The comparison matrix of four strategies and four fault cases, and the encoding of its setup in the URL.
 
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Errors, Field, Setup};
@@ -7,50 +6,50 @@ use crate::runs::Plan;
 use crate::share::packed::{pack, unpack};
 use rumormill_core::{Mode, Strategy};
 
-/// When the writes before the one that counts are made, in microseconds. A cluster in its first second is no measure:
-/// random gossip has no links yet, Plumtree no tree, and hybrid has not seen whether rumors get lost.
+/// Times of the warm-up writes. A new cluster is unrepresentative: random gossip has no links, Plumtree has
+/// no tree, and hybrid has not yet observed whether rumors are lost.
 const WARM_UP_US: [u64; 3] = [500_000, 2_500_000, 4_500_000];
 
-/// When the write is made that counts, in microseconds.
+/// The time of the measured write.
 const WRITE_US: u64 = 6_500_000;
 
-/// From when on the Lab plays a case: just before its first fault.
+/// The time from which the Lab plays a case, just before its first fault.
 pub const SHOWN_FROM_US: u64 = WRITE_US - 500_000;
 
-/// How long a cut lasts after the write, in microseconds.
+/// How long the partition lasts after the write.
 const CUT_US: u64 = 4_000_000;
 
-/// How many messages get lost where the setup loses none, in percent.
+/// The loss percentage used if the setup has none.
 const LOSS: &str = "10";
 
-/// Most bytes of a setup in an address, unpacked.
+/// Maximum unpacked size of a setup in a URL.
 const SETUP_BYTES_MAX: usize = 10_000;
 
-/// So often each strategy is tried in each case: medians of more differ by less than one sees.
+/// Runs per strategy and case. More runs do not visibly change the medians.
 pub const SEEDS: u64 = 10;
 
-/// The strategies, in the order in which they are shown.
+/// The strategies in display order.
 pub const STRATEGIES: [Strategy; 4] =
     [Strategy::Hybrid, Strategy::Tree, Strategy::Random, Strategy::Plumtree];
 
-/// What happens to the cluster around the write.
+/// The fault injected around the write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Case {
-    /// Nothing.
+    /// No fault.
     Calm,
-    /// Messages get lost: as many as the setup says, or one in ten.
+    /// Message loss at the configured rate, or 10%.
     Loss,
-    /// One node in ten crashes just before the write, so nobody knows of it yet.
+    /// One node in ten crashes just before the write, too late to be detected.
     Crashes,
-    /// The network is in two halves from just before the write until four seconds after it.
+    /// The network is split in half from just before the write until four seconds after it.
     Cut,
 }
 
 impl Case {
-    /// All, in the order in which they are shown.
+    /// All cases in display order.
     pub const ALL: [Self; 4] = [Self::Calm, Self::Loss, Self::Crashes, Self::Cut];
 
-    /// In a word, for tests.
+    /// Returns the name used in test IDs.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Calm => "calm",
@@ -60,7 +59,7 @@ impl Case {
         }
     }
 
-    /// What it is called, for the cluster of a setup.
+    /// Returns the case's title for `setup`.
     pub fn title(self, setup: &Setup) -> String {
         match self {
             Self::Calm => "Nothing goes wrong".to_owned(),
@@ -70,7 +69,7 @@ impl Case {
         }
     }
 
-    /// The setup with another strategy, as it is in this case.
+    /// Returns `setup` adjusted for this case and `strategy`.
     pub fn setup(self, setup: &Setup, strategy: Strategy) -> Setup {
         let loss = match self {
             Self::Loss if setup.number(Field::Loss).is_some_and(|loss| loss > 0.0) => setup.text(Field::Loss),
@@ -80,19 +79,20 @@ impl Case {
         Setup { strategy, mode: Mode::PushPull, ..setup.clone() }.with(Field::Loss, loss)
     }
 
-    /// The run of a strategy in this case.
+    /// Returns the plan for `strategy` in this case.
     pub(super) fn plan(self, setup: &Setup, strategy: Strategy) -> Result<Plan, Errors> {
         let scenario = self.setup(setup, strategy).scenario()?;
         Ok(Plan::whole(&scenario, self.script(scenario.nodes)))
     }
 
-    /// What is done when, to a cluster of so many nodes. Node 0 writes, and its last write counts.
+    /// Returns the script for a cluster of `nodes` nodes. Node 0 writes, and its last write is measured.
     pub fn script(self, nodes: u32) -> Vec<(u64, Operation)> {
         let mut script = match self {
             Self::Crashes => {
-                // Of a few nodes the last one.
+                // In a small cluster, crash the last node.
                 let first = 8.min(nodes.saturating_sub(1)).max(1);
-                // Every tenth by name would be leaves only, or forwarders only, of hybrid's tree. So the last digit moves on.
+                // A fixed stride of ten would hit only leaves or only forwarders of hybrid's tree, so rotate
+                // the last digit.
                 let moved = |node: u32| (node / 10 * 10 + (node + node / 10) % 10).min(nodes - 1);
                 (first..nodes)
                     .step_by(10)
@@ -113,21 +113,21 @@ impl Case {
     }
 }
 
-/// A plan for each strategy in each case: those of the first strategy first.
+/// Returns a plan for each strategy and case, grouped by strategy.
 ///
 /// # Errors
-/// What is wrong with the setup.
+/// Returns the validation errors of `setup`.
 pub fn plans(setup: &Setup) -> Result<Vec<Plan>, Errors> {
     STRATEGIES.into_iter().flat_map(|strategy| Case::ALL.map(|case| case.plan(setup, strategy))).collect()
 }
 
-/// The address's query for a comparison on this setup's cluster. What its nodes are called does not matter.
+/// Encodes `setup` as a URL query, omitting node names.
 pub fn write(setup: &Setup) -> String {
     pack(&Setup { names: Vec::new(), ..setup.clone() }, SETUP_BYTES_MAX)
         .map_or_else(String::new, |packed| ["setup=", &packed].concat())
 }
 
-/// The setup of a query, or the usual one; and whether there is one that was damaged on the way.
+/// Returns the query's setup or the default, and whether the query contained a corrupt setup.
 pub fn read(query: &str) -> (Setup, bool) {
     let packed = crate::route::value(query, "setup");
     let setup = packed.and_then(|packed| unpack(packed, SETUP_BYTES_MAX));
@@ -142,7 +142,7 @@ mod tests {
     use crate::runs::queue::{Queue, tests::work};
 
     #[test]
-    fn every_case_ends_with_the_same_write_however_small_the_cluster() {
+    fn every_case_ends_with_same_write_at_any_size() {
         for case in Case::ALL {
             for nodes in [1, 2, 100] {
                 let script = case.script(nodes);
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn hybrid_is_within_a_tenth_of_the_fastest_and_sends_the_least_of_those_that_repair() {
+    fn hybrid_is_near_fastest_and_cheapest_with_repair() {
         let mut queue = Queue::default();
         queue.aim_at(plans(&Setup::default()).expect("a valid setup"), 10);
         work(&mut queue, 1);
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setup_travels_in_the_address() {
+    fn setup_round_trips_through_query() {
         let setup = Setup::default().with(Field::Nodes, "77");
         assert_eq!(read(&write(&setup)), (setup.clone(), false));
         assert_eq!(read(""), (Setup::default(), false));

@@ -1,11 +1,11 @@
-//! How a cell is shown: its curve, and its figures in words.
+//! Renders a comparison cell's curve and figures.
 
 use super::answer::Cell;
 use crate::draw::chart::{Plot, path, svg};
 use crate::format::{nodes, span};
 use yew::prelude::*;
 
-/// Where curves end that are drawn on one scale.
+/// Returns the end of the time axis shared by `cells`.
 pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Option<u64> {
     let took = cells
         .clone()
@@ -17,7 +17,7 @@ pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Optio
 pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
     let plot = Plot::in_svg(end_us.unwrap_or(1));
     let [band, median] = cell.band.paths(&plot);
-    // A run that waits for one last node is hidden behind the line.
+    // Mark the worst run's end, because a wait for one last node is hidden behind the median line.
     let worst = cell.band.unluckiest.1.map(|us| path(&<[_; 2]>::from(plot.span(us, us)))).unwrap_or_default();
     html! { <i>{ svg(&[("compare-band", &band), ("compare-end", &worst), ("compare-line", &median)], None) }</i> }
 }
@@ -26,7 +26,7 @@ pub(super) fn took(cell: &Cell) -> String {
     cell.took_us.map_or_else(|| "not all".to_owned(), span)
 }
 
-/// How the worst of its runs went.
+/// Renders the result of the cell's worst run.
 pub(super) fn worst(cell: &Cell) -> Html {
     let words = match (cell.band.unluckiest.1, cell.runs - cell.complete) {
         (Some(us), _) => format!("at worst {}", span(us)),

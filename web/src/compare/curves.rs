@@ -1,4 +1,5 @@
-//! Three cells of the comparison, with which the story ends: comparing, telling, and both, when messages get lost.
+//! The three cells shown at the end of the story: anti-entropy, broadcast and both combined, under message
+//! loss.
 
 use super::answer::cell;
 use super::cases::{Case, SEEDS};

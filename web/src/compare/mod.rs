@@ -1,5 +1,5 @@
-//! Compare: which strategy suits a cluster. The same cluster is simulated with each of them, in calm and in trouble, many
-//! times in the background; here stand what is run, what is made of the outcomes, both pure, and the page that shows it.
+//! Compare: simulates one cluster with each strategy under several faults, in the background, and recommends
+//! a strategy.
 
 pub mod cases;
 pub mod answer;

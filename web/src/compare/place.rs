@@ -1,4 +1,5 @@
-//! The page: the answer, the cluster that it is for, and a table with a curve in each cell. A cell is played in the Lab.
+//! The Compare component: the recommendation, the cluster settings and the result table. Clicking a cell
+//! plays it in the Lab.
 
 use super::answer::{Cell, Cells, answer, cells};
 use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, plans, read, write};
@@ -14,29 +15,29 @@ use rumormill_core::Strategy;
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// Most workers: the page wants a core for itself.
+/// Maximum number of workers. One core is left for the UI.
 const WORKERS_MAX: usize = 4;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct CompareProps {
-    /// What the page's address says: the cluster; empty for the Lab's own first one.
+    /// The URL query with the setup; empty for the default.
     pub query: AttrValue,
-    /// What the address is to say.
+    /// Updates the URL query.
     pub on_query: Callback<(AttrValue, bool)>,
-    /// Is it the place in sight? Otherwise nothing is computed.
+    /// Whether the place is visible. Nothing is computed while it is hidden.
     pub active: bool,
-    /// Call with a run that is to be played.
+    /// Plays a run in the Lab.
     pub on_play: Callback<Rc<Handover>>,
 }
 
 #[derive(Debug)]
 pub enum Msg {
-    /// Another text stands in a field.
+    /// A field was edited.
     Type(Field, String),
     Heard(Heard),
-    /// Start the workers again.
+    /// Restarts the workers.
     Again,
-    /// Play a strategy in a case.
+    /// Plays a strategy, case and seed.
     Play(Strategy, Case, u64),
 }
 
@@ -47,7 +48,7 @@ pub struct Compare {
     workers: Workers,
     cells: Cells,
     failed: Option<String>,
-    /// Was the cluster in the address damaged on the way?
+    /// Whether the setup in the URL was corrupt.
     is_damaged: bool,
 }
 
@@ -77,7 +78,7 @@ impl Component for Compare {
             self.aim();
         }
         if !ctx.props().active {
-            // They would hold memory for nothing.
+            // Free the workers' memory.
             self.workers.end();
         }
         self.go_on(ctx);
@@ -170,7 +171,7 @@ impl Component for Compare {
 }
 
 impl Compare {
-    /// Wants the cluster of the setup to be tried. What is there stays until that is a cluster.
+    /// Schedules runs for the current setup. If it is invalid, the previous results remain.
     fn aim(&mut self) {
         match plans(&self.setup) {
             Ok(plans) => {
@@ -229,13 +230,13 @@ impl Compare {
         }
     }
 
-    /// Where the curves of a column end: all are drawn on one scale.
+    /// Returns the end of a column's shared time axis.
     fn end_us(&self, column: usize) -> Option<u64> {
         end_us(self.cells.iter().skip(column).step_by(Case::ALL.len()).flatten())
     }
 }
 
-/// A cell: it is played by a click.
+/// Renders a cell that plays its run when clicked.
 fn shown(
     cell: &Cell,
     end_us: Option<u64>,
