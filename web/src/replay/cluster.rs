@@ -1,4 +1,4 @@
-//! The cluster at a moment of a recording, folded from its records, as far as they tell. Pure.
+//! Reconstructs the cluster's state at a point in a recording by applying its records in order.
 
 use crate::draw::nodes::News;
 use crate::lab::wire::operation::split;
@@ -11,30 +11,30 @@ use rumormill_core::{MessageKind, NodeId, Status, TraceRecord};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
-/// Most cut directions between two nodes that are kept: those of a hundred nodes that tell of ten thousand each. A line
-/// can name any number of nodes, and each takes two.
+/// Maximum number of directed cuts kept: 100 nodes with 10,000 each. The limit is needed because a record can
+/// name any number of nodes, each of which adds two entries.
 pub(super) const CUTS_MAX: usize = 1_000_000;
 
-/// By how much the clocks of nodes may differ in a recording. A guess: half the time of a question and its answer.
+/// Tolerated clock offset between recorded nodes; about half a round trip.
 pub(super) const CLOCKS_APART_US: u64 = 50_000;
 
-/// For how long a node that has joined fetches what the others have. A guess.
+/// Assumed duration of a joining node's initial synchronisation.
 const CATCHES_UP_US: u64 = 5_000_000;
 
-/// What holds for a recording as a whole.
+/// Properties of the recording as a whole.
 #[derive(Debug, Default)]
 pub(super) struct Cast {
-    /// All nodes that it names, in the order of their names.
+    /// All nodes that the recording mentions, sorted by name.
     pub(super) names: Vec<NodeId>,
-    /// From when to when each run of each node has records.
+    /// For each node, the time span of each generation's records.
     pub(super) runs_us: Vec<Vec<(u64, u64)>>,
-    /// Did it come while the others were already there? Only told of live nodes.
+    /// Whether each node joined an existing cluster. Set only for live recordings.
     pub(super) joins_later: Vec<bool>,
-    /// Do all know each other from the start?
+    /// Whether all nodes know each other from the start.
     pub(super) known: bool,
-    /// Does it tell when a node starts and crashes? Live nodes only tell what happens while they run.
+    /// Whether starts and crashes are recorded. Live nodes record only while they run.
     pub(super) tells_lives: bool,
-    /// Does it tell when someone asked for a write? Otherwise a change of a node's own counts as one.
+    /// Whether write requests are recorded. Otherwise each local change counts as a write.
     pub(super) tells_writes: bool,
 }
 
@@ -43,7 +43,7 @@ impl Cast {
         self.names.binary_search(id).ok().map(|index| index as u32)
     }
 
-    /// When a node's first record is, if it has any: of what happened there before, nobody tells.
+    /// Returns the time of a node's first record. Nothing is known about it before then.
     fn first_us(&self, node: u32) -> Option<u64> {
         Some(self.runs_us[node as usize].first()?.0)
     }
@@ -52,44 +52,45 @@ impl Cast {
         self.first_us(node).is_some()
     }
 
-    /// Does it tell of a node by then? Of a live one only from its first record on.
+    /// Returns `true` if the recording covers `node` at `at_us`. A live node is covered from its first
+    /// record.
     pub(super) fn tells_of(&self, node: u32, at_us: u64) -> bool {
         if self.tells_lives { self.has_records(node) } else { self.is_recorded(node, at_us) }
     }
 
-    /// Of how many?
+    /// Returns the number of nodes that have records.
     pub(super) fn recorded(&self) -> usize {
         self.runs_us.iter().filter(|runs| !runs.is_empty()).count()
     }
 
-    /// Is what happened at a node at this time among its records?
+    /// Returns `true` if the node's records start at or before `at_us`.
     fn is_recorded(&self, node: u32, at_us: u64) -> bool {
         self.first_us(node).is_some_and(|first_us| first_us <= at_us)
     }
 }
 
-/// How a node learned of a change of a key.
+/// How a node received a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Learned {
     pub(super) at_us: u64,
-    /// From whom; itself if it wrote it.
+    /// The sender, or the node itself for a local write.
     pub(super) from: u32,
     pub(super) hops: u32,
-    /// Is it concluded from what others did? Then its own record of it is still to come.
+    /// Whether this was inferred from other nodes, ahead of the node's own record.
     is_presumed: bool,
 }
 
-/// A write, and who has it.
+/// A write and the nodes that have it.
 #[derive(Clone, Debug)]
 pub(super) struct Written {
     pub(super) number: u64,
     pub(super) at_us: u64,
     pub(super) node: u32,
     pub(super) key: Key,
-    /// Does a record tell of the write itself? Otherwise `node` is the first that is known to have had it, and
-    /// `at_us` is when it passed it on.
+    /// Whether the write itself was recorded. If not, `node` is its first known holder and `at_us` is when
+    /// that node forwarded it.
     pub(super) is_recorded: bool,
-    /// A delete or a change of a set leaves no record at a node that reads the same without it.
+    /// Set for deletes and set updates, which leave no record where the visible value does not change.
     may_change_nothing: bool,
     pub(super) learned: Map<u32, Learned>,
 }
@@ -102,22 +103,23 @@ pub(super) struct NodeNow {
     pub(super) messages: [u64; 2],
     pub(super) bytes: [u64; 2],
     pub(super) throttled: u64,
-    /// How late it handles what reaches it, and how far its clock is ahead.
+    /// The node's processing delay, followed by its clock offset.
     pub(super) slow_us: u64,
     pub(super) ahead_us: i64,
-    /// How many links it has with each peer: two, where both have dialled.
+    /// The number of links per peer; two if both sides dialled.
     pub(super) links: Map<u32, u32>,
-    /// When a send to each of these was put off last.
+    /// When a send to each peer was last throttled.
     pub(super) denied: Map<u32, u64>,
-    /// When each key last read differently here, and from whom that came.
+    /// The time, kind and sender of each key's last visible change.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
-    /// Keys that it was asked to write, and whether to delete them. A write that changes nothing cannot be followed.
+    /// Keys with a requested write, and whether it is a delete. A write without visible effect cannot be
+    /// tracked.
     asked: Map<Key, bool>,
-    /// Does it still know everyone from the start?
+    /// Whether the node still has the initial member list.
     pub(super) knows_all: bool,
-    /// What it believes of others, as far as that was told.
+    /// The recorded status of each member in this node's view.
     beliefs: Map<u32, Status>,
-    /// How many of these it believes to be active.
+    /// The number of active members in `beliefs`.
     told_active: u32,
 }
 
@@ -128,16 +130,16 @@ pub(super) struct Cluster {
     pub(super) groups: Vec<u8>,
     cut_at_us: Option<u64>,
     cuts: BTreeSet<(u32, u32)>,
-    /// How many paths these cut; one that is cut both ways is one.
+    /// The number of cut paths, counting both directions as one.
     paths_cut: u32,
     cuts_unkept: u64,
-    /// The latest, oldest first.
+    /// Recent writes, oldest first.
     pub(super) writes: VecDeque<Written>,
     writes_made: u64,
-    /// Did a change come from where nothing was recorded, and belong to no known write?
+    /// Whether a change from an unrecorded node matched no known write.
     pub(super) may_miss_writes: bool,
     pub(super) totals: Totals,
-    /// Messages that can carry state and have arrived.
+    /// The number of payload messages delivered.
     pub(super) arrived: u64,
 }
 
@@ -176,14 +178,14 @@ impl Cluster {
         }
     }
 
-    /// What one node believes of another; none if that was not told.
+    /// Returns the status of `of` in the view of `who`, if recorded.
     pub(super) fn belief(&self, who: u32, of: u32) -> Option<Status> {
         let node = &self.nodes[who as usize];
-        // The first node of a cluster has no record of its own joining.
+        // A cluster's first node has no record of its own join.
         node.beliefs.get(&of).copied().or_else(|| (node.knows_all || who == of).then_some(Status::Alive))
     }
 
-    /// How many nodes one of them believes to be active.
+    /// Returns the number of active members in the view of `who`.
     pub(super) fn active(&self, who: u32) -> u32 {
         let node = &self.nodes[who as usize];
         let untold = if node.knows_all {
@@ -194,7 +196,7 @@ impl Cluster {
         node.told_active + untold as u32
     }
 
-    /// By how many of those that are up each node is suspected, as far as that was told.
+    /// Returns, for each node, how many running nodes are recorded as suspecting it.
     pub(super) fn suspected(&self) -> Vec<u32> {
         let mut by = vec![0; self.nodes.len()];
         let up = self.nodes.iter().filter(|node| node.state.is_up());
@@ -204,7 +206,7 @@ impl Cluster {
         by
     }
 
-    /// How many things it holds, each of which takes some tens of bytes.
+    /// Returns the number of stored items, each a few tens of bytes.
     pub(super) fn weight(&self) -> usize {
         let of =
             |node: &NodeNow| 4 + node.links.len() + node.denied.len() + node.keys.len() + node.beliefs.len();
@@ -212,7 +214,7 @@ impl Cluster {
         self.nodes.iter().map(of).sum::<usize>() + self.cuts.len() + learned
     }
 
-    /// How many cut directions were not kept.
+    /// Returns the number of directed cuts dropped because of the limit.
     pub(super) fn cuts_unkept(&self) -> u64 {
         self.cuts_unkept
     }
@@ -236,7 +238,7 @@ impl Cluster {
         !self.groups.is_empty()
     }
 
-    /// How many paths between two nodes are cut beside that.
+    /// Returns the number of cut paths in addition to any partition.
     pub(super) fn paths_cut(&self) -> u32 {
         self.paths_cut
     }
@@ -245,17 +247,17 @@ impl Cluster {
         cut_paths(self.cuts.iter().copied(), |from, to| self.cuts.contains(&(from, to)))
     }
 
-    /// To whom nothing passes from a node.
+    /// Returns the nodes to which the path from `node` is cut.
     pub(super) fn cut_from(&self, node: u32) -> impl Iterator<Item = u32> {
         self.cuts.range((node, 0)..=(node, u32::MAX)).map(|(_, to)| *to)
     }
 
-    /// From whom nothing passes to a node.
+    /// Returns the nodes from which the path to `node` is cut.
     pub(super) fn cut_to(&self, node: u32) -> impl Iterator<Item = u32> {
         (0..self.nodes.len() as u32).filter(move |from| self.cuts.contains(&(*from, node)))
     }
 
-    /// Does nothing pass from one to the other?
+    /// Returns `true` if messages from `from` to `to` are blocked.
     pub(super) fn blocks(&self, from: u32, to: u32) -> bool {
         let group = |node: u32| self.groups.get(node as usize);
         group(from) != group(to) || self.cuts.contains(&(from, to))
@@ -265,18 +267,19 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.state.is_up()).count() as u32
     }
 
-    /// How many nodes that are up have a write.
+    /// Returns the number of running nodes that have `write`.
     pub(super) fn informed(&self, write: &Written) -> u32 {
         let is_up = |node: &&u32| self.nodes[**node as usize].state.is_up();
         write.learned.keys().filter(is_up).count() as u32
     }
 
-    /// Does a node have a write? Whoever began to tell only after it may have had it: what a live node knew before it started
-    /// again, nobody remembers. And of a write that only others tell of, nobody knows when it was.
+    /// Returns whether `node` has `write`. The result is unknown if the node's records start after the write,
+    /// as after a live restart, or if the time of the write was not recorded.
     pub(super) fn news(&self, write: &Written, node: u32) -> News {
         let is_up = self.nodes[node as usize].state.is_up();
         let is_told = (self.cast.tells_lives || write.is_recorded) && self.cast.tells_of(node, write.at_us);
-        // A later change here may have been this write, or have won against it; one at the writer may have undone it.
+        // A later change here may have included or superseded the write, and one at the writer may have
+        // undone it.
         let has_changed = |node: u32| {
             self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us)
         };
@@ -289,7 +292,7 @@ impl Cluster {
         }
     }
 
-    /// Takes in what happens next.
+    /// Applies the next record.
     pub(super) fn apply(&mut self, record: &TraceRecord) {
         self.totals.events += 1;
         let at_us = record.at.as_micros();
@@ -347,7 +350,7 @@ impl Cluster {
     fn apply_to_network(&mut self, event: &TraceEvent, at_us: u64) {
         match event {
             TraceEvent::Cut(part) => {
-                // The parts of a partition are told one by one; another partition takes the place of the one before.
+                // Each partition group has its own record. A different timestamp starts a new partition.
                 if self.cut_at_us != Some(at_us) {
                     (self.cut_at_us, self.groups) = (Some(at_us), Vec::new());
                 }
@@ -368,7 +371,7 @@ impl Cluster {
         self.cut_at_us = None;
     }
 
-    /// A node that starts again knows nobody; without its data it has nothing either.
+    /// Resets a restarted node's membership, and its keys unless `with_data` is set.
     fn begin_anew(&mut self, node: u32, with_data: bool) {
         let now = &mut self.nodes[node as usize];
         (now.knows_all, now.rounds, now.throttled) = (false, 0, 0);
@@ -397,7 +400,8 @@ impl Cluster {
                 self.totals.bytes += u64::from(*bytes);
             }
             Event::Received { from, kind, bytes, .. } => {
-                // The link may be older than the recording, or a dial that failed was taken for its end.
+                // The link may predate the recording, or a failed dial may have been mistaken for its
+                // closing.
                 if let Some(from) = self.cast.index(from).filter(|_| *kind != MessageKind::Hello) {
                     now.links.or_insert_with(from, || 1);
                 }
@@ -452,8 +456,8 @@ impl Cluster {
         let before = node.beliefs.insert(of, status);
         node.told_active += u32::from(status.is_active());
         node.told_active -= u32::from(before.is_some_and(|before| before.is_active()));
-        // Whom some still hold to be alive was cut off from the others. Not if they are frozen: then they are missed, and
-        // miss nobody.
+        // A node that others still consider alive is only partitioned. Ignore paused observers, which others
+        // suspect but which suspect no node themselves.
         let misses = |who: u32, of: u32| {
             self.nodes[who as usize].beliefs.get(&of).is_some_and(|it| *it != Status::Alive)
         };
@@ -467,9 +471,9 @@ impl Cluster {
         if would_fall && !self.cast.tells_lives && (0..self.nodes.len() as u32).any(holds_alive) {
             return;
         }
-        // Of a node without records of its own there is only what others say, and nobody tells of their own end.
+        // Live nodes do not record their own crash, so it is inferred from other nodes' views.
         let state = &mut self.nodes[of as usize].state;
-        // One whose run goes on afterwards was only cut off, or frozen.
+        // If the same generation has later records, the node was only partitioned or paused.
         let goes_on = || {
             self.cast.runs_us[of as usize].iter().any(|(from_us, to_us)| (*from_us..*to_us).contains(&at_us))
         };
@@ -507,10 +511,10 @@ impl Cluster {
         self.writes.back_mut().expect("it was just added")
     }
 
-    /// A node's key reads differently: it has those writes of it that its sender is known to have had. `before_us` is when the key
-    /// changed there the last time.
+    /// Handles a visible change of `key`: `node` now has the writes to it that the sender is known to have.
+    /// `before_us` is the time of the key's previous change on `node`.
     fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
-        // What a node sent before a restart may arrive after it.
+        // A message sent before a restart can arrive after it.
         let is_recorded = self.cast.is_recorded(from, at_us)
             && (self.cast.tells_lives || !self.has_just_started(from, at_us));
         let mut writes = std::mem::take(&mut self.writes);
@@ -528,13 +532,13 @@ impl Cluster {
         }
         self.writes = writes;
         self.may_miss_writes |= !is_new && !is_recorded;
-        // What follows looks at every node: a recording of ten thousand that tell everything must not wait for it.
-        // And whoever has just joined or restarted fetches what the others have long had.
+        // Return early if possible, because the code below scans all nodes. A node that has just started
+        // receives old writes, not new ones.
         if is_new || may_be_known || is_recorded || self.has_just_started(node, at_us) {
             return;
         }
-        // Whoever is late learns of a write that is not kept any more; or of one that was first told of a moment ago, by a
-        // clock that is ahead.
+        // A lagging node may receive a write that is no longer tracked, or one just recorded by a clock that
+        // is ahead.
         let is_since = |us: u64| before_us.is_none_or(|before_us| before_us < us);
         let is_late = self.nodes.iter().any(|now| {
             now.keys.get(key).is_some_and(|(changed_us, _, from)| from.is_none() && is_since(*changed_us))
@@ -545,22 +549,21 @@ impl Cluster {
             write.at_us + CLOCKS_APART_US > at_us && learned_us != Some(write.at_us)
         });
         if !is_late && !is_known {
-            // There was a write of which only those tell who learned of it: it was made at a node that is dead by now, or
-            // that nobody can ask.
+            // Only receivers recorded this write, so its writer is down or unreachable.
             let write = self.written(from, key, at_us, false);
             write.learned.insert(node, Learned { at_us, from, hops: 1, is_presumed: false });
         }
     }
 
-    /// Has a node just joined or restarted?
+    /// Returns `true` if the node has recently joined or restarted.
     fn has_just_started(&self, node: u32, at_us: u64) -> bool {
         let began_us = self.cast.first_us(node).unwrap_or_default();
         let is_restarted = self.nodes[node as usize].generation > 0 && began_us > CATCHES_UP_US;
         (is_restarted || self.cast.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US
     }
 
-    /// The nodes of a live cluster have a clock each. So whoever had a change from a node just before that one is known to
-    /// have the write, had the write.
+    /// Compensates for clock offsets between live nodes: a node that received a change from `holder` just
+    /// before `holder` is recorded as having the write is presumed to have it too.
     fn presume(&self, write: &mut Written, holder: u32, at_us: u64) {
         if self.cast.tells_lives {
             return;

@@ -1,29 +1,28 @@
-//! Reads and writes a trace file: lines of JSON as `rumormill sim run --trace` and the Lab write them, or the list that a node's
-//! `/api/v1/trace` serves. Bounded, and whatever of it is damaged is counted and named. Pure.
+//! Reads and writes trace files: JSON Lines from `rumormill sim run --trace` or the Lab, or the JSON array
+//! from `/api/v1/trace`. Input size is bounded, and damaged records are counted and reported.
 
 use rumormill_core::TraceRecord;
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use serde::de::{DeserializeSeed, Deserializer, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// The largest file that is read: a tab holds it several times over on its way from the browser to the worker, and not
-/// any more once that has read it.
+/// Maximum file size. Several copies exist temporarily while a file is passed to the worker.
 pub const BYTES_MAX: u64 = 64_000_000;
 
-/// Most records of a file; those beyond are left out. About 200 bytes each are kept.
+/// Maximum number of records read; the rest are skipped. Each uses about 200 bytes.
 pub const RECORDS_MAX: usize = 300_000;
 
-/// A file that begins with so many lines of something else is something else.
+/// A file that starts with this many invalid lines is not a trace.
 const FOREIGN_LINES: u64 = 100;
 
-/// How many damaged lines are named.
+/// Maximum number of damaged lines reported individually.
 const NAMED_MAX: usize = 3;
 
-/// What is accepted, for whoever brings something else.
+/// Describes the accepted formats in error messages.
 pub const ACCEPTED: &str = "A recording is what “Recording” in the Lab's Share saves, what “rumormill sim run FILE --trace OUT” writes, \
     or what a node serves at /api/v1/trace. A scenario file that the Lab saved opens in the Lab.";
 
-/// Writes a file: a line for the header and one for each record.
+/// Serialises a header and records as JSON Lines.
 pub fn lines<'a>(header: &TraceHeader, records: impl IntoIterator<Item = &'a TraceRecord>) -> String {
     let mut lines = serde_json::to_string(header).expect("headers encode");
     for record in records {
@@ -34,24 +33,24 @@ pub fn lines<'a>(header: &TraceHeader, records: impl IntoIterator<Item = &'a Tra
     lines
 }
 
-/// What a file holds.
+/// The contents of a trace file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Read {
-    /// Its header, if it has one.
+    /// The header, if any.
     pub header: Option<TraceHeader>,
-    /// Its records, as they stand in it.
+    /// The records in file order.
     pub records: Vec<TraceRecord>,
-    /// How many lines could not be read.
+    /// The number of unreadable lines.
     pub damaged: u64,
-    /// The first of them, each with its number and what is wrong.
+    /// Errors for the first unreadable lines, with line numbers.
     pub named: Vec<String>,
-    /// Does the file break off within a record?
+    /// Whether the file ends in the middle of a record.
     pub breaks_off: bool,
-    /// Records beyond [`RECORDS_MAX`].
+    /// The number of records beyond [`RECORDS_MAX`].
     pub beyond: u64,
 }
 
-/// Reads a file. The error says what is wrong and what is accepted.
+/// Parses a trace file. Errors describe the problem and the accepted formats.
 pub fn read(bytes: &[u8]) -> Result<Read, String> {
     let start = bytes.iter().position(|byte| !byte.is_ascii_whitespace());
     let mut read = Read::default();
@@ -80,7 +79,8 @@ impl Read {
                 continue;
             }
             let is_last = lines.peek().is_none();
-            // A file may break off within a letter. The page reads JSON from text only: from bytes too, it is larger.
+            // The file may end within a UTF-8 sequence. Parse from `str` only, because a byte parser would
+            // enlarge the binary.
             let whole = line.utf8_chunks().next().map_or("", |chunk| chunk.valid());
             let breaks_off = is_last && str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
             if whole.len() < line.len() && !breaks_off {
@@ -109,12 +109,12 @@ impl Read {
     fn line(&mut self, number: u64, line: &str, is_last: bool) {
         match serde_json::from_str(line) {
             Ok(record) => self.take(record),
-            // Whoever still writes the file has not come to the line's end.
+            // The last line is incomplete, possibly because the file is still being written.
             Err(error) if is_last && error.is_eof() && !self.records.is_empty() => self.breaks_off = true,
             Err(error) if error.is_syntax() || error.is_eof() => {
                 self.damage(format!("line {number}: not JSON from column {} on", error.column()));
             }
-            // The parser counts lines, too, and there is but one.
+            // Remove the parser's line number, which is always 1.
             Err(error) => {
                 let what = error.to_string().replace(" at line 1 column ", " at column ");
                 self.damage(format!("line {number}: {what}"));
@@ -144,7 +144,7 @@ impl Read {
     }
 }
 
-/// Reads a list record by record, so that one that breaks off or holds something odd is not lost as a whole.
+/// Reads an array record by record, so that truncation or one bad record does not lose the rest.
 struct List<'a>(&'a mut Read);
 
 impl<'de> DeserializeSeed<'de> for List<'_> {
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_and_lists_are_read() {
+    fn json_lines_and_arrays_are_parsed() {
         let lines = read(format!("{HEADER}\n{CRASH}\r\n\n{HEAL}\n").as_bytes()).expect("a trace");
         assert_eq!((lines.records.len(), lines.damaged, lines.breaks_off), (2, 0, false));
         assert!(lines.header.is_some_and(|header| header.known));
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_in_another_coding_is_named_and_the_others_are_read() {
+    fn non_utf8_line_is_reported_and_skipped() {
         let wrote = r#"{"at":5,"node":"n1","event":{"wrote":{"key":"gr?n","what":"set 1"}}}"#;
         let windows_1252: Vec<u8> = format!("{HEADER}\n{wrote}\n{HEAL}")
             .bytes()
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_lines_are_counted_and_named() {
+    fn damaged_lines_are_counted_and_reported() {
         let text = format!("{HEADER}\n{CRASH}\nnonsense\n{{\"at\":1}}\n{HEAL}\n\u{0}\n\u{1}\n{HEAL}");
         let read = read(text.as_bytes()).expect("a trace");
         assert_eq!((read.records.len(), read.damaged, read.named.len()), (3, 4, 3));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_breaks_off_is_read_as_far_as_it_goes() {
+    fn truncated_file_is_read_up_to_truncation() {
         for text in [format!("{CRASH}\n{}", &HEAL[..20]), format!("[{CRASH},{}", &HEAL[..20])] {
             let read = read(text.as_bytes()).expect("a trace");
             assert_eq!((read.records.len(), read.damaged, read.breaks_off), (1, 0, true), "{text}");
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_trace_is_refused_with_what_is_accepted() {
+    fn non_trace_error_lists_accepted_formats() {
         refused("", "It is empty");
         refused(" \n ", "It is empty");
         refused("PK\u{3}\u{4} a zip", "does not begin like one");

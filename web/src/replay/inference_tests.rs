@@ -1,9 +1,8 @@
-//! What Replay concludes from records that do not tell everything, and what it leaves open.
+//! Tests of what Replay infers from incomplete records, and what it reports as unknown.
 
 use super::*;
 
-/// What the nodes of a run remember of it, but for one of which nothing is told. Each goes by its own clock, which is so
-/// many microseconds ahead.
+/// Returns a live-style recording without the records of node `untold`, with clocks offset by `ahead_us`.
 fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording, Sim) {
     let mut sim = Sim::new(scenario.clone()).expect("it makes sense");
     sim.keep_trace(u32::MAX);
@@ -24,14 +23,15 @@ fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording,
     (recording, sim)
 }
 
-/// Who is up and has the latest write, in the recording and in the run.
+/// Returns which running nodes have the latest write, in the recording and in the simulator.
 fn have_latest(recording: &mut Recording, sim: &Sim) -> (Vec<bool>, Vec<bool>) {
     let marks = recording.frame(&look(Asked::Nothing)).marks;
     let has = |mark: &crate::lab::wire::protocol::Mark| mark.state.is_up() && mark.news == News::Has;
     (marks.iter().map(has).collect(), sim.iter().map(|view| view.up && sim.has_latest(view.index)).collect())
 }
 
-/// Five nodes side by side, one of which writes so often, so many microseconds apart, before the last one crashes.
+/// Returns a five-node scenario in which `writer` writes `writes` times, `apart_us` apart, before the last
+/// node crashes.
 fn last_words(writer: u32, writes: u64, apart_us: u64, seed: u64) -> Scenario {
     let write = |at: u64| Timed {
         at_us: Duration::from_micros(2_000_000 + at * apart_us),
@@ -46,7 +46,7 @@ fn last_words(writer: u32, writes: u64, apart_us: u64, seed: u64) -> Scenario {
 }
 
 #[test]
-fn a_frozen_node_keeps_no_dead_one_alive() {
+fn paused_node_does_not_keep_crashed_node_alive() {
     let at = |seconds, act| Timed { at_us: Duration::from_secs(seconds), act };
     let acts =
         vec![at(4, Act::Pause { node: 3 }), at(4, Act::Crash { node: 4 }), at(25, Act::Resume { node: 3 })];
@@ -58,7 +58,7 @@ fn a_frozen_node_keeps_no_dead_one_alive() {
 }
 
 #[test]
-fn what_a_dead_node_wrote_is_known_from_those_who_learned_of_it() {
+fn crashed_writer_is_inferred_from_receivers() {
     let (mut recording, sim) = remembered(&last_words(4, 1, 0, 3), 4, &[]);
     let (here, there) = have_latest(&mut recording, &sim);
     assert_eq!((here.as_slice(), here == there), (&[true, true, true, true, false][..], true));
@@ -79,8 +79,8 @@ fn what_a_dead_node_wrote_is_known_from_those_who_learned_of_it() {
 }
 
 #[test]
-fn whatever_the_clocks_nobody_who_has_a_write_seems_to_lack_it() {
-    // The last write of one that is dead by now, and of one that tells of it itself.
+fn clock_offsets_do_not_hide_received_writes() {
+    // Test both a writer that has crashed and one that has records.
     for writer in [4, 1] {
         for (seed, apart_us) in [(1, 300), (2, 5_000), (3, 60_000), (4, 5_000)] {
             let scenario = last_words(writer, 25, apart_us, seed);
@@ -94,10 +94,10 @@ fn whatever_the_clocks_nobody_who_has_a_write_seems_to_lack_it() {
 }
 
 #[test]
-fn who_never_heard_of_a_dead_node_s_write_lacks_it() {
+fn partitioned_nodes_lack_write_of_crashed_node() {
     for seed in 1..=5 {
         let mut scenario = last_words(4, 1, 0, seed);
-        // Node 0 is told at once: it comes after the last one in the tree.
+        // Node 0 receives the write directly, because it is the last node's successor.
         let cut = Act::Partition { groups: vec![vec![1, 2], vec![0, 3, 4]] };
         scenario.acts.insert(0, Timed { at_us: Duration::from_secs(1), act: cut });
         let (mut recording, sim) = remembered(&scenario, 4, &[]);
@@ -107,8 +107,8 @@ fn who_never_heard_of_a_dead_node_s_write_lacks_it() {
 }
 
 #[test]
-fn who_is_late_for_old_writes_does_not_make_new_ones_of_them() {
-    // Node 0 has everything from node 4, which stands still while node 1 writes.
+fn late_receipts_do_not_create_new_writes() {
+    // Node 0 is connected only to node 4, which is paused while node 1 writes.
     let at = |us: u64, act| Timed { at_us: Duration::from_micros(us), act };
     let cut = |from, to| at(1_000_000, Act::CutOneWay { from, to });
     let mut acts: Vec<Timed> = (1..4).flat_map(|node| [cut(0, node), cut(node, 0)]).collect();
@@ -132,7 +132,7 @@ fn who_is_late_for_old_writes_does_not_make_new_ones_of_them() {
 }
 
 #[test]
-fn a_live_node_that_goes_on_without_a_restart_was_not_down() {
+fn node_that_continues_without_restart_is_not_down() {
     let round = r#"{"node":{"round":{"number":1}}}"#;
     let down = r#"{"node":{"member":{"id":"b","incarnation":1,"status":"down","was":"suspect"}}}"#;
     for (then, state) in [(round, NodeState::Alive), (r#"{"started":{"generation":2}}"#, NodeState::Down)] {
@@ -146,7 +146,7 @@ fn a_live_node_that_goes_on_without_a_restart_was_not_down() {
 }
 
 #[test]
-fn whether_a_write_came_after_a_later_one_is_not_known() {
+fn receipt_of_superseded_write_is_unknown() {
     let mut scenario = eventful();
     let later = Act::Set { node: 8, key: "color".into(), value: "green".into() };
     let acts = [(3, later), (4, Act::Heal)].map(|(s, act)| Timed { at_us: Duration::from_secs(s), act });
@@ -159,7 +159,7 @@ fn whether_a_write_came_after_a_later_one_is_not_known() {
 }
 
 #[test]
-fn a_write_that_changes_nothing_is_not_followed() {
+fn write_without_effect_is_not_tracked() {
     let mut scenario = eventful();
     scenario
         .acts
@@ -170,7 +170,7 @@ fn a_write_that_changes_nothing_is_not_followed() {
 }
 
 #[test]
-fn a_node_without_records_is_down_only_when_nobody_holds_it_alive() {
+fn unrecorded_node_is_down_only_if_all_peers_agree() {
     let lines = [(0, "a", "alive"), (10, "b", "down"), (20, "a", "down")].map(|(at, node, status)| {
         let member = format!(r#"{{"id":"c","incarnation":1,"status":"{status}","was":null}}"#);
         format!(r#"{{"at":{at},"node":"{node}","event":{{"node":{{"member":{member}}}}}}}"#)
@@ -183,7 +183,7 @@ fn a_node_without_records_is_down_only_when_nobody_holds_it_alive() {
 }
 
 #[test]
-fn a_change_from_a_node_without_records_proves_no_known_write_and_a_restart_makes_no_new_one() {
+fn unrecorded_sender_proves_no_write_and_restart_creates_none() {
     let changed =
         |key, from| format!(r#"{{"node":{{"changed":{{"key":"{key}","kind":"counter","from":{from}}}}}}}"#);
     let started = r#"{"started":{"generation":2}}"#.to_owned();
@@ -205,7 +205,7 @@ fn a_change_from_a_node_without_records_proves_no_known_write_and_a_restart_make
 }
 
 #[test]
-fn whoever_is_said_to_have_or_to_lack_a_write_does_so_in_the_simulator() {
+fn inferred_coverage_matches_simulator() {
     let mut judged = [0; 2];
     for seed in 0..200 {
         let mut rng = rumormill_core::rng::Rng::new(seed);

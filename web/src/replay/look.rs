@@ -1,4 +1,4 @@
-//! The Lab's frames, made from a recording. What a recording cannot tell is left out here and said by the page.
+//! Builds the Lab's frames from a recording, omitting data that recordings do not contain.
 
 use super::cluster::{CLOCKS_APART_US, Cluster, Written};
 use super::matching::Way;
@@ -18,7 +18,7 @@ use rumormill_core::store::Kind;
 use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
 
 impl Recording {
-    /// Everything that a look asks for.
+    /// Builds a frame with everything that `look` requests.
     pub fn frame(&mut self, look: &Look) -> Frame {
         let course = std::mem::take(&mut self.is_new).then(|| Box::new(self.course()));
         let write = self.write(look);
@@ -55,7 +55,7 @@ impl Recording {
         frame
     }
 
-    /// What of a recording can be kept as a table; the rest of it is its file.
+    /// Returns the node table for export.
     pub fn record(&self) -> Record {
         let suspected = self.cluster.suspected();
         let row = |node: u32| self.row(node, &Look::default(), suspected[node as usize]);
@@ -69,14 +69,14 @@ impl Recording {
         Course { branches: vec![branch], current: 0, samples, done }
     }
 
-    /// The write that a look asks for, or else the latest.
+    /// Returns the requested write, or the latest one.
     fn write(&self, look: &Look) -> Option<&Written> {
         let writes = &self.cluster.writes;
         let asked = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
         asked.or_else(|| writes.back())
     }
 
-    /// Messages that were under way at some time of the last while.
+    /// Returns the messages that may have been in flight during the last `while_us`.
     fn sent_since(&self, while_us: u64) -> impl Iterator<Item = (u64, &Way)> {
         let from_us = self.now_us.saturating_sub(while_us.saturating_add(self.ways.longest_us));
         self.ways.sent_between(from_us, self.now_us)
@@ -105,7 +105,7 @@ impl Recording {
         };
         let informed = cluster.informed(write);
         let last_us = write.learned.values().map(|learned| learned.at_us).max();
-        // A node that was restarted since may have had it before.
+        // A node that has restarted since may have received the write earlier.
         let is_timed =
             || write.is_recorded && write.learned.keys().all(|node| self.cast.tells_of(*node, write.at_us));
         Spread {
@@ -115,7 +115,7 @@ impl Recording {
             up,
             complete_us: last_us.filter(|_| informed == up && is_timed()),
             hops: write.learned.values().map(|learned| learned.hops).max().unwrap_or(0),
-            // Whether all hold the same is not told; that all have each of the writes is.
+            // State equality is not recorded, so check that all nodes have every write.
             converged: cluster.writes.iter().all(|write| cluster.informed(write) == up),
             owed: false,
             repairs: true,
@@ -172,7 +172,7 @@ impl Recording {
         match &look.view {
             Asked::Nothing => Shown::Nothing,
             Asked::Links | Asked::Way => {
-                // The writer stays on top, whatever became of it.
+                // The writer remains the root regardless of its state.
                 let parent = |node| Some(if write?.node == node { node } else { learned(node)?.from });
                 Shown::Way(nodes.map(parent).collect())
             }
@@ -188,7 +188,7 @@ impl Recording {
         first..first.saturating_add(MATRIX_NODES_MAX).min(self.cast.names.len() as u32)
     }
 
-    /// Does a node that is up tell of itself by now?
+    /// Returns `true` if the node is running and covered by the recording.
     fn tells(&self, node: u32) -> bool {
         self.cast.tells_of(node, self.now_us) && self.cluster.nodes[node as usize].state.is_up()
     }
@@ -239,13 +239,13 @@ impl Recording {
         }
     }
 
-    /// What those who tell of themselves believe of a node.
+    /// Returns the recorded nodes' views of `node`.
     fn opinions(&self, node: u32) -> Vec<Opinion> {
         let tellers = (0..self.cast.names.len() as u32).filter(|who| *who != node && self.tells(*who));
         counted(tellers.map(|who| (&self.cast.names[who as usize], self.cluster.belief(who, node))))
     }
 
-    /// What is wrong with a node; which paths are slow, a recording does not tell.
+    /// Returns a node's faults. Slow paths are not recorded.
     fn trouble(&self, node: u32) -> Trouble {
         let now = &self.cluster.nodes[node as usize];
         let name = |node: u32| self.cast.names[node as usize].clone();
@@ -258,7 +258,7 @@ impl Recording {
         }
     }
 
-    /// What of a node's inside a recording tells; the page shows no more of it.
+    /// Returns the recorded part of a node's internal state.
     fn inside(&self, node: u32) -> Inside {
         let now = &self.cluster.nodes[node as usize];
         let beliefs: Vec<Option<Status>> = self.beliefs(node).collect();
@@ -338,7 +338,7 @@ fn line(cluster: &Cluster, write: &Written) -> WriteLine {
 fn flight(id: u64, way: &Way) -> Flight {
     let travels_us = way.ends_us.saturating_sub(way.sent_us);
     Flight {
-        // There are fewer nodes than 65,536.
+        // The node count is below 65,536.
         from: way.from as u16,
         to: way.to as u16,
         sent_us: way.sent_us,
@@ -349,21 +349,21 @@ fn flight(id: u64, way: &Way) -> Flight {
     }
 }
 
-/// How many messages back the one that brought a write is looked for.
+/// Maximum number of messages searched for the one that delivered a write.
 const WAYS_BACK_MAX: usize = 20_000;
 
-/// The nodes over which a write came to one, from the one that wrote it on.
+/// Returns the hops from the writer to `node`.
 fn path(write: &Written, node: u32, ways: &[Way]) -> Vec<Hop> {
     let mut path: Vec<Hop> = Vec::new();
     let mut to = node;
     while let Some(learned) = write.learned.get(&to).filter(|learned| learned.from != to) {
-        // Whoever lost its data has learned again since: how it had learned before is not kept.
+        // A node that lost its data has received the write again, and its earlier receipt is not kept.
         if path.iter().any(|hop| hop.to == to || hop.at_us + CLOCKS_APART_US < learned.at_us) {
             break;
         }
         let (from, at_us) = (learned.from, learned.at_us);
         let is_it = |way: &&Way| (way.from, way.to, way.ends_us) == (from, to, at_us) && way.writes > 0;
-        // Those sent later are the fewer.
+        // Search backwards from the last message sent before the receipt.
         let sent = ways.partition_point(|way| way.sent_us <= at_us);
         let by = ways[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);
         path.push(Hop { from, to, at_us, by: by.map(|way| (way.kind, way.cause)) });

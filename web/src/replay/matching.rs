@@ -1,17 +1,16 @@
-//! Which sending belongs to which arrival or loss: a recording tells of each end by itself. Pure.
+//! Matches send records with their receive or loss records.
 //!
-//! Of greetings it does not tell enough: they have no number, and who was dialled, or dials an address that it was only
-//! told of, does not know yet to whom it sends one. Where a node has sent several, each of them may be the one that
-//! arrives, for greetings to different nodes overtake each other. So one is held to be under way from the newest of those
-//! on: later than it was, perhaps, but never while it was not. The same rule finds the right one where a node that was
-//! restarted counts its messages from the start again.
+//! Handshakes are ambiguous: they have no sequence number, their sender may not know the receiver yet, and
+//! they can overtake each other. An arrival is therefore matched with the newest candidate. The send time may
+//! then be too late, but a message is never shown in flight when it was not. The same rule handles sequence
+//! numbers that are reused after a restart.
 
 use rumormill_core::event::{Event, Fate, TraceEvent};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Cause, MessageKind, NodeId, TraceRecord};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A message both of whose ends are told.
+/// A message with both ends recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Way {
     pub(super) from: u32,
@@ -26,20 +25,20 @@ pub(super) struct Way {
     pub(super) lost: Option<Fate>,
 }
 
-/// All messages in the order in which they were sent.
+/// All messages in send order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ways {
     pub(super) ways: Vec<Way>,
-    /// Messages of which only one end is told.
+    /// The number of messages with only one end recorded.
     pub(super) halves: u64,
-    /// The longest that any was under way.
+    /// The longest transit time.
     pub(super) longest_us: u64,
 }
 
-/// Sender, receiver if that is told, the sender's number, kind.
+/// Sender, receiver if recorded, sequence number and kind.
 type Key = (u32, Option<u32>, u64, MessageKind);
 
-/// Pairs the two ends of messages.
+/// Pairs sends with receipts and losses.
 pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u32>) -> Ways {
     let mut open: BTreeMap<Key, VecDeque<Way>> = BTreeMap::new();
     let mut ways = Ways::default();
@@ -75,7 +74,8 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
             }
             _ => continue,
         };
-        // A greeting is sent to nobody in particular where the sender was dialled, or had only an address to dial.
+        // A handshake has no recorded receiver if its sender accepted the connection or dialled only an
+        // address.
         let to_nobody = (key.0, None, key.2, key.3);
         let keys = if was_dialled(record, records.get(at + 1)) { [to_nobody, key] } else { [key, to_nobody] };
         let sent = keys.iter().find_map(|key| newest(open.get_mut(key)?));
@@ -93,8 +93,7 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
     ways
 }
 
-/// Was the sender of this greeting dialled by its receiver? Then the receiver says next that the link which it dialled
-/// is up.
+/// Returns `true` if the handshake's receiver dialled the link, as shown by the link-up record that follows.
 fn was_dialled(greeting: &TraceRecord, next: Option<&TraceRecord>) -> bool {
     let TraceEvent::Node(Event::Received { from, kind: MessageKind::Hello, .. }) = &greeting.event else {
         return false;
@@ -106,8 +105,8 @@ fn was_dialled(greeting: &TraceRecord, next: Option<&TraceRecord>) -> bool {
     })
 }
 
-/// The newest of what may have been sent. The oldest is what is not waited for any longer: then the newest is never older
-/// than what was really sent, whichever that was.
+/// Returns the newest candidate but removes the oldest, so that later matches are never older than the true
+/// send.
 fn newest(open: &mut VecDeque<Way>) -> Option<Way> {
     let newest = open.back().copied();
     open.pop_front();
@@ -115,7 +114,7 @@ fn newest(open: &mut VecDeque<Way>) -> Option<Way> {
 }
 
 impl Ways {
-    /// Those that were sent since a moment and not after another, with their numbers in the recording.
+    /// Returns the messages sent in the inclusive range, with their indices.
     pub(super) fn sent_between(&self, from_us: u64, to_us: u64) -> impl Iterator<Item = (u64, &Way)> {
         let first = self.ways.partition_point(|way| way.sent_us < from_us);
         let ways = self.ways[first..].iter().take_while(move |way| way.sent_us <= to_us);
@@ -146,7 +145,7 @@ mod tests {
         record(at_us, by, Event::Received { from: id("a"), number, kind, bytes: 9, news: false })
     }
 
-    /// Who received, when it is held to have been sent, and when it came.
+    /// Returns the receiver, matched send time and arrival time of each message.
     fn paired(records: &[TraceRecord]) -> Vec<(u32, u64, u64)> {
         let index = |name: &NodeId| ["a", "b", "c"].iter().position(|other| *other == name.as_str());
         let ways = ways(records, |name| index(name).map(|index| index as u32));
@@ -154,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn greetings_that_overtake_each_other_are_never_held_for_older_than_they_are() {
+    fn reordered_handshakes_never_match_an_earlier_send() {
         let hello = MessageKind::Hello;
         let records = [
             sent(10, None, 0, hello),
@@ -166,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_that_comes_again_after_a_restart_is_the_later_message_s() {
+    fn number_reused_after_restart_matches_later_message() {
         let kind = MessageKind::Summary;
         let records =
             [sent(10, Some("b"), 1, kind), sent(9_000, Some("b"), 1, kind), received(9_010, "b", 1, kind)];

@@ -1,5 +1,5 @@
-//! Replay: a recording in the Lab's workspace. First what the worker does: read a file, fold its records into the
-//! cluster at a moment, show that as the Lab's own frames. Then what the page adds: the panel of what the file is.
+//! Replay: plays a recording in the Lab's workspace. The worker parses the file, reconstructs the cluster and
+//! produces Lab frames. The UI adds a panel that describes the file.
 
 pub mod file;
 mod matching;

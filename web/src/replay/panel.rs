@@ -1,4 +1,4 @@
-//! What a recording is, where the Lab has its setup; and the place before one is open.
+//! The recording summary panel and Replay's empty state.
 
 use super::file::BYTES_MAX;
 use super::recording::Facts as Recorded;
@@ -11,7 +11,7 @@ use yew::prelude::*;
 /// The `id` of the file input.
 const FILE_ID: &str = "trace-file";
 
-/// The button that opens a file. Is that what the place is for now?
+/// Renders the Open button, as the primary action if `is_first` is set.
 fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
     let on_file = on_file.clone();
     let onchange = Callback::from(move |event: Event| {
@@ -32,7 +32,7 @@ fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
     }
 }
 
-/// The place before a recording is open.
+/// Renders the state before a recording is opened.
 pub fn no_recording(on_file: &Callback<Given>) -> Html {
     html! {
         <section class="panel replay-empty" aria-label="No recording" data-testid="replay-empty">
@@ -55,7 +55,7 @@ pub fn no_recording(on_file: &Callback<Given>) -> Html {
     }
 }
 
-/// What a recording is, and what it does not tell.
+/// Renders a recording's summary and its gaps.
 pub fn recording(recorded: &Recorded, on_file: &Callback<Given>, ways: Html) -> Html {
     html! {
         <Panel key="recording" title="Recording" testid="recording" scrolls=true class="lab-setup">
@@ -99,21 +99,21 @@ fn facts(recorded: &Recorded) -> Vec<Fact> {
     facts
 }
 
-/// What the clocks showed at a moment of a recording, if it is of real nodes.
+/// Returns the wall-clock time at `at_us` in a live recording.
 pub fn time_of_day(recorded: &Recorded, at_us: u64) -> Option<String> {
     recorded
         .first_us
         .map(|first_us| crate::format::time_of_day(Instant::from_micros(first_us.saturating_add(at_us))))
 }
 
-/// The recording in a line.
+/// Returns a one-line summary of the recording.
 pub fn in_words(recorded: &Recorded) -> String {
     let nodes = nodes(recorded.names.len() as u32);
     format!(
         "{} · {nodes} · {} events · {}",
         recorded.name,
         group(recorded.records),
-        // The unit is not left alone on a line.
+        // Keep the unit on the same line as the number.
         seconds(recorded.span_us).replace(' ', "\u{a0}")
     )
 }

@@ -1,4 +1,4 @@
-//! A recording and the moment of it that is looked at. Going back starts from a copy of the cluster on the way. Pure.
+//! A recording and its playback position. Seeking backwards restores a snapshot and replays from there.
 
 use super::cluster::{CUTS_MAX, Cast, Cluster};
 use super::file::Read;
@@ -13,64 +13,65 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// Records between two copies of the cluster: a jump folds at most so many, unless the copies are too heavy.
+/// Initial number of records between snapshots, which bounds the work for a seek.
 const SPACING: usize = 10_000;
 
-/// Most that the copies hold together, in things of some tens of bytes: about 100 MB. Beyond, every other copy goes.
+/// Maximum number of items in all snapshots, about 100 MB. Above this, every second snapshot is dropped.
 const COPIES_WEIGHT_MAX: usize = 3_000_000;
 
-/// Most nodes that are shown.
+/// Maximum number of nodes shown.
 pub const NODES_MAX: usize = 10_000;
 
-/// Points of the charts.
+/// The number of chart samples.
 const SAMPLES: u64 = 1_500;
 
-/// A moment further from zero than this is no time of a run but of a clock on a wall.
+/// Timestamps above this are wall-clock times rather than simulated times.
 const RUN_US_MAX: u64 = 30 * 24 * 3_600_000_000;
 
-/// A round's length where no node tells of two rounds.
+/// The round length assumed if no node recorded two rounds.
 const ROUND_US: u64 = 1_000_000;
 
-/// Whoever is first named so long before it is told to be new was there before.
+/// A node first mentioned this long before being reported as new is not a joining node.
 const NEW_US: u64 = 1_000_000;
 
-/// Whoever opens a longer one wants to see the last write, and not to wait for it.
+/// Live recordings longer than this open near the last write.
 const LONG_US: u64 = 30_000_000;
 
-/// How long before that it opens.
+/// How long before that write playback starts.
 const BEFORE_WRITE_US: u64 = 200_000;
 
-/// When there are messages in what live nodes recorded.
+/// Explains when live nodes record messages.
 const TRACED_WHILE: &str =
     "a node traces them while somebody observes, or at log level debug. It forgets them first.";
 
-/// What a recording is, for the page.
+/// A summary of a recording for the UI.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Facts {
     pub name: String,
-    /// Who recorded what; empty if the file does not say.
+    /// The recording's origin; empty if the file does not state it.
     pub of: String,
-    /// The moment at which it opens: of what live nodes remember, which is long, just before the last write.
+    /// The initial position: just before the last write for long live recordings.
     pub opens_us: u64,
     pub names: Vec<NodeId>,
-    /// How many of them it has records of.
+    /// The number of nodes that have their own records.
     pub own: u32,
     pub records: u64,
-    /// How many messages it tells both ends of.
+    /// The number of messages with both ends recorded.
     pub messages: u64,
-    /// How long it is, in microseconds.
+    /// The duration in microseconds.
     pub span_us: u64,
-    /// How long a round is, in microseconds.
+    /// The round length in microseconds.
     pub round_us: u64,
-    /// Where times were those of a clock, they count from its first record: when that was, in microseconds since 1970.
+    /// For wall-clock recordings, the Unix time of the first record in microseconds. Other times are relative
+    /// to it.
     pub first_us: Option<u64>,
-    /// Is it of real nodes? They have a clock each, and trace messages only at times.
+    /// Whether it comes from real nodes, which have separate clocks and do not always trace messages.
     pub is_live: bool,
-    /// What was not read or is not in it, and what that means; a sentence each.
+    /// One sentence for each kind of missing or unreadable data.
     pub gaps: Vec<String>,
 }
 
-/// A recording at a moment.
+/// A recording at a playback position.
 #[derive(Debug)]
 pub struct Recording {
     pub(super) number: u32,
@@ -80,24 +81,24 @@ pub struct Recording {
     pub(super) ways: Ways,
     pub(super) samples: Vec<Sample>,
     pub(super) operations: Vec<(u64, Operation)>,
-    /// By how many records had happened: each with its weight.
+    /// Snapshots: record count, weight and state.
     copies: Vec<(usize, usize, Cluster)>,
     copies_weight_max: usize,
-    /// Records between two of them.
+    /// The number of records between snapshots.
     spacing: usize,
     pub(super) cluster: Cluster,
-    /// How many records have happened.
+    /// The number of records applied.
     at: usize,
     pub(super) now_us: u64,
-    /// How many records the page was told.
+    /// The number of records sent to the UI.
     told: usize,
     pub(super) turned_us: Option<u64>,
-    /// Has the page been given the charts?
+    /// Whether the chart data has yet to be sent to the UI.
     pub(super) is_new: bool,
 }
 
 impl Recording {
-    /// Reads a file; the error says what is wrong with it.
+    /// Parses a file, or returns a description of the error.
     pub fn open(number: u32, name: String, bytes: &[u8]) -> Result<Self, String> {
         let read = super::file::read(bytes)?;
         Self::new(number, name, read)
@@ -194,16 +195,16 @@ impl Recording {
         self.records.get(self.at).map(|record| record.at.as_micros())
     }
 
-    /// Lets time pass until then.
+    /// Advances to `to_us`.
     pub fn advance(&mut self, to_us: u64) {
         while self.next_us().is_some_and(|next_us| next_us <= to_us) {
             self.apply_next();
         }
-        // After its last record nothing is known, not even that time passed.
+        // Time does not advance beyond the last record.
         self.now_us = self.now_us.max(to_us.min(self.end_us()));
     }
 
-    /// The next record.
+    /// Applies the next record.
     pub fn step(&mut self) {
         if let Some(next_us) = self.next_us() {
             self.now_us = next_us;
@@ -211,7 +212,7 @@ impl Recording {
         }
     }
 
-    /// Before the last record.
+    /// Undoes the last record.
     pub fn step_back(&mut self) {
         let Some(to) = self.at.checked_sub(1) else { return };
         self.go_back(to);
@@ -219,7 +220,7 @@ impl Recording {
         self.turn();
     }
 
-    /// Goes to a time, forth or back.
+    /// Seeks forwards or backwards.
     pub fn seek(&mut self, to_us: u64) {
         let to_us = to_us.min(self.end_us());
         if to_us >= self.now_us {
@@ -230,12 +231,12 @@ impl Recording {
         self.turn();
     }
 
-    /// What is yet to happen.
+    /// Returns the records not yet applied.
     pub(super) fn ahead(&self) -> &[TraceRecord] {
         &self.records[self.at..]
     }
 
-    /// What happened since the page was last told.
+    /// Returns the records applied since the last call.
     pub(super) fn take_records(&mut self) -> Vec<TraceRecord> {
         let records = self.records[self.told.min(self.at)..self.at].to_vec();
         self.told = self.at;
@@ -256,7 +257,7 @@ impl Recording {
         }
     }
 
-    /// The page forgets what is later than this, and is told again what happened within the last moment.
+    /// Makes the UI discard later events, and resends those of the current microsecond.
     fn turn(&mut self) {
         let kept_us = self.now_us.saturating_sub(1);
         self.turned_us = Some(self.turned_us.map_or(kept_us, |us| us.min(kept_us)));
@@ -264,7 +265,7 @@ impl Recording {
         self.told = self.told.min(if self.now_us == 0 { self.at } else { told });
     }
 
-    /// Folds everything once, for the charts and the copies.
+    /// Applies all records once to build the charts and snapshots.
     fn play_through(&mut self) {
         let every_us = (self.end_us() / SAMPLES).max(1_000);
         let mut due_us = 0;
@@ -285,7 +286,7 @@ impl Recording {
 
     fn keep(&mut self) {
         self.copies.push((self.at, self.cluster.weight(), self.cluster.clone()));
-        // The start always stays.
+        // The initial snapshot is always kept.
         while self.copies.len() > 1
             && self.copies.iter().map(|(_, weight, _)| weight).sum::<usize>() > self.copies_weight_max
         {
@@ -312,7 +313,7 @@ impl Recording {
 }
 
 fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
-    // Each node with the time at which it is first named.
+    // The time at which each node is first mentioned.
     let mut named = BTreeMap::new();
     let mut newcomers = Vec::new();
     let mut tells_writes = false;
@@ -336,7 +337,7 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
                 | Event::Throttled { to: peer, .. } => _ = name(&Some(peer.clone())),
                 Event::Member { id, was, .. } => {
                     let first_us = name(&Some(id.clone()));
-                    // New to one that has been there for a while, and nobody named it before.
+                    // A joining node is new to an established node and was not mentioned earlier.
                     if was.is_none() && teller_us + NEW_US < at_us && first_us + NEW_US > at_us {
                         newcomers.push(id);
                     }
@@ -357,7 +358,7 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
             }
         }
     }
-    // What a node serves has no header.
+    // A node's trace endpoint returns no header.
     let tells_lives = header.is_some_and(|header| !header.live);
     let mut joins_later = vec![false; names.len()];
     for node in newcomers.into_iter().filter_map(|id| names.binary_search(id).ok()) {
@@ -373,7 +374,7 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
     }
 }
 
-/// What is missing, and what that means for what is shown.
+/// Describes the missing data and its effect on the display.
 fn gaps(
     read: &Read,
     records: &[TraceRecord],
@@ -443,7 +444,7 @@ fn gaps(
     gaps
 }
 
-/// The times in which it tells of no message for long. Whoever runs says something each round.
+/// Returns long intervals without messages. A running node sends every round, so these were not traced.
 fn without_messages(records: &[TraceRecord]) -> Vec<[String; 2]> {
     let long_us = 5 * round_us(records);
     let is_message =
@@ -461,7 +462,7 @@ fn without_messages(records: &[TraceRecord]) -> Vec<[String; 2]> {
     spans
 }
 
-/// From one node's first two rounds.
+/// Estimates the round length from one node's first two rounds.
 fn round_us(records: &[TraceRecord]) -> u64 {
     let mut first: Map<&NodeId, u64> = Map::new();
     for record in records {
@@ -475,7 +476,7 @@ fn round_us(records: &[TraceRecord]) -> u64 {
     ROUND_US
 }
 
-/// What was done to the cluster, for the marks on the time bar.
+/// Converts a record to an operation for the time bar's marks.
 fn operation(record: &TraceRecord, cast: &Cast) -> Option<(u64, Operation)> {
     let node = record.node.as_ref().and_then(|id| cast.index(id));
     let operation = match (&record.event, node) {
@@ -494,7 +495,7 @@ fn operation(record: &TraceRecord, cast: &Cast) -> Option<(u64, Operation)> {
             Operation::Write { node, key: key.as_str().to_owned(), value: what.clone() }
         }
         (TraceEvent::CutOneWay(to), Some(from)) => Operation::CutOneWay { from, to: cast.index(to)? },
-        // Each part has a record, and none says which part is new.
+        // Each group has a record, but none identifies the new group.
         (TraceEvent::Cut(_), _) => Operation::Cut(Vec::new()),
         (TraceEvent::Node(Event::Stopped), Some(node)) => Operation::Leave(node),
         (TraceEvent::Healed, _) => Operation::Heal,

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 #[path = "inference_tests.rs"]
 mod inference;
 
-/// The trace of a run, as a file, and the run at its end.
+/// Runs a scenario and returns its trace file and the final simulator.
 fn traced(scenario: &Scenario) -> (String, Sim) {
     let mut sim = Sim::new(scenario.clone()).expect("it makes sense");
     sim.keep_trace(u32::MAX);
@@ -24,7 +24,7 @@ fn traced(scenario: &Scenario) -> (String, Sim) {
     (text, sim)
 }
 
-/// Ten nodes: a write, a crash, a cut, another write on one side.
+/// Ten nodes with a write, a crash, a partition and a second write on one side.
 fn eventful() -> Scenario {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let set = |node, value: &str| Act::Set { node, key: "color".into(), value: value.into() };
@@ -46,7 +46,7 @@ fn look(view: Asked) -> Look {
 }
 
 #[test]
-fn the_way_of_a_write_stops_at_a_node_that_has_lost_it_and_learned_it_again() {
+fn write_path_stops_at_node_that_received_it_again() {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let write = at(500, Act::Set { node: 0, key: "color".into(), value: "red".into() });
     let mut scenario = Scenario { nodes: 30, acts: vec![write], ..eventful() };
@@ -68,14 +68,14 @@ fn the_way_of_a_write_stops_at_a_node_that_has_lost_it_and_learned_it_again() {
 }
 
 #[test]
-fn each_act_is_one_mark() {
+fn each_action_produces_one_mark() {
     let scenario = eventful();
     let marks: Vec<u64> = opened(&traced(&scenario).0).operations.iter().map(|(at_us, _)| *at_us).collect();
     assert_eq!(marks, scenario.acts.iter().map(|act| act.at_us.as_micros()).collect::<Vec<_>>());
 }
 
 #[test]
-fn why_a_node_lacks_a_write_is_said_from_the_records() {
+fn missing_write_is_explained_from_records() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
     let why = |recording: &mut Recording, node: u32| {
@@ -88,14 +88,14 @@ fn why_a_node_lacks_a_write_is_said_from_the_records() {
     assert!(cut.next.contains("end of the recording"), "{cut:?}");
     assert!(why(&mut recording, 7).is_some_and(|why| why.because.contains("not running")));
     assert_eq!(why(&mut recording, 2), None, "it has it");
-    // Before everyone on this side has it, some lack it and the records know when it comes.
+    // Before the write has spread, the records show when it will arrive.
     recording.seek(2_500_000);
     let waits = (2..5).find_map(|node| why(&mut recording, node)).expect("it has only just been written");
     assert!(waits.next.contains("changes at"), "{waits:?}");
 }
 
 #[test]
-fn what_was_lost_and_what_was_put_off_are_told_apart() {
+fn lost_and_throttled_sends_are_distinguished() {
     let header = r#"{"rumormill_trace":1,"of":"a test","known":true}"#;
     let wrote =
         r#"{"at":10,"node":"n1","event":{"node":{"changed":{"key":"k","kind":"register","from":null}}}}"#;
@@ -115,7 +115,7 @@ fn what_was_lost_and_what_was_put_off_are_told_apart() {
 }
 
 #[test]
-fn at_its_end_a_recording_shows_what_the_simulator_has() {
+fn final_state_matches_simulator() {
     let (text, sim) = traced(&eventful());
     let mut recording = opened(&text);
     assert_eq!(recording.facts().gaps, Vec::<String>::new());
@@ -149,7 +149,7 @@ fn at_its_end_a_recording_shows_what_the_simulator_has() {
 }
 
 #[test]
-fn links_and_members_are_counted_as_the_engines_count_them_after_a_heal_and_a_restart() {
+fn link_and_member_counts_match_engines_after_heal_and_restart() {
     let mut scenario = Scenario { start: Start::Join, until_us: Duration::from_secs(90), ..eventful() };
     let later = [(30, Act::Heal), (35, Act::Restart { node: 7, data: false, moved: false })];
     scenario.acts.extend(later.map(|(s, act)| Timed { at_us: Duration::from_secs(s), act }));
@@ -164,7 +164,7 @@ fn links_and_members_are_counted_as_the_engines_count_them_after_a_heal_and_a_re
 }
 
 #[test]
-fn paths_that_are_cut_and_nodes_in_trouble_are_told_as_the_lab_tells_them() {
+fn cut_paths_and_node_faults_match_lab() {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let acts = vec![
         at(500, Act::CutOneWay { from: 0, to: 3 }),
@@ -189,7 +189,7 @@ fn paths_that_are_cut_and_nodes_in_trouble_are_told_as_the_lab_tells_them() {
 }
 
 #[test]
-fn messages_are_drawn_as_the_simulator_had_them_under_way() {
+fn in_flight_messages_match_simulator() {
     let scenario = eventful();
     let (text, _) = traced(&scenario);
     let mut recording = opened(&text);
@@ -204,7 +204,7 @@ fn messages_are_drawn_as_the_simulator_had_them_under_way() {
             .map(|flight| (flight.from, flight.to, flight.sent_at.as_micros()))
             .collect();
         let here = recording.frame(&Look::default()).flights.into_iter().filter(|flight| !flight.lost);
-        // Of two greetings from one to the other the recording does not tell which is which.
+        // Two handshakes between the same nodes cannot be distinguished.
         let greeting = |from: u32, to: u32| {
             let mut there = sim.in_flight().filter(|flight| is_greeting(flight.kind));
             there.any(|flight| (flight.from, flight.to) == (from, to))
@@ -213,14 +213,14 @@ fn messages_are_drawn_as_the_simulator_had_them_under_way() {
             .map(|flight| (flight.from.into(), flight.to.into(), flight.sent_us))
             .filter(|flight| there.contains(flight) || !greeting(flight.0, flight.1))
             .collect();
-        // What is lost later, at the receiver or with its link, the recording knows already.
+        // The recording already accounts for losses that occur later, at the receiver or with the link.
         assert!(here.is_subset(&there), "at {ms} ms: {here:?} and {there:?}");
         seen += here.len();
     }
     assert!(seen > 50, "{seen}");
 }
 
-/// Ten nodes, cut in two halves for a while: links end and are made again, and messages are lost on the way.
+/// Ten nodes with a temporary partition, which closes links and loses messages in flight.
 fn cut_and_healed(seed: u64) -> Scenario {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let groups = vec![vec![0, 1, 2, 3, 4], vec![5, 6, 7, 8, 9]];
@@ -235,8 +235,8 @@ fn cut_and_healed(seed: u64) -> Scenario {
 }
 
 #[test]
-fn through_a_cut_and_a_heal_nothing_is_under_way_that_the_simulator_has_not() {
-    // Of all moments at which a greeting was under way, those at which it is held to be.
+fn partition_and_heal_produce_no_phantom_messages() {
+    // Counts the samples with a handshake in flight, and how many of them the recording detects.
     let (mut held, mut all) = (0, 0);
     for seed in 1..=8 {
         let scenario = cut_and_healed(seed);
@@ -277,7 +277,7 @@ fn is_greeting(kind: MessageKind) -> bool {
 }
 
 #[test]
-fn any_moment_is_the_same_however_one_comes_there() {
+fn state_is_independent_of_seek_order() {
     let (text, _) = traced(&Scenario { until_us: Duration::from_secs(40), nodes: 40, ..eventful() });
     let (mut straight, mut around) = (opened(&text), opened(&text));
     assert!(straight.facts().records > 2 * SPACING as u64, "{} records", straight.facts().records);
@@ -294,7 +294,7 @@ fn any_moment_is_the_same_however_one_comes_there() {
         let view = || Look { node: Some(3), ..look(Asked::Lanes((0..10).collect(), 1_000_000)) };
         let (mut one, mut other) = (straight.frame(&view()), around.frame(&view()));
         (one.turned_us, other.turned_us) = (None, None);
-        // What the page was told on the way differs.
+        // The lines sent along the way differ, so compare only the last.
         let lines = [&mut one, &mut other]
             .map(|frame| std::mem::take(&mut frame.text.as_mut().expect("asked for").lines).last().cloned());
         assert_eq!(lines[0], lines[1]);
@@ -303,7 +303,7 @@ fn any_moment_is_the_same_however_one_comes_there() {
 }
 
 #[test]
-fn going_back_tells_the_page_what_to_forget_and_tells_it_again() {
+fn seeking_back_discards_and_resends_events() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
     let told = |recording: &mut Recording| {
@@ -324,7 +324,7 @@ fn going_back_tells_the_page_what_to_forget_and_tells_it_again() {
 }
 
 #[test]
-fn one_node_s_trace_shows_what_it_heard_and_says_what_it_cannot() {
+fn single_node_trace_shows_its_view_and_reports_gaps() {
     let lines = [
         r#"{"at":1700000000000000,"node":"b","event":{"skipped":12}}"#,
         r#"{"at":1700000000100000,"node":"b","event":{"node":{"member":{"id":"a","incarnation":1,"status":"alive","was":null}}}}"#,
@@ -354,12 +354,12 @@ fn one_node_s_trace_shows_what_it_heard_and_says_what_it_cannot() {
 }
 
 #[test]
-fn who_joins_later_is_not_there_before() {
+fn node_is_absent_before_it_joins() {
     let member = |at: u64, node: &str, id: &str| {
         let of = format!(r#"{{"id":"{id}","incarnation":1,"status":"alive","was":null}}"#);
         format!(r#"{{"at":{at},"node":"{node}","event":{{"node":{{"member":{of}}}}}}}"#)
     };
-    // The first two meet at the start; the third comes after ten seconds, and finds both.
+    // Two nodes start together, and the third joins after ten seconds.
     let lines = [
         member(1_000, "a", "b"),
         member(2_000, "b", "a"),
@@ -377,7 +377,7 @@ fn who_joins_later_is_not_there_before() {
 }
 
 #[test]
-fn what_a_node_had_before_it_started_again_is_not_known() {
+fn state_before_restart_is_unknown() {
     let told = |at: u64, node: &str, event: &str| format!(r#"{{"at":{at},"node":"{node}","event":{event}}}"#);
     let changed = |at, node, from: &str| {
         told(
@@ -390,7 +390,7 @@ fn what_a_node_had_before_it_started_again_is_not_known() {
         let of = format!(r#"{{"id":"{id}","incarnation":1,"status":"alive","was":null}}"#);
         told(at, "a", &format!(r#"{{"node":{{"member":{of}}}}}"#))
     };
-    // All three have the write. Then the third is started again, and the first one's records are lost with it.
+    // All three have the write. The third then restarts and loses its earlier records.
     let lines = [
         member(1_000, "b"),
         member(2_000, "c"),
@@ -411,7 +411,7 @@ fn what_a_node_had_before_it_started_again_is_not_known() {
 }
 
 #[test]
-fn times_without_messages_are_told() {
+fn intervals_without_messages_are_reported() {
     let told = |at: u64, node: &str, event: &str| {
         format!(r#"{{"at":{at},"node":"{node}","event":{{"node":{{{event}}}}}}}"#)
     };
@@ -435,13 +435,13 @@ fn times_without_messages_are_told() {
     );
 }
 
-/// The nodes' names as a list in JSON.
+/// Returns the node names as a JSON array.
 fn named(nodes: std::ops::Range<u32>) -> String {
     format!("[{}]", nodes.map(|node| format!("\"n{node:05}\"")).collect::<Vec<_>>().join(","))
 }
 
 #[test]
-fn times_beyond_all_runs_are_left_out_and_said() {
+fn out_of_range_times_are_skipped_and_reported() {
     let late = |us: u64| format!("{{\"at\":{us},\"node\":\"a\",\"event\":\"crashed\"}}\n");
     let recording = opened(&[late(0), late(5), late(u64::MAX)].concat());
     assert_eq!((recording.facts().records, recording.facts().span_us), (2, 5));
@@ -456,7 +456,7 @@ fn times_beyond_all_runs_are_left_out_and_said() {
 }
 
 #[test]
-fn cuts_are_kept_up_to_a_limit_and_the_rest_is_said() {
+fn cuts_beyond_limit_are_dropped_and_reported() {
     let mut text = String::new();
     for node in 0..130 {
         let others = named(0..5_000);
@@ -470,8 +470,8 @@ fn cuts_are_kept_up_to_a_limit_and_the_rest_is_said() {
 }
 
 #[test]
-fn heavy_copies_are_thinned_and_every_moment_is_still_reached() {
-    // Two hundred nodes learn of five hundred others each.
+fn large_snapshots_are_thinned_without_breaking_seek() {
+    // Each of 200 nodes discovers 500 others.
     let mut text = String::new();
     for at in 0..100_000u32 {
         let (node, of) = (at % 200, 200 + at / 200);
@@ -500,7 +500,7 @@ fn heavy_copies_are_thinned_and_every_moment_is_still_reached() {
 }
 
 #[test]
-fn how_many_a_node_believes_active_is_counted_as_beliefs_come_and_go() {
+fn active_count_tracks_membership_changes() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
     for to_us in (0..12_000_000).step_by(400_000) {

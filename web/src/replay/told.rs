@@ -1,11 +1,11 @@
-//! What a recording tells of one node, where the Lab's inspector has what the node holds.
+//! The node inspector's content for recordings.
 
 use crate::format::{bytes, group};
 use crate::lab::wire::protocol::{EntryLine, Inside};
 use crate::ui::{Column, Fact, Table, fact_list};
 use yew::prelude::*;
 
-/// Its keys, its beliefs, its counts.
+/// Renders a node's recorded keys, membership view and counters.
 pub fn told(inside: &Inside, members: Html) -> Html {
     html! {
         <>

@@ -1,5 +1,5 @@
-//! Why a node of a recording does not have a write yet, and what brings it: a sentence each, from the records alone.
-//! What is not in them, such as tokens or whom a node would choose, is not guessed; but what comes next is in them. Pure.
+//! Explains why a recorded node lacks a write and how it will receive it. Only recorded facts are used;
+//! unrecorded state, such as rate-limiter tokens or peer selection, is not inferred.
 
 use super::cluster::Written;
 use super::recording::Recording;
@@ -11,10 +11,10 @@ use crate::lab::wire::protocol::NodeState;
 use rumormill_core::Status;
 use rumormill_core::event::{Event, TraceEvent};
 
-/// How many records ahead the arrival is looked for: this is asked several times a second.
+/// Maximum number of records searched for the arrival, because this runs several times per second.
 const AHEAD_MAX: usize = 50_000;
 
-/// Why a node lacks a write; none if it has it, or if nothing was recorded of it that would tell.
+/// Explains why `node` lacks `write`. Returns `None` if it has the write or the records are inconclusive.
 pub(super) fn why(recording: &Recording, write: &Written, node: u32) -> Option<Why> {
     let is_told = recording.cast.tells_of(node, recording.now_us);
     if !is_told || write.learned.contains_key(&node) || recording.cluster.news(write, node) != News::Lacks {
@@ -48,7 +48,7 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
             "Nobody who is running has it: it went with the nodes that stopped.".into(),
         );
     }
-    // Real nodes do not know of a cut, only that others are silent.
+    // Real nodes cannot observe a partition, only unresponsive peers.
     let doubts = |who, of| matches!(cluster.belief(who, of), Some(Status::Suspect | Status::Down));
     if !recording.cast.tells_lives && holders().all(|holder| doubts(node, holder)) {
         return (
@@ -102,7 +102,7 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
     (Reason::NotChosen, format!("No message with it is known to have reached {it}."))
 }
 
-/// What the recording tells of the time after.
+/// Describes what happens next according to the later records.
 fn next(recording: &Recording, write: &Written, node: u32, reason: Reason) -> String {
     if reason == Reason::Forgotten {
         return "Nothing: it was lost.".into();

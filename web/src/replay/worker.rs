@@ -1,10 +1,10 @@
-//! The worker's side of Replay: keeps the recording that is looked at, obeys the commands that make sense of one, and
-//! reports, as the Lab's worker does of a run. It can be looked at and not changed. It knows no browser.
+//! Replay's worker. It implements the read-only commands of the Lab's protocol for a recording and does not
+//! depend on browser APIs.
 
 use super::recording::Recording;
 use crate::lab::wire::protocol::{self, Command, Report};
 
-/// The worker's whole state.
+/// The worker's state.
 pub struct Player {
     clock: Box<dyn Fn() -> f64>,
     recording: Option<Recording>,
@@ -17,12 +17,12 @@ impl std::fmt::Debug for Player {
 }
 
 impl Player {
-    /// A player without a recording; `clock` tells milliseconds of real time.
+    /// Creates a player without a recording. `clock` returns real time in milliseconds.
     pub fn new(clock: impl Fn() -> f64 + 'static) -> Self {
         Self { clock: Box::new(clock), recording: None }
     }
 
-    /// Obeys an encoded command and returns the encoded report.
+    /// Executes an encoded command and returns the encoded report.
     pub fn answer(&mut self, bytes: &[u8]) -> Vec<u8> {
         protocol::answer(bytes, |command| self.obey(command))
     }
@@ -34,7 +34,7 @@ impl Player {
         }
     }
 
-    /// Takes a recording, if it is one; otherwise the one before stays.
+    /// Opens a recording. On failure, the previous one stays open.
     fn open(&mut self, run: u32, name: String, bytes: &[u8]) -> Report {
         let opened = Recording::open(run, name.clone(), bytes);
         let opened = opened.map_err(|why| (name, why)).map(|recording| {
