@@ -1,4 +1,4 @@
-//! How the Lab's state becomes markup: which panel gets what.
+//! Renders the Lab's state into its panels.
 
 use super::model::action::{Action, Side, ViewKind};
 use super::model::guide::guide;
@@ -75,7 +75,7 @@ impl Lab {
         }
     }
 
-    /// Replay before a file is open.
+    /// Renders Replay before a file is opened.
     fn render_empty(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         html! {
             <div class="lab" data-testid="replay">
@@ -88,7 +88,7 @@ impl Lab {
         }
     }
 
-    /// What stands beside the picture.
+    /// Renders the side panel.
     fn side(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         let recorded = view.replay.is_some();
         let panel = match (view.side, view.selected) {
@@ -119,7 +119,7 @@ impl Lab {
         html! {
             <div class="lab-side">
                 { panel }
-                // It stays on the page: other seeds are tried while something else is looked at.
+                // Keep this mounted, so that a sweep continues while another panel is shown.
                 <div class="lab-figures" hidden={view.side != Side::Figures}>
                     { figures(view, self.theory.as_deref(), sweep, on) }
                 </div>
@@ -129,7 +129,7 @@ impl Lab {
 
     fn picture(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         let table = if view.view_kind == ViewKind::Table { node_table(view, on) } else { Html::default() };
-        // Around a ring brackets show the parts.
+        // The ring shows partitions with brackets instead.
         let signs = PathSigns { parts: view.parts > 1 && view.view_kind != ViewKind::Ring, ..view.signs };
         html! {
             <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_places())}
@@ -187,7 +187,7 @@ impl Lab {
     }
 }
 
-/// What is looked at: a preset that can be chosen, or a file.
+/// Renders the preset selector or the recording's file name.
 fn source(view: &View, on: &Callback<Action>) -> Html {
     if let Some(recorded) = &view.replay {
         return html! { <p class="picture-source">{ &recorded.name }</p> };
@@ -241,7 +241,7 @@ fn link_note(note: &LinkNote, is_on_way: bool, on: &Callback<Action>) -> Html {
     }
 }
 
-/// How the cluster stands. Whether all hold the same, a recording does not tell.
+/// Returns the cluster status. Recordings do not show whether the state has converged.
 fn status(view: &View) -> (Tone, String) {
     let standing = view.standing();
     let Spread { since_us, informed, up, cut, paths_cut, .. } = view.spread;
@@ -260,7 +260,7 @@ fn status(view: &View) -> (Tone, String) {
         None if cut => "Partitioned".to_owned(),
         None => no_write(true).to_owned(),
         Some(_) => {
-            // Whoever was not recorded may have it as well.
+            // Unrecorded nodes may also have the write.
             let have = if (view.write.is_none() && !view.has_unknown) || informed == up {
                 "have"
             } else {
@@ -295,8 +295,8 @@ fn facts(view: &View) -> String {
     )
 }
 
-/// What a screen reader says: how the cluster stands and in which round, whom most suspect, and that another view was
-/// taken for a large one.
+/// Returns the screen reader announcement: the status, the round, the most suspected node and any automatic
+/// view change.
 fn announced(view: &View, words: String) -> String {
     let words = spoken(view, words);
     let is_switched = view.is_fresh() && view.view_kind == ViewKind::Grid && !view.view_kind_is_own;
@@ -306,8 +306,7 @@ fn announced(view: &View, words: String) -> String {
     }
 }
 
-/// The round is told while a write spreads, and then that in which all had it: nobody wants to hear of each round of a
-/// cluster that is at rest.
+/// Announces rounds only while a write spreads and when it completes, so that an idle cluster is silent.
 fn spoken(view: &View, words: String) -> String {
     let Spread { informed, up, complete_us, .. } = view.spread;
     let round = |us: u64| us / view.interval_us().max(1);
@@ -327,7 +326,7 @@ fn spoken(view: &View, words: String) -> String {
     }
 }
 
-/// What to do next, while that is not plain, and what the first preset shows.
+/// Returns a hint for the next step, or the guide text of the first preset.
 fn hint(view: &View) -> Option<AttrValue> {
     if view.story.is_some() || page::is_embedded() {
         return None;
@@ -358,7 +357,7 @@ fn selection(view: &View) -> String {
             let state = state_word(detail.state).to_ascii_lowercase();
             format!("Node {} selected: {state}{latest}", detail.id)
         }
-        // How it is follows when the simulator has answered.
+        // The node's state is added after the simulator responds.
         _ => match view.selected.and_then(|node| view.name(node)) {
             Some(id) => format!("Node {id} selected"),
             None => "No node selected".to_owned(),
@@ -371,7 +370,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_round_and_whom_most_suspect_are_spoken() {
+    fn announcement_includes_round_and_most_suspected_node() {
         let (mut view, _) = View::new();
         let said = |view: &View| spoken(view, status(view).1);
         (view.told_run, view.spread.up) = (view.run, 100);

@@ -1,5 +1,5 @@
-//! The Lab: a whole cluster in this tab. Each room uses only those above it: what page and worker say to each other, the
-//! worker's side, what the page knows, what it draws, what stands around the picture. The components here join them.
+//! The Lab: a cluster simulated in the browser tab. Its layers, lowest first, are the worker protocol, the
+//! simulation, the UI model, the drawing code and the panels. The components in this module connect them.
 
 pub mod wire;
 pub mod simulation;

@@ -1,4 +1,4 @@
-//! The Lab's component: it joins the pure state, the worker, the canvases and the panels, and decides nothing.
+//! The Lab component. It connects the state, worker, canvases and panels.
 
 use super::model::action::{Action, Side, ViewKind, ViewQuery};
 use super::model::handover::Handover;
@@ -28,47 +28,47 @@ use std::{
 };
 use yew::prelude::*;
 
-/// Where it is stored that the story was begun, and so does not open by itself again.
+/// Storage key that keeps the story from opening automatically a second time.
 const STORY_KEY: &str = "rumormill.story";
 
-/// What stands beside the picture, in the place in sight.
+/// Selector for the visible place's side panel.
 const SIDE: &str = ".place-root > .place-root:not([hidden]) .lab-side";
 
-/// The branch that is looked at, in the place in sight.
+/// Selector for the visible place's current branch button.
 const BRANCH: &str = ".place-root > .place-root:not([hidden]) .branches [aria-pressed=true]";
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LabProps {
-    /// Is it the place in sight? Otherwise it keeps its state and does nothing.
+    /// Whether the place is visible. A hidden place keeps its state but is idle.
     pub active: bool,
     pub is_dark: bool,
-    /// What another place handed over last, with its number. Each counts once, whatever is open.
+    /// The latest handoff and its sequence number. Each is applied once.
     #[prop_or_default]
     pub handed: Option<(u32, Handed)>,
-    /// Is it Replay: recordings in place of runs?
+    /// Whether this is Replay rather than the Lab.
     #[prop_or_default]
     pub is_replay: bool,
-    /// A file that was dropped on the page, to be taken.
+    /// A file dropped on the page.
     #[prop_or_default]
     pub file: Option<web_sys::File>,
-    /// Call with the link in a scenario file, which is for the Lab.
+    /// Opens the link from a scenario file in the Lab.
     pub on_run: Callback<AttrValue>,
-    /// What the page's address says of the Lab.
+    /// The URL query.
     pub query: AttrValue,
-    /// What the address is to say, and whether that is a step in the history.
+    /// Updates the URL query; `true` adds a history entry.
     pub on_query: Callback<(AttrValue, bool)>,
 }
 
-/// What other places hand to the Lab.
+/// Data that other places pass to the Lab.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Handed {
-    /// Live's cluster, to be simulated.
+    /// A cluster to simulate.
     Cluster(Rc<Handover>),
-    /// The link of a scenario file, as what follows `#/lab?`.
+    /// The query of a scenario file's link.
     Run(AttrValue),
 }
 
-/// How long a place is out of sight before it gives back memory, in milliseconds: a guess, longer than a look elsewhere.
+/// How long a place is hidden before it releases memory; longer than a brief visit to another place.
 const REST_AFTER_MS: u32 = 300_000;
 
 #[derive(Debug)]
@@ -78,63 +78,63 @@ pub enum Msg {
     Frame(f64),
     Report(Vec<u8>),
     Failed(String),
-    /// Start the worker again.
+    /// Restarts the worker.
     Again,
-    /// Nobody has looked for some time.
+    /// The place has been hidden long enough to release memory.
     Rest,
-    /// The pointer did something at a place of the picture.
+    /// A pointer event on the view.
     Pointer((Pointer, Point)),
-    /// A script asks for the hash of a named scenario.
+    /// A script requested the trace hash of a named scenario.
     Ask(u32, String),
-    /// The user wants things to stand still, or to move.
+    /// The reduced-motion preference changed.
     Still(bool),
-    /// A sweep has another band, or none any more.
+    /// The sweep's band changed or was cleared.
     Band(Option<Rc<Band>>),
-    /// What a key asks for beyond an action.
+    /// A shortcut that is not a plain action.
     Intent(Intent),
-    /// Something of what hands the run on.
+    /// A message for the share dialog.
     Share(ShareMsg),
 }
 
 #[derive(Debug)]
 pub struct Lab {
-    /// Shared with the key listener, which must know at once whether a key is its own.
+    /// Shared with the key listener, which must decide synchronously whether to handle a key.
     pub(super) view: Rc<RefCell<View>>,
     pub(super) frame: Frame,
     pub(super) pace: Pace,
     pub(super) meter: Meter,
     pub(super) stage: Stage,
     pub(super) background: Option<Background>,
-    /// Did the last report have no texts, or those of other lanes?
+    /// Whether the last report had no text, or text for other lanes.
     pub(super) lacks_text: bool,
-    /// Commands that the worker has not answered.
+    /// The number of commands awaiting a response.
     pub(super) waiting: u32,
     pub(super) asked_us: u64,
     pub(super) failed: Option<String>,
-    /// What hands the run on, while that is open.
+    /// The share dialog's state, while it is open.
     pub(super) sharing: Option<Sharing>,
     pub(super) still: bool,
-    /// Was something pointed at, so that what is said of it has to come in sight?
+    /// Whether a click selected something, so that the inspector must scroll into view.
     pub(super) is_pointed: bool,
-    /// Was a node dragged since the pointer went down? That is no click.
+    /// Whether the current press dragged a node, which suppresses the click.
     pub(super) was_dragged: bool,
-    /// How many branches there were, and which one was looked at, when they were last drawn.
+    /// The branch count and current branch at the last render.
     drawn_branch: (usize, u32),
-    /// Where the focus is to go, once that stands on the page.
+    /// The element to focus after it is rendered.
     pub(super) wants_focus: Option<&'static str>,
-    /// What the theory was computed for, and the result.
+    /// The theoretical curve.
     pub(super) theory: Option<Rc<TheoryLine>>,
-    /// Where most runs of the setup lie.
+    /// The sweep's percentile band.
     pub(super) band: Option<Rc<Band>>,
     pub(super) revision: u64,
-    /// What the address says, as this place knows.
+    /// The last known URL query.
     query: AttrValue,
-    /// The view that was in sight then.
+    /// The view that was current for that query.
     told: ViewKind,
     pub(super) hook: Option<Hook>,
     render_started_ms: Cell<f64>,
     frames: Option<Frames>,
-    /// Waits until memory is given back, while the place is out of sight.
+    /// The timer that releases memory while the place is hidden.
     rests: Option<Timeout>,
     _listeners: [Option<Listener>; 2],
 }
@@ -184,7 +184,7 @@ impl Component for Lab {
         lab.spawn(ctx);
         lab.send(commands);
         lab.set_active(ctx);
-        // Whoever comes with a link wants to see what it says, and whoever wants stillness presses Play.
+        // Do not autoplay if a link was opened or reduced motion is requested.
         let is_first_visit = ctx.props().query.is_empty() && ctx.props().handed.is_none();
         lab.follow_address(ctx);
         if is_first_visit && ctx.props().active && !is_replay {
@@ -256,7 +256,7 @@ impl Component for Lab {
             page::focus(id);
         }
         if std::mem::take(&mut self.is_pointed) {
-            // On a phone it stands below the picture, and below the edge.
+            // On a phone the panel is below the view and off screen.
             page::lift(SIDE);
         }
         let view = self.view.borrow();
@@ -269,7 +269,7 @@ impl Component for Lab {
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
-        // The Lab and Replay have elements of the same names: only one of them stands on the page.
+        // The Lab and Replay share element IDs, so only the active one is rendered.
         if !ctx.props().active {
             return Html::default();
         }
@@ -288,7 +288,7 @@ fn listen_to_keys(ctx: &Context<Lab>, view: &Rc<RefCell<View>>) -> Listener {
         if !active {
             return false;
         }
-        // They may have been switched off in another place.
+        // Another place may have changed the setting.
         view.borrow_mut().keys = page::single_keys();
         let Some(intent) = keys::intent(&key, &view.borrow()) else { return false };
         link.send_message(match intent {
@@ -299,7 +299,7 @@ fn listen_to_keys(ctx: &Context<Lab>, view: &Rc<RefCell<View>>) -> Listener {
     })
 }
 
-/// Opens the file that was dropped.
+/// Opens the dropped file.
 fn take_file(ctx: &Context<Lab>) {
     if let Some(file) = &ctx.props().file {
         let given = ctx.link().callback(|given| Msg::Act(Action::OpenFile(Box::new(given))));
@@ -318,7 +318,7 @@ impl Lab {
         }
     }
 
-    /// False if nothing of it is to be seen here.
+    /// Handles an action. Returns `false` if no render is needed.
     pub(super) fn on_act(&mut self, ctx: &Context<Self>, mut action: Action) -> bool {
         if let Action::OpenFile(given) = &mut action {
             match given.bytes.as_ref().ok().and_then(|bytes| saved::run_in(bytes)) {
@@ -348,7 +348,7 @@ impl Lab {
         true
     }
 
-    /// Does what a key asks for. The focus waits until what it goes to is in sight.
+    /// Handles a shortcut. Focusing is deferred until the target is rendered.
     fn fulfil(&mut self, intent: Intent) {
         match intent {
             Intent::Act(action) => self.act(action),
@@ -368,7 +368,7 @@ impl Lab {
         }
     }
 
-    /// With a worker in place of one that failed.
+    /// Replaces a failed worker and restarts.
     fn begin_again(&mut self, ctx: &Context<Self>) {
         (self.failed, self.waiting) = (None, 0);
         self.spawn(ctx);
@@ -388,7 +388,7 @@ impl Lab {
         }
     }
 
-    /// In sight it follows the display's frames, out of sight it stands still.
+    /// Subscribes to animation frames while visible, and pauses while hidden.
     fn set_active(&mut self, ctx: &Context<Self>) {
         let active = ctx.props().active;
         if active && self.frames.is_none() {
@@ -404,7 +404,7 @@ impl Lab {
         self.rests = (!active).then(|| Timeout::new(REST_AFTER_MS, move || link.send_message(Msg::Rest)));
     }
 
-    /// Goes where the page's address says, if someone else has written it.
+    /// Applies the URL query if it was changed externally.
     fn follow_address(&mut self, ctx: &Context<Self>) {
         let query = &ctx.props().query;
         if *query != self.query {
@@ -418,7 +418,7 @@ impl Lab {
         self.told = self.view.borrow().view_kind;
     }
 
-    /// Opens the link of a scenario file, though it may be the one that is open.
+    /// Opens a scenario file's link, even if it is already open.
     fn open_run(&mut self, ctx: &Context<Self>, query: &AttrValue) {
         self.query = query.clone();
         if let Some(read) = link::read(query) {
@@ -428,8 +428,8 @@ impl Lab {
         ctx.props().on_query.emit((query.clone(), false));
     }
 
-    /// Lets the page's address say what is looked at, and the run only if that is the link's. Another view is a step in
-    /// the history, another selection is not.
+    /// Writes the view state to the URL, keeping the run only if it is still the linked one. A view change
+    /// adds a history entry; a selection change does not.
     pub(super) fn tell_address(&mut self, ctx: &Context<Self>) {
         let view = self.view.borrow();
         let view_kind = view.view_kind;
@@ -461,7 +461,7 @@ impl Lab {
             | Action::OpenLink(Ok(_)) => self.pace.restart(),
             _ => {}
         }
-        // What was just chosen is to be seen, unless somebody wishes for stillness.
+        // Autoplay the new run unless reduced motion is requested.
         let plays_from_us = match &action {
             _ if self.still => None,
             Action::Preset(_) | Action::StartOver => Some(0),
@@ -484,13 +484,13 @@ impl Lab {
             self.view.borrow_mut().play_from(from_us);
         }
         self.send(commands);
-        // A jump does not wait for the display.
+        // Seek without waiting for the next animation frame.
         if self.waiting == 0 {
             self.seek();
         }
     }
 
-    /// Asks for the jump that the user wants. False if there is none.
+    /// Sends the pending seek. Returns `false` if there is none.
     pub(super) fn seek(&mut self) -> bool {
         let seek = self.view.borrow_mut().take_seek();
         let Some(seek) = seek else { return false };

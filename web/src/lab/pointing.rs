@@ -1,4 +1,4 @@
-//! The pointer on the picture: a click selects what is under it, and among zones a node can be dragged away.
+//! Pointer handling: clicks select items, and nodes can be dragged in the zone view.
 
 use crate::draw::{layout::Point, scene::Hit};
 use crate::lab::model::action::{Action, ViewKind};
@@ -7,11 +7,11 @@ use crate::lab::place::Lab;
 use crate::lab::wire::protocol::MessageRef;
 use yew::prelude::*;
 
-/// How far beside a node a click still finds it.
+/// Click tolerance around a node.
 const HIT_SLACK_PX: f32 = 10.0;
 
 impl Lab {
-    /// Follows the pointer. False if nothing comes of it.
+    /// Handles a pointer event. Returns `false` if it has no effect.
     pub(in crate::lab) fn on_pointer(&mut self, ctx: &Context<Self>, pointer: Pointer, at: Point) -> bool {
         let view = self.view.borrow();
         match (pointer, self.stage.held) {
@@ -46,7 +46,7 @@ impl Lab {
         true
     }
 
-    /// Selects the node or the message at a place of the picture, or nothing.
+    /// Selects the node or message at `at`, or clears the selection.
     fn on_click(&mut self, ctx: &Context<Self>, at: Point) {
         let view = self.view.borrow();
         let light = self.light(ctx, &view);

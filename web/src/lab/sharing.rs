@@ -1,5 +1,5 @@
-//! How the Lab hands on what is in sight: it stands still, asks its worker for the record, and lets a worker of its own
-//! play the run again for the trace and its hash.
+//! The Lab's share dialog. It pauses the run, requests its record, and replays it in a separate worker to
+//! compute the trace and hash.
 
 use super::model::action::{Action, ViewKind};
 use super::panel::node_table::NODE_FIELDS;
@@ -20,10 +20,10 @@ use crate::ui::{Dialog, Notice, Tone};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// What there is in place of a link.
+/// The advice shown if no link can be created.
 const SEND_A_FILE: &str = "Send the scenario file instead: dropped on this page it opens like the link, and the command line plays it.";
 
-/// The dialog while it is open.
+/// The state of the open dialog.
 #[derive(Debug, Default)]
 pub(super) struct Sharing {
     record: Option<Rc<Record>>,
@@ -31,10 +31,10 @@ pub(super) struct Sharing {
     linkless: Option<AttrValue>,
     hash: Option<Result<u64, AttrValue>>,
     tracing: bool,
-    /// Why the file that was wanted last was not saved.
+    /// The error from the last download.
     unsaved: Option<AttrValue>,
     copied: Option<Copied>,
-    /// Plays the run again; ends with the dialog.
+    /// The worker that replays the run; terminated when the dialog closes.
     background: Option<Background>,
 }
 
@@ -43,7 +43,7 @@ impl Sharing {
         self.record.is_none().then_some("It is being collected")
     }
 
-    /// The run could not be played again. A hash that is known already holds all the same.
+    /// Records a failed replay. An already computed hash stays valid.
     fn not_retraced(&mut self, why: impl Into<AttrValue>) {
         let why = why.into();
         if std::mem::take(&mut self.tracing) {
@@ -59,11 +59,11 @@ impl Sharing {
 #[derive(Debug)]
 pub enum ShareMsg {
     Intent(Intent),
-    /// The run was played again.
+    /// The replay finished.
     Retraced(Vec<u8>),
-    /// It cannot be.
+    /// The replay failed.
     Failed(String),
-    /// A copy was made, or denied.
+    /// A clipboard copy succeeded or failed.
     Copied(Copied),
 }
 
@@ -96,7 +96,7 @@ impl Lab {
         }
     }
 
-    /// The record came: the link can be made, and the hash computed.
+    /// Creates the link from the record and starts computing the hash.
     pub(super) fn on_record(&mut self, ctx: &Context<Self>, record: Record) {
         let view = self.view.borrow();
         if view.replay.is_some() {
@@ -129,7 +129,7 @@ impl Lab {
         });
     }
 
-    /// In a worker of its own, which nobody waits for.
+    /// Replays the run in a separate background worker.
     fn retrace(&mut self, ctx: &Context<Self>, with_lines: bool) {
         let scenario = self.view.borrow().recipe().setup.scenario();
         let Some(sharing) = &mut self.sharing else { return };
@@ -212,13 +212,13 @@ impl Lab {
                 let text = saved::write(&comments, &record.scenario);
                 files::save(&self.file("yaml"), "application/yaml", &text)
             }
-            // The run is played again for it.
+            // The trace is saved after the run has been replayed.
             Kept::Trace => return,
         };
         self.note_saved(saved);
     }
 
-    /// What a file of this run is called.
+    /// Returns the download file name for this run.
     fn file(&self, ending: &str) -> String {
         let view = self.view.borrow();
         if view.replay.is_some() {
@@ -319,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_trace_that_fails_leaves_the_hash_that_is_known() {
+    fn failed_trace_keeps_known_hash() {
         let mut sharing = Sharing { hash: Some(Ok(7)), tracing: true, ..Sharing::default() };
         sharing.not_retraced("out of memory");
         assert_eq!((&sharing.hash, sharing.tracing), (&Some(Ok(7)), false));

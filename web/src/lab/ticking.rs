@@ -1,5 +1,4 @@
-//! What goes on in the Lab from one repaint of the display to the next: asking the worker for the time that is due, taking
-//! in what it reports, painting. It decides nothing: what a report means is told in `intake`, what is painted in `picture`.
+//! The Lab's per-frame loop: requests simulated time from the worker, applies its reports and paints.
 
 use super::model::pace::legible_speed;
 use super::model::state::View;
@@ -13,7 +12,7 @@ use std::rc::Rc;
 use yew::prelude::*;
 
 impl Lab {
-    /// Asks for the time that is due, and paints. Returns whether there is something new to read.
+    /// Requests the due time and paints. Returns `true` if any text changed.
     pub(super) fn on_frame(&mut self, ctx: &Context<Self>, at_ms: f64) -> bool {
         let started_ms = now_ms();
         if let Some(command) = self.next_command(at_ms) {
@@ -51,7 +50,7 @@ impl Lab {
         }
         let view = view.borrow();
         if self.lacks_text && !view.playing && view.goal_us.is_none() {
-            // Time stands still: what was told last of the way there is not how things stand here.
+            // Playback has stopped, so refresh the text, which may predate the final position.
             self.lacks_text = false;
             return Some(Command::Look(view.look()));
         }
@@ -105,7 +104,7 @@ impl Lab {
             self.send(commands);
             news = true;
         }
-        // Who drags the slider wants to be elsewhere by now.
+        // The slider may have moved again in the meantime.
         if self.waiting == 0 {
             self.seek();
         }
@@ -127,17 +126,17 @@ impl Lab {
         self.lacks_text = frame.text.is_none();
         let lanes = view.glance().view;
         let mut news = view.take(&mut frame);
-        // The selected node's peers come with a report, which was made for the lanes before.
+        // The selected node's peers arrive in a report that was built for the previous lanes.
         self.lacks_text |= view.glance().view != lanes;
-        // A step that is over says so at once.
+        // Render immediately when a step completes.
         news |= view.goal_us.is_none() && !view.playing;
         if (view.spread.up, view.spread.has_cuts(), view.run) != was || news {
-            // What is set later says nothing of a write that was made before.
+            // Use the settings in effect at the time of the write.
             let set = view.set_at(view.spread.since_us.unwrap_or(view.now_us));
             let line = |(tuning, network)| {
                 theory_line::line(view.spread.up, &tuning, &network, view.spread.has_cuts())
             };
-            // A recording does not tell its settings.
+            // Recordings do not contain settings.
             self.theory = set.filter(|_| view.replay.is_none()).and_then(line).map(Rc::new);
         }
         self.frame = frame;
@@ -148,7 +147,7 @@ impl Lab {
     }
 }
 
-/// The speed at which what is under way can be seen to travel.
+/// Limits `speed` so that in-flight payload messages are visible.
 fn legible(speed: f64, frame: &Frame) -> f64 {
     let under_way = frame.flights.iter().filter(|flight| {
         flight.payload && flight.sent_us.saturating_add(u64::from(flight.travels_us)) > frame.now_us

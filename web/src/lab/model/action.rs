@@ -1,4 +1,4 @@
-//! What the user can do in the Lab, as data.
+//! User actions in the Lab.
 
 use crate::browser::files::Given;
 use crate::lab::model::faults::Fault;
@@ -12,154 +12,154 @@ use rumormill_core::NodeId;
 
 pub use crate::lab::model::view_kind::{ViewKind, ViewQuery};
 
-/// What stands beside the picture.
+/// The content of the side panel.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Side {
-    /// What can be done, and the settings that matter most; of a recording, what it is.
+    /// Main actions and settings, or the summary of a recording.
     #[default]
     Home,
     /// The selected node, or the inspected message.
     Chosen,
-    /// All other settings.
+    /// The remaining settings.
     Settings,
     Events,
-    /// Counts, and what theory and other seeds say.
+    /// Counters, theoretical predictions and sweep results.
     Figures,
 }
 
-/// What can be done to the cluster without choosing a node. Time goes on then, so that one sees what comes of it.
+/// A quick action that needs no selected node. Playback resumes to show its effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trial {
-    /// Somebody learns something new.
+    /// Writes a new value.
     Write,
     Crash,
-    /// The network falls into two halves.
+    /// Splits the network in half.
     Cut,
     Heal,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Wants a cluster to be simulated that is like one elsewhere.
+    /// Simulates a cluster handed over by another place.
     TakeOver(Box<Handover>),
-    /// Gave a file to be looked at as a recording.
+    /// Opens a file as a recording.
     OpenFile(Box<Given>),
-    /// Put away what is said of a file that could not be opened.
+    /// Dismisses the file error.
     DismissFile,
-    /// Opened a link to a run, or one that cannot be opened, and why.
+    /// Opens a link, or reports why it is invalid.
     OpenLink(Result<Box<Opened>, String>),
-    /// Opened the story, went on in it, or closed it.
+    /// Opens, advances or closes the story.
     Story(Move),
-    /// Chose a preset by its name.
+    /// Selects a preset by name.
     Preset(String),
     Edit(Edit),
-    /// Wants a new run of the setup as it stands.
+    /// Starts a new run with the current setup.
     NewRun,
-    /// Wants to see the run from its start, without what was done to it by hand.
+    /// Restarts the run without the manual actions.
     StartOver,
-    /// Wants another seed, and a new run with it.
+    /// Starts a new run with another seed.
     NewSeed(u32),
-    /// Wants to see a run of a sweep: the setup with its seed, and a new run of it.
+    /// Opens the sweep's run with this seed.
     Open(u64),
     PlayPause,
     Pause,
     StepEvent,
-    /// Lets one interval pass.
+    /// Advances by one gossip interval.
     StepRound,
     BackEvent,
-    /// Goes back by one interval.
+    /// Goes back by one gossip interval.
     BackRound,
     Seek(u64),
-    /// Goes to the end of what was played.
+    /// Seeks to the latest time played.
     ToEnd,
-    /// Begins a branch here.
+    /// Starts a branch at the current time.
     Fork,
-    /// Looks at another branch.
+    /// Switches to another branch.
     Branch(u32),
-    /// Wants to see messages travel, however quick they are, or time at its true scale.
+    /// Enables or disables slow motion while messages are in flight.
     Legible(bool),
-    /// Changed the speed: the exponent of ten.
+    /// Sets the speed, as a base-10 exponent.
     Speed(f64),
-    /// Selected a node, or none.
+    /// Selects a node, or clears the selection.
     Select(Option<u32>),
-    /// Moved the selection by so many nodes.
+    /// Moves the selection by this many nodes.
     SelectBy(i64),
-    /// Moved the selection by so many rows, where nodes stand in rows.
+    /// Moves the selection by this many rows.
     SelectByRows(i64),
-    /// Does something to the cluster.
+    /// Applies an operation to the cluster.
     Do(Operation),
-    /// Does something to a node; to the selected one, if none is named.
+    /// Applies a fault to the given node, or to the selected one.
     Fault(&'static Fault, Option<u32>),
-    /// Does something to the cluster without choosing a node.
+    /// Performs a quick action.
     Try(Trial),
     CutHalves,
-    /// Writes what stands in the form at the selected node.
+    /// Writes the form's key and value on the selected node.
     Write,
-    /// Deletes the key in the form at the selected node.
+    /// Deletes the form's key on the selected node.
     DeleteKey,
-    /// Takes the inspected message out, or the next one that the selected node sends or gets.
+    /// Drops the inspected message, or the selected node's next message.
     DropNext,
-    /// Wants to name the other node of a link, for this.
+    /// Prompts for the second node of a link fault.
     AskOther(&'static Fault),
-    /// Named the other node of a link.
+    /// Edits the name of the second node.
     Other(String),
-    /// Has named the other node, and wants what was asked for.
+    /// Confirms the second node and applies the pending fault.
     OtherNamed,
-    /// Adds one to the counter in the form at the selected node.
+    /// Increments the form's counter on the selected node.
     Increment,
     Key(String),
     Value(String),
     Counter(String),
-    /// Looks at the cluster in another way.
+    /// Switches the view.
     ViewKind(ViewKind),
-    /// The page's address says how to look, and at whom.
+    /// Applies the view and selection from the URL.
     ViewQuery(ViewQuery),
-    /// Looks at a longer or a shorter time, in microseconds.
+    /// Sets the visible duration in microseconds.
     Window(u64),
-    /// Colours the nodes by who has this write; by the latest, if none.
+    /// Colours nodes by this write, or by the latest one if `None`.
     ByWrite(Option<u64>),
-    /// Inspects a message, or none.
+    /// Inspects a message, or stops inspecting.
     Message(Option<MessageRef>),
-    /// Inspects the message of an event: its sender and the sender's number.
+    /// Inspects the message with this sender and sequence number.
     MessageOf(NodeId, u64),
-    /// Wants something else beside the picture.
+    /// Switches the side panel.
     Side(Side),
-    /// Closes what was opened last.
+    /// Closes the most recently opened panel.
     Back,
-    /// Showed or hid the buttons for single steps.
+    /// Toggles the step buttons.
     Steps,
-    /// Wants to see what the selected node believes, or what is true.
+    /// Shows the selected node's membership view instead of the actual states.
     Beliefs(bool),
     Filter(FilterEdit),
-    /// Wants only events of the selected node, or all.
+    /// Restricts the event list to the selected node.
     OnlySelected(bool),
-    /// Turned to a page of the table.
+    /// Switches to a page of the table.
     Page(u32),
-    /// Put the message away.
+    /// Dismisses the error message.
     Dismiss,
-    /// Put what is said of the link away.
+    /// Dismisses the link notice.
     DismissLink,
     Help(bool),
     Meter,
-    /// Switched the single keys on or off.
+    /// Enables or disables single-key shortcuts.
     Keys(bool),
 }
 
-/// The form with which one writes at a node.
+/// The form for writing on a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Form {
     pub key: String,
     pub value: String,
     pub counter: String,
-    /// The other node of a link, as typed.
+    /// The second node of a link fault, as typed.
     pub other: String,
-    /// What is to be done once the other node is named.
+    /// The fault that is waiting for its second node.
     pub between: Option<&'static Fault>,
-    /// How many values were proposed.
+    /// The number of values suggested so far.
     proposed: usize,
 }
 
-/// Values that are proposed one after the other, so that writing again writes something new.
+/// Values suggested in turn, so that repeated writes differ.
 const PROPOSALS: [&str; 6] = ["red", "blue", "green", "amber", "violet", "white"];
 
 impl Default for Form {
@@ -176,7 +176,7 @@ impl Default for Form {
 }
 
 impl Form {
-    /// Proposes the next value. One of the user's own stays.
+    /// Suggests the next value, unless the user has entered one.
     pub fn propose(&mut self) {
         if PROPOSALS.contains(&self.value.as_str()) {
             self.proposed += 1;

@@ -1,5 +1,5 @@
-//! Where the nodes stand, as far as it follows from what was done: their zones, and who was moved away. How far a node is drawn
-//! from its zone and how late it hears are one thing. Pure.
+//! Derives zones and moved nodes from the applied operations. A node's drawn distance from its zone is
+//! proportional to its extra latency.
 
 use crate::draw::layout::Point;
 use crate::draw::zones::{Discs, Outlier, Zones};
@@ -7,20 +7,20 @@ use crate::format::{nodes, span};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
 
-/// How long messages take between two zones, in microseconds: long enough to be seen beside the Lab's usual 100 ms.
+/// Latency between zones; noticeably above the Lab's default of 100 ms.
 const BETWEEN_US: u64 = 300_000;
 
-/// How much later a node hears that stands a zone's radius outside of it, and how much later at most, in microseconds.
+/// Extra latency per zone radius outside the zone, and its maximum.
 const RADIUS_US: f32 = 600_000.0;
 const AWAY_MAX_US: u64 = 2_000_000;
 
-/// Parts the nodes into so many zones of about one size.
+/// Returns an operation that splits the nodes into `count` zones of similar size.
 pub fn zones(count: u32, nodes: u32) -> Operation {
     let sizes = (0..count).map(|zone| (zone + 1) * nodes / count - zone * nodes / count);
     Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
 }
 
-/// The zone of a node, where zones have these sizes. Nodes that are left over make one more.
+/// Returns a node's zone. Nodes beyond `sizes` form an additional zone.
 fn zone_of(node: u32, sizes: &[u32]) -> usize {
     let mut end = 0;
     let is_behind = |size: &&u32| {
@@ -31,7 +31,7 @@ fn zone_of(node: u32, sizes: &[u32]) -> usize {
 }
 
 impl View {
-    /// The sizes of the zones as they were set last, and how long messages take between two.
+    /// Returns the current zone sizes and the latency between zones.
     fn zone_sizes(&self) -> (&[u32], u64) {
         let set = self.done().filter_map(|operation| match operation {
             Operation::Zones { sizes, latency_us } => Some((sizes.as_slice(), *latency_us)),
@@ -44,7 +44,7 @@ impl View {
         zone_of(self.nodes().saturating_sub(1), self.zone_sizes().0) + 1
     }
 
-    /// The zones, with a move that is still being made.
+    /// Returns the zones, including any drag in progress.
     pub fn zones(&self, moving: Option<&Operation>) -> Zones {
         let (sizes, latency_us) = self.zone_sizes();
         let zones: Vec<usize> = (0..self.nodes()).map(|node| zone_of(node, sizes)).collect();
@@ -74,7 +74,7 @@ impl View {
         Zones { titles: (0..count).map(title).collect(), of_nodes: zones, outliers: outliers.collect() }
     }
 
-    /// The move that brings a node to a place of the picture. Within its zone it is back.
+    /// Returns the move that places `node` at `at`. A position inside its zone removes the extra latency.
     pub fn move_to(&self, node: u32, at: Point, discs: &Discs) -> Option<Operation> {
         let center =
             *discs.centers.get(zone_of(node, self.zone_sizes().0)).filter(|_| node < self.nodes())?;
@@ -90,13 +90,13 @@ mod tests {
     use crate::lab::model::{action::Action, state::tests::Pair};
 
     #[test]
-    fn nodes_fill_the_zones_in_order_and_the_rest_make_one_more() {
+    fn zones_fill_in_order_with_remainder_in_extra_zone() {
         assert_eq!([0, 1, 2, 3, 99].map(|node| zone_of(node, &[2, 0, 1])), [0, 0, 2, 3, 3]);
         assert_eq!(zone_of(7, &[]), 0);
     }
 
     #[test]
-    fn a_node_stands_where_it_was_dropped_from_that_moment_on() {
+    fn dragged_node_stays_at_drop_position() {
         let (mut pair, size, far) = (Pair::new(), (900.0, 600.0), Point::new(820.0, 70.0));
         pair.act(Action::Do(zones(2, 50)));
         pair.play_to(100_000);

@@ -1,5 +1,5 @@
-//! What the user does to the cluster: which operation it is, at which node, or what is missing for it. Pure. What an
-//! operation means to the simulator is told in `operation`.
+//! Translates user actions into cluster operations and reports missing input. The `operation` module maps
+//! them to simulator actions.
 
 use crate::lab::model::action::{Side, Trial, ViewKind};
 use crate::lab::model::faults::{Effect, Fault};
@@ -32,7 +32,7 @@ impl View {
         self.perform(Operation::Cut((nodes / 2..nodes).collect()))
     }
 
-    /// Does something without a node being chosen, and lets time go on.
+    /// Performs a quick action and resumes playback.
     pub(in crate::lab) fn attempt(&mut self, trial: Trial) -> Vec<Command> {
         let commands = match (trial, self.someone()) {
             (Trial::Cut, _) => self.cut_halves(),
@@ -45,7 +45,7 @@ impl View {
             (Trial::Write, Some(node)) => {
                 let (key, value) = (self.form.key.clone(), self.form.value.clone());
                 self.form.propose();
-                // The tree is drawn from the first node, and this write begins elsewhere.
+                // The tree view is rooted at the first node, but this write starts elsewhere.
                 if self.view_kind == ViewKind::Tree && !self.view_kind_is_own {
                     self.view_kind = ViewKind::Way;
                 }
@@ -55,7 +55,7 @@ impl View {
         if !commands.is_empty() {
             self.stand_still();
             self.playing = true;
-            // News is told in an instant; that somebody is missed takes seconds, and so does a way around a cut.
+            // A broadcast is fast, whereas failure detection and recovery from a partition take seconds.
             let is_quick =
                 matches!(self.strategy(), Some(Strategy::Tree | Strategy::Hybrid)) && !self.spread.cut;
             self.speed = match trial {
@@ -66,16 +66,16 @@ impl View {
         commands
     }
 
-    /// A node that is up, each time another one.
+    /// Picks a running node, varying between calls.
     fn someone(&self) -> Option<u32> {
         let is_up = |node: &u32| self.marks.get(*node as usize).is_some_and(|mark| mark.state.is_up());
-        // Seven and seventeen lead all around, and away from node 0, who writes in most presets.
+        // A stride of 17 from 7 spreads the choices and avoids node 0, the writer in most presets.
         let first = 7 + 17 * self.series.operations().len() as u32;
         let nodes = self.nodes();
         (0..nodes).map(|step| (first + step) % nodes).find(is_up)
     }
 
-    /// Does something to the selected node. Without one it is said what is missing.
+    /// Applies an operation to the selected node, or prompts for a selection.
     pub(in crate::lab) fn at_selected(&mut self, operation: impl FnOnce(u32) -> Operation) -> Vec<Command> {
         match self.selected {
             Some(node) => self.perform(operation(node)),
@@ -89,14 +89,14 @@ impl View {
         Vec::new()
     }
 
-    /// By what the worker told of it, or, where that is still on its way, by how it is drawn.
+    /// Returns the selected node's state from its details, or from its mark until they arrive.
     pub(super) fn state_of_selected(&self) -> Option<NodeState> {
         let is_selected = |detail: &&Detail| Some(detail.node) == self.selected;
         let told = self.detail.as_deref().filter(is_selected).map(|detail| detail.state);
         told.or_else(|| self.marks.get(self.selected? as usize).map(|mark| mark.state))
     }
 
-    /// The field for the other node is only there for a node that is up.
+    /// Prompts for the second node. The field exists only for a running node.
     pub(in crate::lab) fn ask_other(&mut self, what: &'static Fault) -> Vec<Command> {
         let is_up = self.state_of_selected().is_none_or(NodeState::is_up);
         if self.selected.is_none() {
@@ -112,7 +112,7 @@ impl View {
         Vec::new()
     }
 
-    /// Does something to a node, or to the selected one. The other end of a link stands in the form.
+    /// Applies a fault to `node` or the selected node. Link faults take their second node from the form.
     pub(in crate::lab) fn inflict(&mut self, fault: &Fault, node: Option<u32>) -> Vec<Command> {
         let Some(node) = node.or(self.selected) else { return self.ask_for_node() };
         match (fault.effect, self.node_called(self.form.other.trim()).filter(|other| *other != node)) {
@@ -132,7 +132,7 @@ impl View {
         }
     }
 
-    /// The node that is meant: by its name, or by its number where names are made of numbers.
+    /// Finds a node by name, or by number if the names are generated.
     fn node_called(&self, text: &str) -> Option<u32> {
         let is_numbered = self.scenario.as_ref().is_some_and(|scenario| scenario.names.is_empty());
         let number = || text.trim_start_matches('n').parse().ok().filter(|node| *node < self.nodes());
@@ -140,9 +140,9 @@ impl View {
         named.or_else(|| number().filter(|_| is_numbered))
     }
 
-    /// The message under way of the selected node that arrives next, to be dropped.
+    /// Drops the selected node's next in-flight message.
     pub fn drop_next(&mut self, frame: &Frame) -> Vec<Command> {
-        // The one that is looked at comes before any other.
+        // The inspected message takes priority.
         let is_inspected = |flight: &&Flight| self.message == Some(MessageRef::Id(flight.id)) && !flight.lost;
         if let Some(flight) = frame.flights.iter().find(is_inspected) {
             return self.perform(Operation::Drop(flight.id));

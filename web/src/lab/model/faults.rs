@@ -1,23 +1,23 @@
-//! What can be done to a node, as one list. Its buttons, its keys and their lines in the help are made from that. Pure.
+//! The table of node faults, from which their buttons, shortcuts and help entries are generated.
 
 use crate::lab::wire::protocol::{NodeState, Operation};
 use crate::ui::IconName;
 
-/// Something that can be done to a node.
+/// A fault or recovery action for a node.
 #[derive(Debug)]
 pub struct Fault {
-    /// The name by which tests find its button.
+    /// The button's test ID.
     pub name: &'static str,
     pub label: &'static str,
-    /// What it does, in a sentence.
+    /// A one-sentence description.
     pub about: &'static str,
-    /// Its key. Faults that are never possible together may share one.
+    /// The shortcut key. Mutually exclusive faults can share one.
     pub key: &'static str,
-    /// Those that have one are always in sight, also in the table. The others are folded away.
+    /// Faults with an icon are always visible, also in the table. The others are collapsed.
     pub icon: Option<IconName>,
-    /// To which nodes it can be done.
+    /// Returns `true` if the fault applies to a node in this state.
     pub applies: fn(NodeState) -> bool,
-    /// What the simulator does.
+    /// The operations to simulate.
     pub effect: Effect,
 }
 
@@ -25,11 +25,11 @@ pub struct Fault {
 #[derive(Clone, Copy, Debug)]
 pub enum Effect {
     Node(fn(u32) -> Vec<Operation>),
-    /// For a node and another one, which the user names.
+    /// Takes the node and a second node chosen by the user.
     Link(fn(u32, u32) -> Vec<Operation>),
 }
 
-/// All faults, in the order of their buttons.
+/// All faults in button order.
 pub const FAULTS: &[Fault] = &[
     fault(
         "node-crash",
@@ -157,14 +157,14 @@ pub const FAULTS: &[Fault] = &[
     ),
 ];
 
-/// The fault of a key: the one that is possible for a node in this state, if there are several.
+/// Returns the fault for a shortcut key, preferring one that applies in `state`.
 pub fn of_key(key: &str, state: Option<NodeState>) -> Option<&'static Fault> {
     let of_key = FAULTS.iter().filter(|fault| fault.key == key);
     of_key.min_by_key(|fault| !state.is_none_or(fault.applies))
 }
 
 impl Fault {
-    /// Does it concern another node as well?
+    /// Returns `true` if the fault needs a second node.
     pub fn is_of_link(&self) -> bool {
         matches!(self.effect, Effect::Link(_))
     }

@@ -1,5 +1,5 @@
-//! The setup as it was at the moment in sight. A running cluster can be tuned, so whoever goes back in time, or to another
-//! branch, comes to a moment at which something else was set: the panel then says so. Pure.
+//! Keeps the settings panel consistent with the current time and branch, because settings can change during a
+//! run.
 
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
@@ -7,10 +7,10 @@ use crate::lab::wire::setup::{Field, Setup};
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
 
-/// Most setups of one run that are remembered; whoever types goes through many.
+/// Maximum number of setups remembered per run. Typing produces many.
 const SETUPS_MAX: usize = 256;
 
-/// What was set in a run.
+/// The setups used during a run.
 #[derive(Clone, Debug, Default)]
 pub(in crate::lab) struct History {
     begun: Option<(Tuning, Network)>,
@@ -18,14 +18,14 @@ pub(in crate::lab) struct History {
 }
 
 impl History {
-    /// A run begins with this.
+    /// Records the initial setup of a new run.
     pub(in crate::lab) fn begin(&mut self, setup: &Setup) {
         self.setups.clear();
         self.begun = meant(setup);
         self.note(setup);
     }
 
-    /// The run goes on with this.
+    /// Records a change of setup.
     pub(in crate::lab) fn note(&mut self, setup: &Setup) {
         if self.setups.len() == SETUPS_MAX {
             self.setups.remove(0);
@@ -35,7 +35,7 @@ impl History {
         }
     }
 
-    /// The setup that stood in the panel when this was set.
+    /// Returns the panel setup that produced these settings.
     fn of(&self, tuning: Tuning, network: Network) -> Option<&Setup> {
         self.setups.iter().rev().find(|setup| meant(setup) == Some((tuning, network)))
     }
@@ -46,7 +46,7 @@ fn meant(setup: &Setup) -> Option<(Tuning, Network)> {
 }
 
 impl View {
-    /// What was set at a moment of this branch.
+    /// Returns the settings in effect at `at_us` on this branch.
     pub(in crate::lab) fn set_at(&self, at_us: u64) -> Option<(Tuning, Network)> {
         let mut set = self.history.begun?;
         for (_, operation) in self.series.operations().iter().take_while(|(done_us, _)| *done_us <= at_us) {
@@ -59,7 +59,7 @@ impl View {
         Some(set)
     }
 
-    /// Lets the setup be what it was at the moment in sight, after a jump.
+    /// Restores the setup of the current time after a seek.
     pub(in crate::lab) fn follow(&mut self) {
         if self.replay.is_some() {
             return;
@@ -71,10 +71,10 @@ impl View {
             return;
         }
         (scenario.tuning, scenario.network) = (tuning, network);
-        // What a script or a link sets never stood in the panel.
+        // Settings from a script or link have no recorded panel setup.
         let stood = self.history.of(tuning, network).cloned();
         if let Some(setup) = stood.or_else(|| self.setup.tuned(tuning, network)) {
-            // These belong to the run as a whole, and may be typed for the next one.
+            // These fields apply to a whole run and may have been edited for the next one.
             let kept = [Field::Nodes, Field::Seed].map(|field| (field, self.setup.text(field).to_owned()));
             self.setup = kept.into_iter().fold(setup, |setup, (field, text)| setup.with(field, text));
             self.errors.clear();

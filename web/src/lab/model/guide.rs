@@ -1,5 +1,5 @@
-//! The line that leads through the first preset: what is to be seen now, and what to try next. It follows what was done last,
-//! and ends when the user brings about a fault that it does not lead through. Pure.
+//! The guide text for the first preset. It responds to the latest action and ends when the user injects a
+//! fault that it does not cover.
 
 use crate::format::hops;
 use crate::lab::model::presets;
@@ -8,7 +8,7 @@ use crate::lab::wire::operation::is_fault;
 use crate::lab::wire::protocol::Operation;
 use rumormill_core::Strategy;
 
-/// The line; none where there is nothing to lead through.
+/// Returns the current guide text, if any.
 pub(in crate::lab) fn guide(view: &View) -> Option<String> {
     if view.changed || view.replay.is_some() || view.preset != presets::all()[0].name {
         return None;

@@ -1,19 +1,18 @@
-//! What another place hands to the Lab to be simulated: a setup, what is done in it, and where it comes from.
-//! Only data; the Lab takes it as it takes a preset.
+//! Data that another place passes to the Lab, which loads it like a preset.
 
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::Setup;
 
-/// A cluster to be simulated that is like one elsewhere.
+/// A cluster for the Lab to simulate.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Handover {
-    /// What it is called in the list of presets.
+    /// The name shown in the preset list.
     pub name: String,
     pub setup: Setup,
-    /// What is done when, in microseconds from the start.
+    /// Operations and their times, in microseconds from the start.
     pub script: Vec<(u64, Operation)>,
-    /// From when on there is something to see.
+    /// The time at which playback starts.
     pub from_us: u64,
-    /// Of what it is a model, and what is left out; none for what is no model. That is played at once.
+    /// Describes the modelled cluster and the model's limits. If `None`, playback starts immediately.
     pub model_of: Option<String>,
 }

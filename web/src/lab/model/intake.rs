@@ -1,5 +1,4 @@
-//! How the page takes in what the worker reports: from a frame to the state. Pure. What the user does is taken in by
-//! `state`.
+//! Applies the worker's frames to the UI state. User actions are handled in `state`.
 
 use crate::draw::nodes::News;
 use crate::lab::model::state::View;
@@ -8,7 +7,7 @@ use crate::lab::wire::protocol::{Frame, MessageLine, MessageRef};
 use crate::lab::wire::series::Series;
 
 impl View {
-    /// The simulator says `node 3`: the user knows nodes by their names.
+    /// Replaces the node index in a simulator error with the node's name.
     fn with_name(&self, why: String) -> String {
         let told = why.strip_prefix("node ").and_then(|rest| rest.split_once(' '));
         match told.and_then(|(number, rest)| Some((self.name(number.parse().ok()?)?, rest))) {
@@ -17,7 +16,7 @@ impl View {
         }
     }
 
-    /// Takes in what the worker reports. True if there is something new to read.
+    /// Applies a frame. Returns `true` if any text changed.
     pub fn take(&mut self, frame: &mut Frame) -> bool {
         if frame.run != self.run {
             return false;
@@ -45,7 +44,7 @@ impl View {
             self.log.turn(turned_us);
         }
         self.series.extend(&frame.samples, &frame.done);
-        // What was set just now is in the panel before the worker knows of it.
+        // Only do this after a seek, because a fresh edit reaches the panel before the worker.
         if was_in_past || news_of_course || frame.turned_us.is_some() || self.on_way {
             self.follow();
         }
@@ -71,11 +70,11 @@ impl View {
             self.writes = text.writes;
             self.shown = text.shown;
             let is_unknown = |number| self.writes.iter().all(|write| write.number != number);
-            // A link may name a write that is only made on the way to its moment.
+            // A link can refer to a write that occurs while seeking to the link's time.
             if !self.on_way && self.write.is_some_and(is_unknown) {
                 self.write = None;
             }
-            // What the worker remembers no more the page does, while it is looked at.
+            // Keep the inspected message's contents after the worker has discarded them.
             if let Some(line) = text.message.filter(|line| self.is_inspected(line)) {
                 self.message = Some(MessageRef::Id(line.flight.id));
                 let known = self.message_line.take().filter(|known| known.flight.id == line.flight.id);
@@ -89,7 +88,7 @@ impl View {
         news
     }
 
-    /// Does the recording leave open whether a node has the write?
+    /// Returns `true` if the recording does not show whether `node` has the write.
     pub fn is_untold(&self, node: u32) -> bool {
         self.marks.get(node as usize).is_some_and(|mark| mark.news == News::Unknown)
     }

@@ -1,4 +1,4 @@
-//! What single keys do. Pure: from a key press to an action.
+//! Maps single-key shortcuts to actions.
 
 use crate::browser::page::Key;
 use crate::lab::model::action::{Action, ViewKind};
@@ -6,25 +6,25 @@ use crate::lab::model::faults::{self, Fault};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
 
-/// The `id` of the ring, where arrows move the selection.
+/// The `id` of the canvas on which arrow keys move the selection.
 pub const RING_ID: &str = "ring";
-/// The `id` of the field that the search key leads to.
+/// The `id` of the event search field.
 pub const SEARCH_ID: &str = "event-words";
-/// The `id` of the field for the other node of a link.
+/// The `id` of the field for a link's second node.
 pub const OTHER_ID: &str = "other-node";
 
-/// What a key press asks for.
+/// The effect of a key press.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Intent {
     Act(Action),
     Search,
-    /// The focus in what is said of the selected node or message.
+    /// Focus the inspector.
     Inspect,
-    /// The focus in the field for the other node, and then this.
+    /// Focus the field for this fault's second node.
     Name(&'static Fault),
 }
 
-/// Keys and what they do, for the help. Faults have theirs in their own list.
+/// Shortcuts and their descriptions. Fault shortcuts are listed in the fault table.
 pub const HELP: [(&str, &str); 19] = [
     ("Space", "Play or pause"),
     (". ,", "One event further, back"),
@@ -47,7 +47,7 @@ pub const HELP: [(&str, &str); 19] = [
     ("?", "This help"),
 ];
 
-/// What a key press asks for, if anything. Fields and dialogs keep their keys, and the browser those with modifiers.
+/// Returns the effect of a key press. Keys in fields and dialogs, and those with modifiers, are ignored.
 pub fn intent(key: &Key, view: &View) -> Option<Intent> {
     if key.with_modifier || key.in_field || key.in_dialog {
         return None;
@@ -73,7 +73,7 @@ pub fn intent(key: &Key, view: &View) -> Option<Intent> {
     if !view.keys && key.is_sign() && key.name != "?" {
         return None;
     }
-    // A key that is held down may step on and on, but not crash on and on.
+    // Only stepping and speed keys auto-repeat.
     if key.repeated && !matches!(key.name.as_str(), "." | "," | "]" | "[" | "+" | "-") {
         return None;
     }
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_do_what_the_help_says() {
+    fn shortcuts_match_help() {
         check(key(" "), Some(Action::PlayPause));
         check(key("]"), Some(Action::StepRound));
         check(key(","), Some(Action::BackEvent));
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_of_the_help_does_something() {
+    fn every_documented_key_has_an_action() {
         let (mut view, _) = View::new();
         view.act(Action::Select(Some(3)));
         for (keys, what) in HELP {
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn each_fault_is_reached_by_its_key_wherever_it_is_possible() {
+    fn fault_shortcuts_work_in_every_applicable_state() {
         use crate::lab::wire::protocol::{Mark, NodeState};
         let (mut view, _) = View::new();
         view.act(Action::Select(Some(0)));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_for_two_nodes_asks_for_the_other_one() {
+    fn link_fault_shortcut_prompts_for_second_node() {
         let (mut view, _) = View::new();
         assert_eq!(intent(&key("o"), &view), Some(Intent::Name(faults::named("cut-one-way"))));
         view.act(Action::AskOther(faults::named("cut-one-way")));
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn enter_leads_from_the_picture_into_the_inspector() {
+    fn enter_moves_focus_to_inspector() {
         let (mut view, _) = View::new();
         let enter = Key { target_id: RING_ID.into(), ..key("Enter") };
         assert_eq!(intent(&enter, &view), Some(Intent::Act(Action::SelectBy(1))), "there has to be a node");
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_belong_to_others_do_nothing() {
+    fn keys_for_other_controls_are_ignored() {
         check(Key { on_button: true, ..key(" ") }, None);
         check(Key { in_field: true, ..key("w") }, None);
         check(Key { in_dialog: true, ..key("w") }, None);

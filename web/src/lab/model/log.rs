@@ -1,35 +1,35 @@
-//! What happened on each branch of a run, in lines. Time may go back and forth: what is told again takes the place of what
-//! was told, and what comes later stays known.
+//! The event log of each branch. After a seek, resent lines replace those in the same interval, and later
+//! lines are kept.
 
 use crate::lab::wire::protocol::Branch;
 use crate::ui::sentences::{Filter, Line, Topic, gathered};
 
-/// Most highlights of a branch, and most other lines: more than anyone scrolls through.
+/// Maximum number of highlights per branch, and separately of other lines.
 pub const LINES_MAX: usize = 500;
 
 /// The lines of all branches.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     branch: usize,
-    /// One for each branch.
+    /// One log per branch.
     books: Vec<Book>,
     made: u64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Book {
-    /// What is worth knowing, oldest first.
+    /// Highlights, oldest first.
     highlights: Vec<Line>,
-    /// Everything else: it must not crowd out the highlights.
+    /// Other lines, stored separately so that they cannot evict highlights.
     others: Vec<Line>,
-    /// Up to when it was told last.
+    /// The time up to which lines were last received.
     told_us: u64,
-    /// Has time just jumped to `told_us`? What happened at that very moment may then be told again.
+    /// Whether time just jumped to `told_us`, so that events at that instant may be resent.
     is_turned: bool,
 }
 
 impl Log {
-    /// Looks at a branch from now on. A new one has in common with the one that it comes from what was before.
+    /// Switches to `branch`. A new branch inherits its parent's lines up to the fork.
     pub fn look_at(&mut self, branch: u32, branches: &[Branch]) {
         self.branch = branch as usize;
         for new in self.books.len()..=self.branch {
@@ -40,14 +40,14 @@ impl Log {
         }
     }
 
-    /// Time has gone to another moment: from there on it is told again.
+    /// Records a seek to `at_us`, after which lines are resent.
     pub fn turn(&mut self, at_us: u64) {
         if let Some(book) = self.books.get_mut(self.branch) {
             (book.told_us, book.is_turned) = (at_us, true);
         }
     }
 
-    /// Takes in what happened since it was told last, up to now.
+    /// Adds the lines since the last call, up to `now_us`.
     pub fn take(&mut self, lines: Vec<Line>, now_us: u64) {
         if self.books.is_empty() {
             self.books.push(Book::default());
@@ -69,7 +69,7 @@ impl Log {
         (book.told_us, book.is_turned) = (now_us, false);
     }
 
-    /// The newest lines that the filter takes, as of a moment, newest first.
+    /// Returns up to `count` matching lines as of `now_us`, newest first.
     pub fn newest(&self, filter: &Filter, now_us: u64, count: usize) -> Vec<Line> {
         let Some(book) = self.books.get(self.branch) else { return Vec::new() };
         let (highlights, others) = (upto(&book.highlights, now_us), upto(&book.others, now_us));
@@ -88,7 +88,7 @@ impl Log {
         shown
     }
 
-    /// Has anything happened by then?
+    /// Returns `true` if there is a highlight at or before `now_us`.
     pub fn has_any(&self, now_us: u64) -> bool {
         self.books.get(self.branch).is_some_and(|book| !upto(&book.highlights, now_us).is_empty())
     }
@@ -110,8 +110,8 @@ fn upto(lines: &[Line], at_us: u64) -> &[Line] {
     &lines[..lines.partition_point(|line| line.at_us <= at_us)]
 }
 
-/// Puts new lines in the place of those after one moment and up to another. If there are too many then, what nodes came to
-/// believe goes first: each says so of each.
+/// Replaces the lines after `after_us` and up to `until_us`. On overflow, membership lines are dropped first,
+/// because their number is quadratic.
 fn replace(known: &mut Vec<Line>, after_us: u64, until_us: u64, new: Vec<Line>) {
     let start = upto(known, after_us).len();
     let end = upto(known, until_us).len().max(start);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn each_branch_has_its_own_events_and_those_before_it_began() {
+    fn branch_inherits_only_events_before_fork() {
         let branch = |parent, from_us| Branch { name: String::new(), parent, from_us, end_us: 9 };
         let branches = [branch(None, 0), branch(Some(0), 2)];
         let fault = |at_us, text: &str| vec![line(at_us, Topic::Fault, text)];
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn going_back_to_the_moment_of_an_event_does_not_list_it_again() {
+    fn seeking_to_event_does_not_duplicate_it() {
         let (mut log, added) = (Log::default(), line(0, Topic::Change, "a"));
         log.take(vec![added.clone()], 0);
         log.take(vec![added.clone()], 0);
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_done_outlives_what_nodes_believe() {
+    fn faults_are_kept_over_membership_events() {
         let mut log = Log::default();
         log.take(vec![line(1, Topic::Fault, "crashed")], 1);
         let beliefs = (0..2 * LINES_MAX).map(|_| line(2, Topic::Member, "b")).collect();

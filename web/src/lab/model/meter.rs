@@ -1,15 +1,14 @@
-//! The page's own meter: how long its thread works for a frame, and the worker for a tick. Pure sums; the clock is
-//! read by whoever feeds it.
+//! Performance statistics for UI frames and worker ticks. The caller supplies the timings.
 
 use rumormill_core::sort::sort_by;
 use std::collections::VecDeque;
 
-/// Frames that the figures are made of: about four seconds.
+/// The number of frames in the window; about four seconds.
 const FRAMES: usize = 240;
 
 #[derive(Clone, Debug, Default)]
 pub struct Meter {
-    /// Work of the frame that is not over yet, in milliseconds.
+    /// Work done in the current frame, in milliseconds.
     open_ms: f64,
     work_ms: VecDeque<f64>,
     gaps_ms: VecDeque<f64>,
@@ -21,27 +20,27 @@ pub struct Meter {
 pub struct Figures {
     /// Frames per second.
     pub frames_per_s: f64,
-    /// The page's work for a frame, in milliseconds: half of the frames took less.
+    /// Median UI work per frame, in milliseconds.
     pub work_p50_ms: f64,
-    /// 95 of 100 frames took less.
+    /// The 95th percentile of UI work per frame.
     pub work_p95_ms: f64,
     pub work_max_ms: f64,
-    /// The worker's work for a tick, 95 of 100 took less.
+    /// The 95th percentile of worker time per tick.
     pub tick_p95_ms: f64,
 }
 
 impl Meter {
-    /// Adds work to the frame under way.
+    /// Adds work to the current frame.
     pub fn work(&mut self, ms: f64) {
         self.open_ms += ms;
     }
 
-    /// Adds a tick of the worker.
+    /// Records a worker tick.
     pub fn tick(&mut self, ms: f64) {
         push(&mut self.ticks_ms, ms);
     }
 
-    /// Ends the frame under way.
+    /// Ends the current frame.
     pub fn frame(&mut self, now_ms: f64) {
         if let Some(last_ms) = self.last_ms.replace(now_ms) {
             push(&mut self.gaps_ms, now_ms - last_ms);
@@ -49,7 +48,7 @@ impl Meter {
         push(&mut self.work_ms, std::mem::take(&mut self.open_ms));
     }
 
-    /// The figures of the last frames.
+    /// Returns statistics for the recent frames.
     pub fn figures(&self) -> Figures {
         let mean_gap_ms = self.gaps_ms.iter().sum::<f64>() / self.gaps_ms.len().max(1) as f64;
         Figures {
@@ -81,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_of_the_last_frames() {
+    fn statistics_cover_only_recent_frames() {
         let mut meter = Meter::default();
         assert_eq!(meter.figures(), Figures::default());
         for frame in 0..1_000u32 {

@@ -1,5 +1,5 @@
-//! What the Lab's page knows and does, without a browser: one reducer from actions and frames to a state, and what is
-//! derived from it.
+//! The Lab's browser-independent UI model: a reducer over actions and frames, and the values derived from its
+//! state.
 
 pub mod action;
 pub mod distance;

@@ -1,5 +1,4 @@
-//! How what is looked at begins: a preset, a setup of the user's, a cluster of another place, the run of a link, a file for
-//! Replay. And how a run began, for whoever shares it. Pure.
+//! Starts runs from presets, custom setups, handoffs and links, and opens recordings.
 
 use crate::browser::files::Given;
 use crate::lab::model::action::{Action, ViewKind};
@@ -15,22 +14,22 @@ use crate::replay::recording::Facts;
 use crate::share::link::{Opened, Recipe};
 use std::rc::Rc;
 
-/// What a cluster is called that is no preset.
+/// The name of a setup that is not a preset.
 pub(in crate::lab) const OWN: &str = "Own setup";
 
-/// What came of opening a link.
+/// The result of opening a link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkNote {
-    /// It is open, with so many acts.
+    /// Opened with this many actions.
     Opened(usize),
-    /// It is open, but for what is said here.
+    /// Opened, except for the parts described.
     Partly(String),
-    /// It is not, and why.
+    /// Not opened, for this reason.
     Refused(String),
 }
 
 impl View {
-    /// What is done by itself in a run of so many nodes.
+    /// Returns the script for a run with `nodes` nodes.
     pub(in crate::lab) fn script_for(&self, nodes: u32) -> Vec<(u64, Operation)> {
         if self.script_is_exact {
             presets::possible_with(&self.script, nodes)
@@ -39,13 +38,13 @@ impl View {
         }
     }
 
-    /// How the run began, to be shared.
+    /// Returns the run's initial conditions for sharing.
     pub fn recipe(&self) -> Recipe {
         let (setup, preset) = (self.began_as.clone(), self.preset.to_owned());
         Recipe { setup, preset, model_of: self.model_of.clone() }
     }
 
-    /// The run of a link, at its moment.
+    /// Opens a link's run at its time.
     pub(in crate::lab) fn open_link(&mut self, opened: Opened) -> Vec<Command> {
         let Opened { shared, lost } = opened;
         self.link_note =
@@ -71,7 +70,7 @@ impl View {
         self.start()
     }
 
-    /// Takes setup and script of a preset.
+    /// Loads a preset's setup and script.
     pub(super) fn load(&mut self, preset: &presets::Preset) {
         (self.preset, self.setup, self.script) = (preset.name, preset.setup.clone(), preset.script.clone());
         (self.changed, self.model_of, self.script_is_exact) = (false, None, false);
@@ -79,18 +78,18 @@ impl View {
         (self.speed, self.view_kind_is_own) = (preset.speed, false);
     }
 
-    /// A cluster of another place, paused at its start.
+    /// Loads a cluster from another place, paused at the start.
     pub(in crate::lab) fn take_over(&mut self, handover: Handover) -> Vec<Command> {
         (self.preset, self.setup, self.script) = ("", handover.setup, handover.script);
         (self.own_name, self.model_of) = (handover.name, handover.model_of);
         (self.changed, self.script_is_exact) = (false, false);
-        // Among machines that are close to each other nobody would see a message travel.
+        // Enable slow motion, because messages between nearby machines are too fast to see.
         (self.selected, self.view_kind_is_own, self.legible) = (None, false, true);
         (self.link_note, self.speed) = (None, REAL_TIME);
         self.start()
     }
 
-    /// Takes over a changed setup: at the start as a new run, later as far as a running cluster can change.
+    /// Applies a changed setup. At the start this creates a new run; later it applies only runtime settings.
     pub(in crate::lab) fn set_up(&mut self, setup: Setup) -> Vec<Command> {
         self.changed |= setup != self.setup;
         self.setup = setup;
@@ -119,7 +118,7 @@ impl View {
         operations.into_iter().flat_map(|operation| self.perform(operation)).collect()
     }
 
-    /// A new run of the setup as it stands, paused at its start.
+    /// Starts a new, paused run with the current setup.
     pub(in crate::lab) fn start(&mut self) -> Vec<Command> {
         let scenario = match self.setup.scenario() {
             Ok(scenario) => scenario,
@@ -143,7 +142,7 @@ impl View {
         }]
     }
 
-    /// Forgets the run before: another one begins.
+    /// Clears the state of the previous run.
     pub(in crate::lab) fn clear_run(&mut self, nodes: u32) {
         self.run += 1;
         self.stand_still();
@@ -161,7 +160,7 @@ impl View {
         self.series = Series::default();
     }
 
-    /// The view for whoever has not chosen one: the preset's own, else by the size.
+    /// Returns the default view: a grid for large clusters, otherwise the preset's view.
     fn usual_view_kind(&self, nodes: u32) -> ViewKind {
         if nodes > RING_NODES_MAX {
             return ViewKind::Grid;
@@ -170,17 +169,17 @@ impl View {
         preset.and_then(|preset| preset.view_kind).unwrap_or_default()
     }
 
-    /// Is there anything to be looked at?
+    /// Returns `true` if a run or recording is open.
     pub fn has_run(&self) -> bool {
         self.scenario.is_some() || self.replay.is_some()
     }
 
-    /// Hands a file to the worker. What is looked at stays until that has read it.
+    /// Sends a file to the worker. The current content remains until the file is parsed.
     pub(in crate::lab) fn open_file(&mut self, given: Given) -> Vec<Command> {
         self.not_opened = None;
         match given.bytes {
             Ok(bytes) => {
-                // The file before may still be read: each has a number of its own.
+                // The previous file may still be loading, so each gets its own number.
                 self.file_sent = self.file_sent.max(self.run) + 1;
                 vec![Command::Open { run: self.file_sent, name: given.name, bytes }]
             }
@@ -191,8 +190,8 @@ impl View {
         }
     }
 
-    /// The worker has read the file of this number, and that is what it plays now: even if another was sent since, for
-    /// that may turn out to be no trace.
+    /// Switches to the recording that the worker has opened. This applies even if another file is pending,
+    /// because that one may be invalid.
     pub fn take_opened(&mut self, run: u32, facts: Facts) -> Vec<Command> {
         let (nodes, opens_us) = (facts.names.len() as u32, facts.opens_us);
         self.replay = Some(Rc::new(facts));
@@ -205,7 +204,7 @@ impl View {
         self.ask()
     }
 
-    /// The worker failed, and there is a new one, which knows nothing.
+    /// Restarts after a failed worker has been replaced.
     pub fn begin_again(&mut self) -> Vec<Command> {
         if let Some(step) = self.story_step() {
             return self.move_story(super::story::Move::To(step));
@@ -213,14 +212,14 @@ impl View {
         if !self.is_replay {
             return self.start();
         }
-        // The recording was the worker's, and numbers are never used twice.
+        // The recording was lost with the worker. Run numbers are never reused.
         let (run, keys) = (self.file_sent.max(self.run), self.keys);
         *self = Self::for_replay();
         (self.run, self.file_sent, self.keys) = (run, run, keys);
         Vec::new()
     }
 
-    /// Would an action begin a run, or change one? In Replay there is none.
+    /// Returns `true` if `action` needs a simulated run but this is Replay.
     pub(in crate::lab) fn is_out_of_place(&self, action: &Action) -> bool {
         self.is_replay
             && matches!(

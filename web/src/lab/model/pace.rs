@@ -1,33 +1,33 @@
-//! Turns the display's frames into simulated time: how far the worker is asked to go, and which moment is shown
-//! meanwhile. Pure; real time comes in as milliseconds.
+//! Converts display frames into simulated time: how far the worker should advance, and which time to show
+//! meanwhile.
 
 use crate::browser::math::pow;
 
-/// The slowest speed, as the exponent of ten.
+/// The minimum speed, as a base-10 exponent.
 pub const SPEED_MIN: f64 = -2.0;
-/// The fastest speed, as the exponent of ten.
+/// The maximum speed, as a base-10 exponent.
 pub const SPEED_MAX: f64 = 1.0;
-/// Slow enough to see messages travel: a quarter of real time.
+/// A quarter of real time, slow enough to see messages move.
 pub const SPEED_DEFAULT: f64 = -0.6;
 
-/// A hidden or slow page does not make the run jump: no frame counts for more.
+/// Maximum time counted per frame, so that a hidden or slow page does not cause a jump.
 const FRAME_MS_MAX: f64 = 50.0;
 
-/// Texts are asked for at most so often.
+/// Minimum interval between text requests.
 const TEXT_EVERY_MS: f64 = 100.0;
 
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
     last_ms: Option<f64>,
-    /// Simulated time that is due and was not asked for yet.
+    /// Simulated time that is due but not yet requested.
     due_us: f64,
     text_at_ms: Option<f64>,
-    /// Simulated microseconds per real one, as it really goes.
+    /// The moving average of the achieved fraction of the requested speed.
     reached: f64,
 }
 
 impl Pace {
-    /// A frame of the display: `speed` is simulated time per real time, `None` while nothing plays.
+    /// Records a display frame. `speed` is the ratio of simulated to real time, or `None` while paused.
     pub fn frame(&mut self, real_ms: f64, speed: Option<f64>) {
         let passed_ms = self.last_ms.map_or(0.0, |last| (real_ms - last).clamp(0.0, FRAME_MS_MAX));
         self.last_ms = Some(real_ms);
@@ -39,7 +39,7 @@ impl Pace {
         }
     }
 
-    /// The moment to ask for, if at least a microsecond is due. It counts as asked for.
+    /// Consumes the due time and returns the target time, if at least a microsecond is due.
     pub fn take(&mut self, now_us: u64) -> Option<u64> {
         let whole = self.due_us.floor();
         if whole < 1.0 {
@@ -49,7 +49,7 @@ impl Pace {
         Some(now_us + whole as u64)
     }
 
-    /// Is it time for texts? Then they count as asked for.
+    /// Returns `true` and restarts the interval if text should be requested.
     pub fn wants_text(&mut self, real_ms: f64) -> bool {
         let wants = self.text_at_ms.is_none_or(|at| real_ms - at >= TEXT_EVERY_MS);
         if wants {
@@ -58,34 +58,34 @@ impl Pace {
         wants
     }
 
-    /// The moment to show: ahead of the last frame by what is due, but not beyond the next event, because between two
-    /// events nothing happens but travelling.
+    /// Returns the time to display. It extrapolates from the last frame up to the next event, because only
+    /// message positions change between events.
     pub fn shown_us(&self, now_us: u64, next_us: Option<u64>) -> u64 {
         let ahead = now_us + self.due_us as u64;
         next_us.map_or(ahead, |next| ahead.min(next.max(now_us)))
     }
 
-    /// Notes how far a tick came of what was asked, 0 to 1.
+    /// Records the fraction of the requested time that a tick covered.
     pub fn note_reached(&mut self, part: f64) {
         self.reached += (part - self.reached) * 0.1;
     }
 
-    /// Which part of the asked speed the run really has, if it falls behind.
+    /// Returns the achieved fraction of the speed if the run is falling behind.
     pub fn shortfall(&self) -> Option<f64> {
         (self.reached > 0.0 && self.reached < 0.8).then_some(self.reached)
     }
 
-    /// A new run keeps up until it shows otherwise.
+    /// Resets the pacing for a new run.
     pub fn restart(&mut self) {
         self.due_us = 0.0;
         self.reached = 1.0;
     }
 }
 
-/// A message is seen to travel if it is on the screen for so long. A guess by eye.
+/// Minimum on-screen time for a message's movement to be visible.
 const LEGIBLE_US: f64 = 300_000.0;
 
-/// The speed at which a message that is under way for so long can be seen to travel: the asked one if that is slow enough.
+/// Limits `speed` so that a message with this transit time is visible.
 pub fn legible_speed(speed: f64, travels_us: u32) -> f64 {
     speed.min(f64::from(travels_us.max(1)) / LEGIBLE_US)
 }
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_passes_at_the_asked_speed_whatever_the_frames() {
+    fn speed_is_independent_of_frame_rate() {
         for frame_ms in [4.0, 16.7, 33.0] {
             let mut pace = Pace::default();
             let (mut now_us, mut real_ms) = (0, 0.0);
@@ -121,14 +121,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_quick_is_slowed_down_and_what_is_slow_is_not() {
+    fn only_fast_messages_are_slowed_down() {
         assert_eq!(legible_speed(1.0, 30_000), 0.1);
         assert_eq!(legible_speed(0.25, 3_000_000), 0.25);
         assert!(legible_speed(1.0, 0) > 0.0);
     }
 
     #[test]
-    fn a_page_that_slept_does_not_jump() {
+    fn suspended_page_does_not_jump() {
         let mut pace = Pace::default();
         pace.frame(0.0, Some(1.0));
         pace.frame(600_000.0, Some(1.0));
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_worker_is_not_asked_for_ever_more() {
+    fn backlog_is_bounded_while_worker_is_busy() {
         let mut pace = Pace::default();
         for frame in 0..1_000 {
             pace.frame(f64::from(frame) * 16.0, Some(10.0));
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_never_passes_the_next_event() {
+    fn displayed_time_never_passes_next_event() {
         let mut pace = Pace::default();
         pace.frame(0.0, Some(1.0));
         pace.frame(10.0, Some(1.0));
@@ -159,20 +159,20 @@ mod tests {
     }
 
     #[test]
-    fn texts_come_ten_times_a_second() {
+    fn text_is_requested_ten_times_per_second() {
         let mut pace = Pace::default();
         let asked = (0..1_000).filter(|ms| pace.wants_text(f64::from(*ms))).count();
         assert_eq!(asked, 10);
     }
 
     #[test]
-    fn speeds_read_well() {
+    fn speeds_are_formatted() {
         let words = [-2.0, -1.0, -0.6, -0.3, 0.0, 0.4, 1.0].map(speed_words);
         assert_eq!(words, ["1/100×", "1/10×", "1/4×", "1/2×", "1×", "2.5×", "10×"]);
     }
 
     #[test]
-    fn falling_behind_shows() {
+    fn shortfall_is_reported() {
         let mut pace = Pace::default();
         pace.restart();
         assert_eq!(pace.shortfall(), None);

@@ -1,5 +1,4 @@
-//! Ready runs that teach one thing each: a setup, a script, and two sentences that say what happens and what to look
-//! for.
+//! Predefined runs that each demonstrate one concept, with a setup, a script and a description.
 
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::distance;
@@ -13,18 +12,18 @@ use std::sync::LazyLock;
 pub struct Preset {
     pub name: &'static str,
     pub title: &'static str,
-    /// Cause, and what to look for.
+    /// Describes what happens and what to look for.
     pub text: &'static str,
-    /// In which view that is seen best, if not the usual one.
+    /// The preferred view, if not the default.
     pub view_kind: Option<ViewKind>,
-    /// At which speed: the exponent of ten.
+    /// The speed, as a base-10 exponent.
     pub speed: f64,
     pub setup: Setup,
-    /// What is done when, in microseconds from the start.
+    /// Operations and their times, in microseconds from the start.
     pub script: Vec<(u64, Operation)>,
 }
 
-/// All presets, the first one is what a visitor finds.
+/// Returns all presets. The first is the default.
 pub fn all() -> &'static [Preset] {
     static ALL: LazyLock<Vec<Preset>> = LazyLock::new(made);
     &ALL
@@ -51,12 +50,12 @@ pub fn find(name: &str) -> Option<&'static Preset> {
     all().iter().find(|preset| preset.name == name)
 }
 
-/// What of a script makes sense with so many nodes.
+/// Adapts a script to a cluster of `nodes` nodes.
 pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operation)> {
     let fits = |(at_us, operation): &(u64, Operation)| {
         let operation = match operation {
             Operation::Cut(_) if nodes < 2 => return None,
-            // A script's cut is a half, whatever the size.
+            // A scripted partition always splits the cluster in half.
             Operation::Cut(_) => Operation::Cut((nodes / 2..nodes).collect()),
             Operation::Zones { sizes, .. } => distance::zones(sizes.len() as u32, nodes),
             operation if node_of(operation).is_some_and(|node| node >= nodes) => return None,
@@ -67,7 +66,7 @@ pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operatio
     script.iter().filter_map(fits).collect()
 }
 
-/// What of a script is possible with so many nodes, as it stands.
+/// Returns the operations that are valid unchanged with `nodes` nodes.
 pub fn possible_with(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operation)> {
     let is_possible = |(_, operation): &&(u64, Operation)| match operation {
         Operation::Cut(cut) => cut.iter().all(|node| *node < nodes),
@@ -76,7 +75,7 @@ pub fn possible_with(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Opera
     script.iter().filter(is_possible).cloned().collect()
 }
 
-/// The node at which something is done.
+/// Returns the node that an operation targets.
 fn node_of(operation: &Operation) -> Option<u32> {
     match operation {
         Operation::Write { node, .. }
@@ -103,16 +102,16 @@ fn node_of(operation: &Operation) -> Option<u32> {
     }
 }
 
-/// A preset in the usual view at the usual speed.
+/// Creates a preset with the default view and speed.
 fn preset(name: &'static str, title: &'static str, text: &'static str) -> Preset {
     let (setup, script) = (Setup::default(), Vec::new());
     Preset { name, title, text, view_kind: None, speed: SPEED_DEFAULT, setup, script }
 }
 
-/// So slow that the eye can follow each hop.
+/// A speed at which individual hops are visible.
 pub(in crate::lab) const SLOW: f64 = -0.9;
 
-/// As fast as real time, for what takes seconds.
+/// Real-time speed, for processes that take seconds.
 pub(in crate::lab) const REAL_TIME: f64 = 0.0;
 
 fn write(at_ms: u64, node: u32, key: &str, value: &str) -> (u64, Operation) {
@@ -123,7 +122,7 @@ fn setup(strategy: Strategy, nodes: &str) -> Setup {
     Setup { strategy, ..Setup::default() }.with(Field::Nodes, nodes)
 }
 
-/// With one latency for all, the first to arrive has taken the fewest hops.
+/// Returns a setup with fixed latency, so that the first arrival has the fewest hops.
 fn steady(strategy: Strategy, nodes: &str) -> Setup {
     Setup { variation: Variation::Fixed, ..setup(strategy, nodes) }
 }
@@ -358,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn every_preset_plays_and_its_acts_are_possible() {
+    fn every_preset_runs_with_valid_actions() {
         for preset in all() {
             assert_eq!(find(preset.name), Some(preset));
             let acts = preset.script.len();
@@ -368,7 +367,7 @@ mod tests {
         }
     }
 
-    /// A run of a preset that is looked into on the way.
+    /// A preset's run that can be inspected as it advances.
     struct Watched {
         machine: Machine,
         now_us: u64,
@@ -388,7 +387,7 @@ mod tests {
             Self { machine, now_us: 0 }
         }
 
-        /// Plays up to then, and looks at a node and at what everyone believes.
+        /// Advances to `to_ms` and returns a frame with `node`'s details and the membership matrix.
         fn at(&mut self, to_ms: u64, node: u32) -> Frame {
             let view = Asked::Beliefs(0);
             let look = Look { text: true, node: Some(node), view, ..Look::default() };
@@ -404,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_crosses_the_ocean_once_and_a_node_that_is_moved_hears_that_much_later() {
+    fn write_crosses_zones_once_and_moved_node_is_delayed() {
         let mut run = Watched::new(ocean());
         let flights = run.at(2_150, 0).flights;
         assert_eq!(flights.iter().filter(|it| it.payload && (it.from < 12) != (it.to < 12)).count(), 1);
@@ -415,7 +414,7 @@ mod tests {
         assert_eq!(learned(&mut Watched::new(moved)), Some((2_400_000, 1)));
     }
 
-    /// How many nodes hold one for this.
+    /// Returns the number of nodes that see `of` with `status`.
     fn believing(frame: &Frame, of: u32, status: Status) -> usize {
         let Shown::Beliefs(matrix) = &text(frame).shown else { panic!("beliefs were asked for") };
         let column = matrix.cells.chunks(matrix.columns as usize).map(|row| row[of as usize]);
@@ -439,14 +438,14 @@ mod tests {
     }
 
     #[test]
-    fn a_thousand_take_three_hops() {
+    fn thousand_nodes_take_three_hops() {
         let thousand = played(thousand(), 5).spread;
         assert_eq!(thousand.informed, 1_000);
         assert!(thousand.hops == 3, "{} hops", thousand.hops);
     }
 
     #[test]
-    fn halves_disagree_until_the_heal_and_no_increment_is_lost() {
+    fn partition_diverges_until_heal_and_keeps_increments() {
         let mut run = Watched::new(partition());
         let (one, other) = (value(&run.at(8_000, 3)), value(&run.at(8_100, 30)));
         assert_eq!((one.as_str(), other.as_str()), ("\"red\"", "\"blue\""));
@@ -459,20 +458,20 @@ mod tests {
     }
 
     #[test]
-    fn the_bare_tree_does_not_reach_all_with_loss() {
+    fn plain_tree_misses_nodes_under_loss() {
         let lossy = played(loss(), 4).spread;
         assert!(lossy.informed < lossy.up, "{lossy:?}");
     }
 
     #[test]
-    fn what_is_denied_comes_all_the_same() {
+    fn throttled_writes_converge() {
         let starved = played(tokens(), 40);
         assert!(starved.spread.converged, "{:?}", starved.spread);
         assert!(text(&starved).totals.throttled > 0);
     }
 
     #[test]
-    fn a_flapping_node_is_suspected_and_believed_again() {
+    fn flapping_node_is_suspected_and_recovers() {
         let mut run = Watched::new(flapping());
         let mut suspected = 0;
         for step in 1..=12 {
@@ -487,7 +486,7 @@ mod tests {
     }
 
     #[test]
-    fn both_values_are_kept_until_one_follows_that_has_seen_them() {
+    fn concurrent_values_are_kept_until_superseded() {
         let mut run = Watched::new(conflict());
         for (at_ms, node) in [(4_000, 0), (4_010, 12), (4_020, 19)] {
             let kept = value(&run.at(at_ms, node));
@@ -497,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn a_false_suspicion_is_denied_before_it_kills() {
+    fn false_suspicion_is_refuted_in_time() {
         let mut run = Watched::new(suspicion());
         let (mut suspected, mut down) = (0, 0);
         for step in 1..=60 {
@@ -514,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn behind_a_slow_node_news_is_late() {
+    fn slow_node_delays_downstream_nodes() {
         let mut run = Watched::new(slow());
         let early = run.at(2_500, 1);
         let has = |node: usize| early.marks[node].news == crate::draw::nodes::News::Has;
@@ -526,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_mass_restart_all_have_it_again_within_two_seconds() {
+    fn mass_restart_recovers_within_two_seconds() {
         let mut run = Watched::new(mass_restart());
         assert_eq!(run.at(2_900, 0).spread.informed, 40);
         assert_eq!(run.at(3_500, 0).spread.up, 10);

@@ -1,5 +1,4 @@
-//! Which node is selected, and what of the way of looking stands in the page's address. Pure. What is done to the selected
-//! node is told in `doing`.
+//! Node selection, and the view state stored in the URL. Actions on the selected node are in `doing`.
 
 use crate::lab::model::action::{Action, Side, ViewQuery};
 use crate::lab::model::state::View;
@@ -7,7 +6,7 @@ use crate::lab::model::story::Move;
 use crate::lab::wire::protocol::Command;
 
 impl View {
-    /// Selects one node, or none.
+    /// Selects a node, or clears the selection.
     pub(in crate::lab) fn select(&mut self, node: Option<u32>) -> Vec<Command> {
         self.selected = node.filter(|node| *node < self.nodes());
         self.beliefs &= self.selected.is_some();
@@ -23,7 +22,7 @@ impl View {
         self.ask()
     }
 
-    /// Closes what was opened last: other panels, the message, the node.
+    /// Closes the topmost item: a secondary panel, then the message, then the node.
     pub(in crate::lab) fn back(&mut self) -> Vec<Command> {
         let is_chosen = self.selected.is_some() || self.message.is_some();
         match self.side {
@@ -36,7 +35,7 @@ impl View {
         }
     }
 
-    /// Goes where the page's address says: it says nothing of what is as usual.
+    /// Applies the URL's view state. Omitted values use their defaults.
     pub(in crate::lab) fn go_to(&mut self, view_query: ViewQuery) -> Vec<Command> {
         if view_query.story != self.story_step() {
             let commands = self.act(Action::Story(view_query.story.map_or(Move::Close, Move::To)));
@@ -50,14 +49,14 @@ impl View {
         }
         self.write = view_query.write;
         if view_query.selected != self.selected {
-            // What it leads to is asked for below.
+            // The required data is requested below.
             let _ = self.select(view_query.selected);
         }
         self.beliefs = view_query.beliefs && self.selected.is_some();
         self.ask()
     }
 
-    /// What is looked at, for the page's address and for links.
+    /// Returns the view state for the URL and for links.
     pub fn view_query(&self) -> ViewQuery {
         ViewQuery {
             view_kind: Some(self.view_kind),
@@ -95,7 +94,7 @@ mod tests {
     use crate::lab::wire::setup::Edit;
 
     #[test]
-    fn back_closes_what_was_opened_last() {
+    fn back_closes_most_recent_panel() {
         let (mut view, _) = View::new();
         view.act(Action::Select(Some(3)));
         view.act(Action::Side(Side::Events));
@@ -111,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn arrows_go_round_and_nobody_is_selected_who_is_not_there() {
+    fn selection_wraps_and_rejects_missing_nodes() {
         let (mut view, _) = View::new();
         view.act(Action::SelectBy(-1));
         assert_eq!(view.selected, Some(49));
@@ -122,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_smaller_run_keeps_whom_it_has() {
+    fn smaller_run_keeps_only_valid_selection() {
         let (mut view, _) = View::new();
         view.act(Action::Select(Some(30)));
         view.act(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "35".into())));

@@ -1,4 +1,4 @@
-//! How the cluster stands, in words: what the status chip and the screen reader say. Pure.
+//! The cluster status shown in the status chip and announced to screen readers.
 
 use crate::format::group;
 use crate::lab::wire::paths::paths_cut_words;
@@ -12,18 +12,18 @@ pub enum Standing {
     /// The run is being set up.
     Starting,
     AllDown,
-    /// Nothing was written yet.
+    /// Nothing has been written.
     Quiet,
-    /// The latest write is on its way.
+    /// The latest write is propagating.
     Spreading,
-    /// No node that is up has the latest write.
+    /// No running node has the latest write.
     Missing,
-    /// All have the latest write, older ones are on their way.
+    /// All nodes have the latest write, but older ones are still propagating.
     Settling,
-    /// All nodes that are up hold the same.
+    /// All running nodes have the same state.
     Converged,
     Partitioned,
-    /// Some lack a write, and nothing is under way to them.
+    /// Some nodes lack a write, and none is in flight to them.
     Diverged,
 }
 
@@ -42,7 +42,8 @@ impl Standing {
         }
     }
 
-    /// The chip's words. Paths that are cut by themselves part nobody for good, so they are told beside how it stands.
+    /// Returns the chip text. Individual cut paths do not partition the cluster, so they are appended to the
+    /// status.
     pub fn words(self, spread: &Spread) -> String {
         let words = self.words_of(spread);
         match spread.paths_cut {
@@ -70,7 +71,7 @@ impl Standing {
         }
     }
 
-    /// What the words mean, in a sentence.
+    /// Returns a one-sentence explanation.
     pub fn explained(self) -> &'static str {
         match self {
             Self::Nothing => "There is no cluster.",
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn every_standing_has_its_words() {
+    fn every_status_has_a_label() {
         check(|_| {}, Standing::Spreading, "Spreading 74 of 100");
         check(|s| s.since_us = None, Standing::Quiet, "No write yet");
         check(|s| s.cut = true, Standing::Partitioned, "Partitioned, 74 of 100 have it");

@@ -1,5 +1,5 @@
-//! What the Lab's page knows and what the user does to it: one pure reducer from actions and frames to a new state
-//! and commands for the worker. No DOM, no clock, no canvas.
+//! The Lab's UI state and its reducer, which turns actions into state changes and worker commands. It uses no
+//! DOM, clock or canvas.
 
 use crate::draw::broadcast_tree::BroadcastTree;
 use crate::lab::model::action::{Action, Form, Side, ViewKind};
@@ -25,136 +25,138 @@ use crate::ui::sentences::{Filter, Line};
 use rumormill_sim::Scenario;
 use std::rc::Rc;
 
-/// Where the show begins: the first preset writes half a second after its start.
+/// Where autoplay starts. The first preset writes at 0.5 s.
 const SHOW_FROM_US: u64 = 400_000;
 
-/// Rows of the table of nodes on one page, so that a large cluster's table stays quick.
+/// Rows per table page, which keeps large tables responsive.
 pub const ROWS_PER_PAGE: u32 = 100;
 
-/// Everything that the page shows, but for what moves.
+/// All displayed state except the animation.
 #[derive(Clone, Debug, Default)]
 pub struct View {
-    /// The setup as it stands in the panel.
+    /// The setup shown in the panel.
     pub setup: Setup,
     pub errors: Errors,
-    /// The preset that the setup began as.
+    /// The preset on which the setup is based.
     pub preset: &'static str,
     pub changed: bool,
     pub(in crate::lab) script: Vec<(u64, Operation)>,
-    /// Is the script done as it stands, whatever the size? It is one of a run by hand then.
+    /// Whether the script comes from a manual run and must not be adapted to the cluster size.
     pub(in crate::lab) script_is_exact: bool,
-    /// The setup with which the run began.
+    /// The run's initial setup.
     pub(in crate::lab) began_as: Setup,
-    /// The run that a link opened.
+    /// The number of the run opened from a link.
     pub linked: Option<u32>,
-    /// Is the run of a link on its way to the link's moment? What is set on the way did not come from the panel.
+    /// Whether a linked run is still seeking to the link's time. Settings applied meanwhile do not come from
+    /// the panel.
     pub(in crate::lab) on_way: bool,
-    /// What is to be said of the link.
+    /// The notice about the opened link.
     pub link_note: Option<LinkNote>,
-    /// Of what the cluster is a model, if it is one.
+    /// The cluster that this setup models, if any.
     pub model_of: Option<String>,
-    /// Is it Replay: recordings in place of runs?
+    /// Whether this is Replay rather than the Lab.
     pub(in crate::lab) is_replay: bool,
-    /// The number of the file that was sent last.
+    /// The number of the last file sent to the worker.
     pub(in crate::lab) file_sent: u32,
-    /// The recording that is looked at, in place of a run.
+    /// The open recording.
     pub replay: Option<Rc<Facts>>,
-    /// The file that could not be opened, and why.
+    /// The name and error of a file that failed to open.
     pub not_opened: Option<(String, String)>,
-    /// What the cluster is called if it is no preset.
+    /// The cluster's name if it is not a preset.
     pub own_name: String,
-    /// The scenario in force, with the tuning and network of now.
+    /// The scenario, with the current tuning and network settings.
     pub scenario: Option<Scenario>,
-    /// What was set when, for whoever goes back.
+    /// Earlier setups, for seeking backwards.
     pub(in crate::lab) history: History,
-    /// The number of the run.
+    /// The current run number.
     pub run: u32,
-    /// The number of the run of which the worker told last.
+    /// The run number of the worker's last frame.
     pub(in crate::lab) told_run: u32,
     pub playing: bool,
-    /// Does the first preset play by itself, for whoever knows the story?
+    /// Whether the first preset is autoplaying for a returning visitor.
     pub is_show: bool,
-    /// Where the story stands, while it is open.
+    /// The story's progress, while it is open.
     pub(in crate::lab) story: Option<Story>,
-    /// The moment at which time stops by itself.
+    /// The time at which playback pauses automatically.
     pub(in crate::lab) stops_us: Option<u64>,
-    /// The moment at which a step ends.
+    /// The target time of the current step.
     pub goal_us: Option<u64>,
-    /// The moment that the user wants to see, until it was asked for.
+    /// A seek target not yet sent to the worker.
     pub seek_us: Option<u64>,
-    /// How far the branch in sight has been played.
+    /// The latest time played on the current branch.
     pub end_us: u64,
     pub branches: Vec<Branch>,
-    /// The branch in sight.
+    /// The current branch.
     pub branch: u32,
-    /// The exponent of ten of the speed.
+    /// The speed, as a base-10 exponent.
     pub speed: f64,
-    /// Does time slow down while messages with state are under way?
+    /// Whether playback slows down while payload messages are in flight.
     pub legible: bool,
     pub selected: Option<u32>,
-    /// The nodes as they were in the last frame.
+    /// Node states from the last frame.
     pub(in crate::lab) marks: Vec<Mark>,
     pub view_kind: ViewKind,
-    /// Did the user choose that?
+    /// Whether the user chose `view_kind`.
     pub view_kind_is_own: bool,
-    /// How much time the space-time diagram shows, in microseconds.
+    /// The duration shown by the space-time diagram, in microseconds.
     pub window_us: u64,
-    /// How many nodes stand in a row.
+    /// The number of nodes per row.
     pub stride: u32,
-    /// The write by which nodes are coloured; the latest, if none.
+    /// The write by which nodes are coloured; `None` for the latest.
     pub write: Option<u64>,
-    /// The writes that are watched, newest first.
+    /// The tracked writes, newest first.
     pub writes: Vec<WriteLine>,
-    /// What the view asked for.
+    /// View-specific data.
     pub shown: Shown,
     /// The inspected message.
     pub message: Option<MessageRef>,
-    /// What was last known of it.
+    /// The last known details of the inspected message.
     pub message_line: Option<Box<MessageLine>>,
-    /// What stands beside the picture.
+    /// The content of the side panel.
     pub side: Side,
-    /// Are the buttons for single steps in sight?
+    /// Whether the step buttons are visible.
     pub steps: bool,
-    /// Does the ring show what the selected node believes?
+    /// Whether the selected node's membership view is shown.
     pub beliefs: bool,
     pub form: Form,
     pub filter: Filter,
-    /// The page of the table.
+    /// The current table page.
     pub page: u32,
-    /// The moment of the last frame.
+    /// The time of the last frame.
     pub now_us: u64,
-    /// How it stands with the latest write.
+    /// The propagation of the latest write.
     pub spread: Spread,
-    /// In how many parts the network is.
+    /// The number of partition groups.
     pub parts: u32,
-    /// Which signs of paths stand in the picture.
+    /// The path symbols in use.
     pub signs: PathSigns,
-    /// Are there nodes of which it is not known whether they have the write?
+    /// Whether any node's possession of the write is unknown.
     pub has_unknown: bool,
-    /// Messages under way.
+    /// The number of messages in flight.
     pub under_way: u32,
-    /// Counts of the run.
+    /// The run's counters.
     pub totals: Totals,
     /// The inspected node.
     pub detail: Option<Box<Detail>>,
-    /// The rows in sight.
+    /// The visible table rows.
     pub rows: Vec<Row>,
-    /// Whom most suspect, and how many do.
+    /// The most suspected node and the number of nodes that suspect it.
     pub suspect: Option<(rumormill_core::NodeId, u32)>,
     pub log: Log,
-    /// The charts' data.
+    /// The chart data.
     pub series: Series,
-    /// Why something was not possible.
+    /// Why the last action was rejected.
     pub refused: Option<String>,
     pub help: bool,
-    /// Is the meter in sight?
+    /// Whether the performance meter is visible.
     pub meter: bool,
-    /// Do single keys work?
+    /// Whether single-key shortcuts are enabled.
     pub keys: bool,
 }
 
 impl View {
-    /// The page as a visitor finds it, paused at the start of the first preset; and the commands that begin it.
+    /// Returns the initial state, paused at the start of the first preset, and the commands that start the
+    /// run.
     pub fn new() -> (Self, Vec<Command>) {
         let preset = &presets::all()[0];
         let mut view = Self {
@@ -175,7 +177,7 @@ impl View {
         (view, commands)
     }
 
-    /// The page before a recording is open.
+    /// Returns Replay's initial state.
     pub fn for_replay() -> Self {
         let (mut view, _) = Self::new();
         (view.scenario, view.preset, view.run, view.is_replay) = (None, "", 0, true);
@@ -187,7 +189,7 @@ impl View {
             return Vec::new();
         }
         if self.told_run == self.run {
-            // Whoever goes on has read it.
+            // A further action dismisses the error.
             self.refused = None;
         }
         self.leave_story_for(&action);
@@ -235,7 +237,7 @@ impl View {
             Action::Fork => {}
             Action::Branch(branch) => {
                 self.stand_still();
-                // On a slow machine it takes more than one tick to come as far there as here.
+                // On a slow machine, reaching the same time on the other branch takes several ticks.
                 let end_us = self.branches.get(branch as usize).map_or(0, |branch| branch.end_us);
                 self.goal_us = Some(self.now_us.min(end_us));
                 return vec![Command::Switch { branch, look: self.look() }];
@@ -263,7 +265,7 @@ impl View {
             Action::OtherNamed => {
                 return self.form.between.map(|fault| self.inflict(fault, None)).unwrap_or_default();
             }
-            // Which message that is shows in the frame, which the place keeps.
+            // Handled by the component, which owns the frame with the messages.
             Action::DropNext => {}
             Action::Key(key) => self.form.key = key,
             Action::Value(value) => self.form.value = value,
@@ -315,7 +317,7 @@ impl View {
         Vec::new()
     }
 
-    /// The newest lines that the filter takes, newest first.
+    /// Returns up to `count` matching lines, newest first.
     pub fn shown_lines(&self, count: usize) -> Vec<Line> {
         self.log.newest(&self.filter, self.now_us, count)
     }
@@ -327,7 +329,7 @@ impl View {
         self.scenario.as_ref().map_or(0, |scenario| scenario.nodes)
     }
 
-    /// What was done to the cluster until now.
+    /// Returns the operations applied up to the current time.
     pub(in crate::lab) fn done(&self) -> impl Iterator<Item = &Operation> {
         self.series
             .operations()
@@ -347,12 +349,12 @@ impl View {
         self.scenario.as_ref().filter(|scenario| node < scenario.nodes).map(|scenario| scenario.node_id(node))
     }
 
-    /// What a node is called wherever it is named; nothing if it is not there.
+    /// Returns a node's name, or an empty string if it does not exist.
     pub fn called(&self, node: u32) -> String {
         self.name(node).map_or_else(String::new, |name| name.to_string())
     }
 
-    /// What a sweep runs with other seeds.
+    /// Returns the plan for a sweep.
     pub fn plan(&self) -> Option<Plan> {
         let scenario = self.scenario.as_ref()?;
         Some(Plan::new(scenario, &self.script_for(scenario.nodes)))
@@ -368,19 +370,19 @@ impl View {
         match () {
             () if !self.has_run() => Standing::Nothing,
             () if self.told_run == self.run => Standing::of(&self.spread),
-            // The worker has not told of it yet, or could not start it.
+            // The worker has not reported the run yet, or failed to start it.
             () if self.refused.is_none() => Standing::Starting,
             () => Standing::Nothing,
         }
     }
 
-    /// What was sent since the latest write, until all had it.
+    /// Returns the traffic from the latest write until it reached all nodes, or until now.
     pub fn of_change(&self) -> Option<Sent> {
         let since_us = self.spread.since_us?;
         let complete_us = self.spread.complete_us;
         let (before, after) = self.series.around(since_us, complete_us.unwrap_or(since_us))?;
         let now = self.totals;
-        // There is a point for the moment at which the last one learned it, but for now there need be none.
+        // The completion time always has a sample, but the current time may not.
         let (messages, payload, bytes) = match complete_us {
             Some(_) => (after.messages, after.payload, after.bytes),
             None => (now.messages, now.payload, now.bytes),
@@ -393,22 +395,22 @@ impl View {
         })
     }
 
-    /// The tree along which news is forwarded, if the strategy has one.
+    /// Returns the strategy's broadcast tree, if it has one.
     pub fn tree(&self) -> Option<BroadcastTree> {
         BroadcastTree::of(&self.scenario.as_ref()?.tuning, self.zone_count() > 1)
     }
 
-    /// The moment at the right end of the time bar.
+    /// Returns the time at the right end of the time bar.
     pub fn scale_us(&self) -> u64 {
         scale_us(self.replay.is_some(), self.end_us.max(self.now_us))
     }
 
-    /// Is the run at its start, with nothing done to it?
+    /// Returns `true` if the run is at its start with no operations applied.
     pub fn is_fresh(&self) -> bool {
         self.now_us == 0 && self.series.operations().is_empty()
     }
 
-    /// Does the setup ask for another number of nodes or another seed than the run has?
+    /// Returns `true` if the setup's node count or seed differs from the run's.
     pub fn wants_new_run(&self) -> bool {
         let asked = self.setup.scenario().ok();
         let asked = asked.map(|asked| (asked.nodes, asked.seed));
@@ -420,18 +422,18 @@ impl View {
         (self.is_show, self.stops_us) = (false, None);
     }
 
-    /// Plays the first preset by itself, from just before its write until all have it.
+    /// Autoplays the first preset from just before its write until the write is complete.
     pub fn begin_show(&mut self) {
         self.play_from(SHOW_FROM_US);
         self.is_show = true;
     }
 
-    /// Plays a run that has just begun, and skips what comes before this moment.
+    /// Plays a new run, skipping to `from_us`.
     pub fn play_from(&mut self, from_us: u64) {
         (self.playing, self.goal_us) = (self.has_run(), (from_us > 0).then_some(from_us));
     }
 
-    /// Plays the run that a link has just opened from its start to the link's moment, in place of going there at once.
+    /// Plays a linked run from its start to the link's time instead of seeking there.
     pub fn play_link(&mut self) {
         (self.playing, self.legible, self.speed) = (true, true, presets::REAL_TIME);
         self.stops_us = self.seek_us.take();
@@ -449,7 +451,7 @@ impl View {
         self.scenario.as_ref().map_or(0, |scenario| scenario.tuning.interval_us.as_micros())
     }
 
-    /// The jump that the user wants, once. It may take several reports, which the goal counts on.
+    /// Takes the pending seek. It also becomes the goal, because it can take several ticks.
     pub fn take_seek(&mut self) -> Option<Command> {
         let to_us = self.seek_us.take()?;
         self.goal_us = Some(to_us);

@@ -29,7 +29,7 @@ impl Worker {
     }
 }
 
-/// The page with a real worker behind it.
+/// The UI state connected to a real worker implementation.
 pub(in crate::lab) struct Pair {
     pub(in crate::lab) view: View,
     worker: Worker,
@@ -51,7 +51,7 @@ impl Pair {
         }
     }
 
-    /// Does to the selected node what a key stands for.
+    /// Applies the fault with this shortcut to the selected node.
     fn fault(&mut self, key: &str) {
         let fault = faults::of_key(key, self.view.state_of_selected()).expect("the key of a fault");
         self.act(Action::Fault(fault, None));
@@ -79,7 +79,7 @@ impl Pair {
 }
 
 #[test]
-fn a_run_is_starting_until_the_worker_tells_of_it() {
+fn run_is_starting_until_first_frame() {
     let (mut view, _) = View::new();
     assert_eq!(view.standing(), Standing::Starting);
     view.refused = Some("it cannot be".to_owned());
@@ -93,7 +93,7 @@ fn a_run_is_starting_until_the_worker_tells_of_it() {
 }
 
 #[test]
-fn a_moment_tells_the_same_figures_from_whichever_side_one_comes() {
+fn figures_are_independent_of_seek_direction() {
     let mut pair = Pair::new();
     pair.act(Action::Preset("partition".into()));
     let mut then = Vec::new();
@@ -109,7 +109,7 @@ fn a_moment_tells_the_same_figures_from_whichever_side_one_comes() {
 }
 
 #[test]
-fn each_step_leads_to_the_next() {
+fn guide_advances_with_each_action() {
     let mut pair = Pair::new();
     let mut said = |trial: Option<Trial>, to_us: u64| {
         if let Some(trial) = trial {
@@ -140,7 +140,7 @@ fn each_step_leads_to_the_next() {
 }
 
 #[test]
-fn nothing_plays_by_itself() {
+fn run_starts_paused() {
     let pair = Pair::new();
     assert!(!pair.view.playing && pair.view.is_fresh());
     assert_eq!((pair.view.now_us, pair.view.spread.up), (0, 50));
@@ -148,7 +148,7 @@ fn nothing_plays_by_itself() {
 }
 
 #[test]
-fn a_setup_changed_at_the_start_is_a_new_run() {
+fn setup_change_at_start_creates_new_run() {
     let mut pair = Pair::new();
     pair.act(Action::Edit(Edit::Type(Field::Nodes, "12".into())));
     assert_eq!((pair.view.run, pair.view.spread.up, pair.view.changed), (2, 12, true));
@@ -163,7 +163,7 @@ fn a_setup_changed_at_the_start_is_a_new_run() {
 }
 
 #[test]
-fn a_running_cluster_takes_over_what_it_can() {
+fn running_cluster_applies_runtime_settings() {
     let mut pair = Pair::new();
     pair.play(1);
     let run = pair.view.run;
@@ -189,7 +189,7 @@ fn a_running_cluster_takes_over_what_it_can() {
 }
 
 #[test]
-fn every_preset_can_be_taken_and_changed_in_size() {
+fn every_preset_loads_and_can_be_resized() {
     for preset in presets::all() {
         let mut pair = Pair::new();
         pair.act(Action::Preset(preset.name.to_owned()));
@@ -203,7 +203,7 @@ fn every_preset_can_be_taken_and_changed_in_size() {
 }
 
 #[test]
-fn acts_go_to_the_selected_node_and_without_one_say_so() {
+fn node_actions_require_a_selection() {
     let mut pair = Pair::new();
     pair.act(Action::Write);
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("Select a node")));
@@ -226,7 +226,7 @@ fn acts_go_to_the_selected_node_and_without_one_say_so() {
 }
 
 #[test]
-fn a_value_of_the_users_own_stays_in_the_form() {
+fn custom_value_stays_in_form() {
     let mut pair = Pair::new();
     pair.act(Action::Select(Some(3)));
     pair.act(Action::Value("{\"a\": [1]}".into()));
@@ -237,7 +237,7 @@ fn a_value_of_the_users_own_stays_in_the_form() {
 }
 
 #[test]
-fn cuts_and_heals_show_in_the_standing() {
+fn partition_and_heal_update_status() {
     let mut pair = Pair::new();
     pair.act(Action::CutHalves);
     assert_eq!((pair.view.standing(), pair.view.parts), (Standing::Partitioned, 2));
@@ -250,7 +250,7 @@ fn cuts_and_heals_show_in_the_standing() {
 }
 
 #[test]
-fn a_cut_of_one_way_parts_nobody_is_told_and_can_be_healed() {
+fn one_way_cut_is_reported_and_healed_without_partition() {
     let mut pair = Pair::new();
     pair.act(Action::Select(Some(3)));
     pair.act(Action::Other("7".into()));
@@ -276,7 +276,7 @@ fn a_cut_of_one_way_parts_nobody_is_told_and_can_be_healed() {
 }
 
 #[test]
-fn an_address_keeps_what_is_looked_at() {
+fn url_preserves_view_state() {
     let mut pair = Pair::new();
     pair.play(5);
     pair.act(Action::Select(Some(3)));
@@ -297,7 +297,7 @@ fn an_address_keeps_what_is_looked_at() {
 }
 
 #[test]
-fn a_round_is_one_interval() {
+fn round_step_advances_one_interval() {
     let mut pair = Pair::new();
     pair.act(Action::PlayPause);
     pair.act(Action::StepRound);
@@ -309,7 +309,7 @@ fn a_round_is_one_interval() {
 }
 
 #[test]
-fn highlights_outlive_any_number_of_messages() {
+fn highlights_are_not_evicted_by_messages() {
     let mut pair = Pair::new();
     (0..60).for_each(|_| pair.play(1));
     let shown = pair.view.shown_lines(500);
@@ -326,7 +326,7 @@ fn frames_of_an_earlier_run_are_ignored() {
 }
 
 #[test]
-fn lines_are_kept_up_to_a_limit() {
+fn log_size_is_bounded() {
     let mut pair = Pair::new();
     (0..30).for_each(|_| pair.play(1));
     pair.view.filter = Filter::showing(&Topic::ALL);
@@ -337,7 +337,7 @@ fn lines_are_kept_up_to_a_limit() {
 }
 
 #[test]
-fn the_table_asks_for_the_rows_in_sight() {
+fn table_requests_visible_rows() {
     let mut pair = Pair::new();
     pair.act(Action::Preset("thousand".into()));
     pair.act(Action::ViewKind(ViewKind::Table));
@@ -348,7 +348,7 @@ fn the_table_asks_for_the_rows_in_sight() {
 }
 
 #[test]
-fn time_goes_back_and_what_comes_after_stays_known() {
+fn seeking_back_keeps_later_history() {
     let mut pair = Pair::new();
     pair.play(6);
     let (lines, samples) = (pair.view.shown_lines(usize::MAX), pair.view.series.samples().len());
@@ -370,7 +370,7 @@ fn time_goes_back_and_what_comes_after_stays_known() {
 }
 
 #[test]
-fn a_fork_has_a_name_and_the_first_run_is_still_there() {
+fn fork_is_named_and_keeps_original_branch() {
     let mut pair = Pair::new();
     pair.play(5);
     pair.act(Action::Seek(3_000_000));
@@ -390,7 +390,7 @@ fn a_fork_has_a_name_and_the_first_run_is_still_there() {
 }
 
 #[test]
-fn what_concerns_two_nodes_names_the_other() {
+fn link_faults_require_second_node() {
     let mut pair = Pair::new();
     pair.act(Action::Select(Some(3)));
     pair.act(Action::Other("3".into()));
@@ -413,7 +413,7 @@ fn what_concerns_two_nodes_names_the_other() {
 }
 
 #[test]
-fn the_next_message_of_a_node_can_be_dropped() {
+fn next_message_of_node_can_be_dropped() {
     let mut pair = Pair::new();
     pair.act(Action::Select(Some(0)));
     let mut flights = 0;
@@ -447,7 +447,7 @@ fn the_next_message_of_a_node_can_be_dropped() {
 }
 
 #[test]
-fn the_setup_is_what_it_was_at_the_moment_in_sight() {
+fn setup_follows_current_time() {
     let mut pair = Pair::new();
     pair.play(2);
     pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
@@ -471,7 +471,7 @@ fn the_setup_is_what_it_was_at_the_moment_in_sight() {
 }
 
 #[test]
-fn the_setup_is_known_after_more_operations_than_are_kept() {
+fn setup_survives_operation_limit() {
     let mut pair = Pair::new();
     pair.play(2);
     pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
@@ -493,7 +493,7 @@ fn the_setup_is_known_after_more_operations_than_are_kept() {
 }
 
 #[test]
-fn on_a_slow_machine_another_branch_is_reached_all_the_same() {
+fn branch_switch_completes_on_slow_machine() {
     let (view, commands) = View::new();
     let (tick_ms, now_ms) = (Rc::new(Cell::new(0.0)), Cell::new(0.0));
     let by_ms = Rc::clone(&tick_ms);
@@ -518,14 +518,14 @@ fn on_a_slow_machine_another_branch_is_reached_all_the_same() {
     assert_eq!((pair.view.branch, pair.view.now_us), (0, 4_000_000));
 }
 
-/// A link as it was made of the run in sight.
+/// Returns a link to the current run.
 fn link(pair: &mut Pair) -> String {
     let Report::Record(record) = pair.worker.obey(Command::Record) else { panic!("there is a run") };
     write(&Shared { recipe: pair.view.recipe(), acts: record.log, at_us: record.now_us }).expect("it fits")
 }
 
 #[test]
-fn a_link_leads_to_the_same_run_whatever_was_changed_on_the_way() {
+fn link_reproduces_run_with_setting_changes() {
     let mut pair = Pair::new();
     pair.act(Action::Preset("partition".into()));
     pair.play(2);
@@ -551,7 +551,7 @@ fn a_link_leads_to_the_same_run_whatever_was_changed_on_the_way() {
 }
 
 #[test]
-fn the_panel_of_a_linked_run_shows_what_is_set_at_its_moment() {
+fn linked_run_shows_settings_at_link_time() {
     let mut pair = Pair::new();
     pair.play(2);
     pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
@@ -572,14 +572,14 @@ fn the_panel_of_a_linked_run_shows_what_is_set_at_its_moment() {
     };
     assert_eq!(shown(&other), shown(&pair));
     assert!(!other.view.on_way && other.view.recipe() == pair.view.recipe());
-    // What is set by hand from then on is the panel's again.
+    // Later manual edits update the panel again.
     other.act(Action::Edit(Edit::Strategy(Strategy::Tree)));
     other.play(1);
     assert_eq!(shown(&other).1.strategy, Strategy::Tree);
 }
 
 #[test]
-fn a_recording_is_looked_at_and_a_file_that_is_none_changes_nothing() {
+fn recording_opens_and_invalid_file_changes_nothing() {
     let mut pair = Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
     let open = |pair: &mut Pair, text: &str| {
         let given = Given { name: "run.jsonl".into(), bytes: Ok(text.as_bytes().to_vec()) };
@@ -621,7 +621,7 @@ fn file(text: &str) -> Action {
 }
 
 #[test]
-fn of_two_files_that_were_sent_before_any_was_read_the_last_one_that_is_a_trace_is_played() {
+fn last_valid_of_two_pending_files_is_played() {
     for (last, nodes) in [(CRASHED, 1), ("no trace", 2)] {
         let mut pair =
             Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
@@ -642,7 +642,7 @@ fn of_two_files_that_were_sent_before_any_was_read_the_last_one_that_is_a_trace_
 }
 
 #[test]
-fn replay_begins_again_without_a_recording_and_never_with_a_run() {
+fn replay_restarts_empty_after_worker_failure() {
     let mut pair = Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
     let mut open = |view: &mut View| {
         let commands = view.act(file(CRASHED));

@@ -1,5 +1,5 @@
-//! The secret life of gossip: eight steps on the Lab. Each scene does something to a real run, plays until its result is there,
-//! and says that with the run's own figures. Pure.
+//! The eight-step gossip tutorial. Each scene applies operations to a run, plays until they take effect, and
+//! describes the result with the run's own figures.
 
 use crate::format::{hops, span};
 use crate::lab::model::action::{Action, Side, ViewKind};
@@ -9,31 +9,31 @@ use crate::lab::wire::protocol::{Command, Operation};
 use crate::route::{Place, Route};
 use rumormill_core::Strategy;
 
-/// How many steps there are.
+/// The number of steps.
 pub const STEPS: u8 = SCENES[SCENES.len() - 1].step;
 
-/// The speed for what takes several round trips, as an exponent of ten.
+/// The speed for scenes with several round trips, as a base-10 exponent.
 const CALM: f64 = -0.55;
 
-/// A run that is played up to a scene goes on for so long after the last one before it, in microseconds.
+/// How long a run continues after the previous scene when skipping to a scene.
 const RESULT_US: u64 = 3_000_000;
 
-/// One picture with its sentence. A step has one or more.
+/// A view and its caption. Each step has one or more scenes.
 #[derive(Debug)]
 struct Scene {
     step: u8,
     title: &'static str,
-    /// What the button says that leads here.
+    /// The label of the button that leads to this scene.
     button: &'static str,
-    /// When it begins, in milliseconds. Before the scene before it, it begins a branch.
+    /// The start time in milliseconds. A time before the previous scene starts a branch.
     at_ms: u64,
-    /// With another one than before, it begins a run.
+    /// A change of strategy starts a new run.
     strategy: Strategy,
     view_kind: ViewKind,
     speed: f64,
     operations: fn() -> Vec<Operation>,
     is_over: fn(&View) -> bool,
-    /// What is said while it plays, and what after that.
+    /// The caption during playback; `result` produces the caption afterwards.
     during: &'static str,
     result: fn(&View, &Story) -> String,
 }
@@ -216,63 +216,63 @@ const SCENES: &[Scene] = &[
     },
 ];
 
-/// Where the story stands.
+/// The story's progress.
 #[derive(Clone, Copy, Debug)]
 pub struct Story {
     scene: usize,
     phase: Phase,
-    /// How long the write before this scene took to reach all.
+    /// How long the previous write took to reach all nodes.
     took_before_us: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// The scenes before it are played at once.
+    /// Fast-forwarding through the earlier scenes.
     CatchingUp,
-    /// Time goes to its begin.
+    /// Seeking to the scene's start.
     Seeking,
-    /// The worker has yet to report that so many things were done.
+    /// Waiting until the worker reports this many operations.
     Acting(usize),
     Playing,
     Over,
-    /// The user has done something else to the run.
+    /// The user has changed the run.
     Left,
 }
 
-/// What the user does with the story.
+/// Navigation within the story.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Move {
-    /// Goes to a step, counted from 1.
+    /// Goes to a step, numbered from 1.
     To(u8),
     Next,
-    /// Puts it away. The run stays, unless it has the strategy that the story only shows to advise against it.
+    /// Closes the story. The run is kept unless it uses the strategy that the story advises against.
     Close,
 }
 
-/// What stands above the picture.
+/// The caption above the view.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Caption {
-    /// The step, counted from 1.
+    /// The step, numbered from 1.
     pub step: u8,
     pub title: &'static str,
     pub text: String,
-    /// The button, and where it leads; none at the end.
+    /// The button's label and target; `None` at the end.
     pub button: Option<(&'static str, Move)>,
     pub is_playing: bool,
 }
 
-/// The address of the first step.
+/// Returns the URL hash of the first step.
 pub fn address() -> String {
     Route::to(Place::Lab, "story=1").to_string()
 }
 
 impl View {
-    /// The step that is shown, unless the user has left it.
+    /// Returns the current step, unless the user has left the story.
     pub fn story_step(&self) -> Option<u8> {
         self.story.filter(|story| story.phase != Phase::Left).map(|story| SCENES[story.scene].step)
     }
 
-    /// What the story says now.
+    /// Returns the current caption.
     pub fn story_caption(&self) -> Option<Caption> {
         let story = self.story.as_ref()?;
         let Scene { step, title, during, result, .. } = SCENES[story.scene];
@@ -320,7 +320,7 @@ impl View {
         commands
     }
 
-    /// Begins a run in which the scenes before this one happen by themselves.
+    /// Starts a run whose script contains the earlier scenes.
     fn catch_up(&mut self, scene: usize) -> Vec<Command> {
         let Scene { strategy, at_ms, .. } = SCENES[scene];
         let before = SCENES[..scene].iter().filter(|before| before.strategy == strategy);
@@ -335,7 +335,7 @@ impl View {
         commands
     }
 
-    /// Takes the scene further after a report of the worker. None if it stands where it stood.
+    /// Advances the scene after a worker report. Returns `None` if nothing changed.
     pub fn advance_story(&mut self) -> Option<Vec<Command>> {
         let mut story =
             self.story.filter(|_| self.told_run == self.run && self.seek_us.or(self.goal_us).is_none())?;
@@ -368,7 +368,7 @@ impl View {
         Some(commands)
     }
 
-    /// Whoever moves time or changes the run leaves the story: its sentences would not hold. Looking does not.
+    /// Leaves the story if `action` changes the time or the run, which would invalidate the captions.
     pub(super) fn leave_story_for(&mut self, action: &Action) {
         use Action as A;
         let Some(story) = &mut self.story else { return };
@@ -398,7 +398,7 @@ fn has_spread(view: &View) -> bool {
     view.spread.complete_us.is_some()
 }
 
-/// How long the latest write took to reach all.
+/// Returns how long the latest write took to reach all nodes.
 fn took_us(view: &View) -> u64 {
     view.spread.complete_us.zip(view.spread.since_us).map_or(0, |(end_us, since_us)| end_us - since_us)
 }

@@ -2,7 +2,7 @@ use super::*;
 use crate::lab::model::action::Trial;
 use crate::lab::model::state::tests::Pair;
 
-/// Moves the story, and plays as the page does until the scene is over. What it says then.
+/// Applies a move, plays the scene to its end and returns the caption.
 fn go(pair: &mut Pair, wish: Move) -> String {
     pair.act(Action::Story(wish));
     for _ in 0..2_000 {
@@ -19,7 +19,7 @@ fn go(pair: &mut Pair, wish: Move) -> String {
     panic!("{:?} does not end", pair.view.story);
 }
 
-/// What a node reads.
+/// Returns the values stored on `node`.
 fn values(pair: &mut Pair, node: u32) -> String {
     pair.act(Action::Select(Some(node)));
     let inside = pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("it is up");
@@ -27,7 +27,7 @@ fn values(pair: &mut Pair, node: u32) -> String {
 }
 
 #[test]
-fn what_the_story_says_happens_in_its_run() {
+fn captions_match_simulated_run() {
     let pair = &mut Pair::new();
     go(pair, Move::To(1));
     assert_eq!(pair.view.spread.informed, 1);
@@ -59,7 +59,7 @@ fn what_the_story_says_happens_in_its_run() {
 }
 
 #[test]
-fn a_link_to_a_step_says_what_the_way_there_says() {
+fn linked_step_matches_sequential_playback() {
     let (mut walked, mut step) = (Pair::new(), 0);
     for wish in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
         let said = go(&mut walked, wish);
@@ -72,7 +72,7 @@ fn a_link_to_a_step_says_what_the_way_there_says() {
 }
 
 #[test]
-fn whoever_changes_the_run_leaves_the_story_and_can_come_back() {
+fn changing_run_leaves_story_and_allows_return() {
     let pair = &mut Pair::new();
     let said = go(pair, Move::To(3));
     pair.act(Action::Try(Trial::Cut));

@@ -1,28 +1,28 @@
-//! The view in the page's address. Pure.
+//! The view state in the URL query.
 
 pub use crate::draw::views::ViewKind;
 use crate::route;
 
-/// What of the view stands in the query of the page's address. Other parts of the query are left as they are.
+/// The view parameters of a URL query.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ViewQuery {
     /// `view=`
     pub view_kind: Option<ViewKind>,
     /// `sel=`: the selected node.
     pub selected: Option<u32>,
-    /// `write=`: the number of the write by which nodes are coloured; the latest, if none.
+    /// `write=`: the number of the write by which nodes are coloured; `None` for the latest.
     pub write: Option<u64>,
-    /// `beliefs=on`: are nodes coloured by what the selected one believes?
+    /// `beliefs=on`: whether to show the selected node's membership view.
     pub beliefs: bool,
-    /// `story=`: the step of the story, which says all of the above by itself.
+    /// `story=`: the story step, which determines all other fields.
     pub story: Option<u8>,
 }
 
-/// The names of its parts.
+/// The parameter names.
 const PARTS: [&str; 5] = ["view", "sel", "write", "beliefs", "story"];
 
 impl ViewQuery {
-    /// Reads it; what cannot be read counts as not said.
+    /// Parses a query, ignoring invalid values.
     pub fn parse(query: &str) -> Self {
         let value = |name| route::value(query, name);
         Self {
@@ -34,7 +34,7 @@ impl ViewQuery {
         }
     }
 
-    /// Writes it into a query, in place of what stood there.
+    /// Replaces the view parameters in `query`.
     pub fn write(&self, query: &str) -> String {
         if let Some(step) = self.story {
             return format!("story={step}");
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_query_keeps_what_is_not_the_sights() {
+    fn unrelated_query_parameters_are_preserved() {
         let view_query =
             ViewQuery { view_kind: Some(ViewKind::Grid), selected: Some(12), ..ViewQuery::default() };
         assert_eq!(view_query.write("run=abc&view=tree&sel=3"), "run=abc&view=grid&sel=12");

@@ -1,5 +1,4 @@
-//! What the views need of the state, and what they say of themselves: what the worker is asked for, which nodes have a
-//! line in the space-time diagram, the caption. Pure.
+//! View-specific derived state: data requests to the worker, space-time lanes and captions.
 
 use crate::format::{group, seconds};
 use crate::lab::model::action::ViewKind;
@@ -7,19 +6,19 @@ use crate::lab::model::state::{ROWS_PER_PAGE, View};
 use crate::lab::wire::protocol::{Asked, Look, MATRIX_NODES_MAX, Shown};
 use rumormill_core::{Strategy, sort::sort};
 
-/// Above so many nodes a grid is easier to read than a ring.
+/// Above this node count, a grid is more readable than a ring.
 pub const RING_NODES_MAX: u32 = 200;
 
-/// Most lines in a space-time diagram of all nodes, and of some.
+/// Maximum number of lanes when showing all nodes, and when showing a subset.
 pub const LANES_MAX: u32 = 30;
 const LANES_OF_SOME: usize = 20;
 
-/// How much time the space-time diagram shows, in microseconds, and in words.
+/// The selectable durations of the space-time diagram, with their labels.
 pub const WINDOWS: [(u64, &str); 4] =
     [(250_000, "0.25 s"), (1_000_000, "1 s"), (4_000_000, "4 s"), (16_000_000, "16 s")];
 
 impl View {
-    /// What a report with texts shall hold.
+    /// Returns the request for a report with text.
     pub fn look(&self) -> Look {
         let rows = (self.view_kind == ViewKind::Table).then_some((self.page * ROWS_PER_PAGE, ROWS_PER_PAGE));
         Look {
@@ -32,7 +31,7 @@ impl View {
         }
     }
 
-    /// What a report without texts shall hold: what is seen moving.
+    /// Returns the request for an animation-only report.
     pub fn glance(&self) -> Look {
         let view = if self.view_kind == ViewKind::SpaceTime { self.asked() } else { Asked::Nothing };
         Look { write: self.write, view, ..Look::default() }
@@ -49,17 +48,17 @@ impl View {
         }
     }
 
-    /// Has the strategy a tree of its own? One that only asks has none.
+    /// Returns `true` if the strategy uses a broadcast tree.
     pub fn has_tree(&self) -> bool {
         self.tree().is_some() || self.strategy() == Some(Strategy::Plumtree)
     }
 
-    /// What there is to show: where there is no tree, the way of the write stands in its place.
+    /// Returns the effective view. Without a tree, the write's path replaces the tree view.
     pub fn view_kind_shown(&self) -> ViewKind {
         if self.view_kind == ViewKind::Tree && !self.has_tree() { ViewKind::Way } else { self.view_kind }
     }
 
-    /// Is it a recording of real nodes? Then it holds what they believed, and not how things were.
+    /// Returns `true` for a recording of real nodes, which contains their views rather than actual states.
     pub fn is_of_real_nodes(&self) -> bool {
         self.replay.as_ref().is_some_and(|recorded| recorded.is_live)
     }
@@ -68,13 +67,13 @@ impl View {
         self.scenario.as_ref().map(|scenario| scenario.tuning.strategy)
     }
 
-    /// The first node of the matrix: a large one shows a part, the one with the selected node.
+    /// Returns the matrix's first node. A large matrix shows the block with the selected node.
     pub fn matrix_first(&self) -> u32 {
         self.selected.unwrap_or(0) / MATRIX_NODES_MAX * MATRIX_NODES_MAX
     }
 
-    /// The nodes that have a line in the space-time diagram: all of a small cluster, else the selected one and those to
-    /// which it is linked, else the first.
+    /// Returns the nodes that have a lane: all in a small cluster, otherwise the selected node and its peers,
+    /// or the first nodes.
     pub fn lanes(&self) -> Vec<u32> {
         let nodes = self.nodes();
         let Some(selected) = self.selected.filter(|_| nodes > LANES_MAX) else {
@@ -90,7 +89,7 @@ impl View {
         lanes
     }
 
-    /// How the view is to be read, if that is worth a line.
+    /// Returns the view's caption, if it needs one.
     pub fn caption(&self, ring_rows: u32) -> Option<String> {
         let believer = self
             .selected
@@ -152,7 +151,7 @@ impl View {
         format!("{of}. {} to {last} of {}", self.called(first), group(u64::from(nodes)))
     }
 
-    /// The writes by which nodes can be coloured: number, and in words. The first is the latest, whichever that is.
+    /// Returns the value and label of each selectable write. The first entry follows the latest write.
     pub fn write_choices(&self) -> Vec<(String, String)> {
         let mut choices = vec![(String::new(), "the latest write".to_owned())];
         choices.extend(self.writes.iter().map(|write| {
@@ -172,13 +171,13 @@ impl View {
         choices
     }
 
-    /// When the write by which nodes are coloured was made.
+    /// Returns the time of the write by which nodes are coloured.
     pub fn written_us(&self) -> Option<u64> {
         let chosen = self.write.and_then(|number| self.writes.iter().find(|write| write.number == number));
         chosen.map_or(self.spread.since_us, |write| Some(write.at_us))
     }
 
-    /// From whom each node learned or gets what is new, if the view has asked; the origin its own parent.
+    /// Returns each node's parent, if the view requested that data. The origin is its own parent.
     pub fn parents(&self) -> Option<Vec<Option<u32>>> {
         match &self.shown {
             Shown::Way(parents) => Some(parents.clone()),
@@ -190,7 +189,7 @@ impl View {
     }
 }
 
-/// What is said where there is no write to show: a recording tells only of those that were recorded.
+/// Returns the text shown if there is no write. A recording may omit writes.
 pub(in crate::lab) fn no_write(recorded: bool) -> &'static str {
     if recorded { "No write is recorded so far" } else { "Nothing has been written yet" }
 }
@@ -210,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn each_view_asks_for_what_it_needs() {
+    fn each_view_requests_its_data() {
         let (mut view, _) = View::new();
         assert_eq!(looked(&mut view, ViewKind::Grid), Asked::Nothing);
         assert_eq!(looked(&mut view, ViewKind::Tree), Asked::Nothing, "the tree is arithmetic");
@@ -230,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_cluster_is_shown_as_a_grid_and_that_is_said() {
+    fn large_cluster_switches_to_grid_with_caption() {
         let (mut view, _) = View::new();
         view.act(Action::Preset("thousand".into()));
         assert_eq!(view.view_kind, ViewKind::Grid);
@@ -245,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn few_lanes_of_many_nodes() {
+    fn large_cluster_shows_subset_of_lanes() {
         let (mut view, _) = View::new();
         view.act(Action::Select(Some(40)));
         assert_eq!(view.lanes(), [40]);

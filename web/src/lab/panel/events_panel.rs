@@ -1,4 +1,4 @@
-//! What happened in a run or a recording, up to the moment in sight.
+//! The events of a run or recording up to the current time.
 
 use crate::format::seconds;
 use crate::lab::model::action::Action;

@@ -1,4 +1,4 @@
-//! What a run has cost so far, and what theory and other seeds expect of it.
+//! A run's traffic counters, theoretical predictions and sweep results.
 
 use crate::format::{bytes, group};
 use crate::lab::model::action::Action;
@@ -48,7 +48,7 @@ fn facts(totals: &Totals, is_real: bool) -> Vec<Fact> {
         ("Messages", group(totals.messages)),
         ("With state", group(totals.payload)),
         ("Bytes", bytes(totals.bytes)),
-        // By the network, at a cut, at a node that is down, or with a link that was closed.
+        // Includes random loss, partitions, stopped receivers and closed links.
         ("Lost", if is_real { "not known".to_owned() } else { group(totals.lost) }),
         ("Delayed by limiters", group(totals.throttled)),
     ]

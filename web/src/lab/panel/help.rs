@@ -1,4 +1,4 @@
-//! The help: what one sees, what the keys do, and the meter.
+//! The help dialog: legend, shortcuts and performance meter.
 
 use crate::lab::model::action::Action;
 use crate::lab::model::faults::FAULTS;
@@ -8,7 +8,7 @@ use crate::lab::wire::paths::PathSigns;
 use crate::ui::{Check, Dialog, key_list};
 use yew::prelude::*;
 
-/// The help: do single keys work, and is the meter in sight?
+/// Renders the dialog. `keys` and `meter` are the states of its toggles.
 pub fn help(keys: bool, meter: bool, on: &Callback<Action>) -> Html {
     html! {
         <Dialog title="The Lab" testid="help" onclose={on.reform(|()| Action::Help(false))}>

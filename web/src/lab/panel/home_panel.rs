@@ -1,5 +1,4 @@
-//! What one finds beside the picture: what the preset shows, what can be done to the cluster, and the settings that
-//! matter most. All else is one click away.
+//! The default side panel: the preset's description, quick actions and main settings.
 
 use crate::compare::cases;
 use crate::lab::model::action::{Action, Side, Trial};
@@ -14,13 +13,13 @@ use yew::prelude::*;
 pub struct HomePanelProps {
     pub setup: Setup,
     pub errors: Errors,
-    /// The preset that it began as.
+    /// The preset on which the setup is based.
     pub preset: &'static str,
-    /// What it is called if it is none.
+    /// The name used if it is not a preset.
     pub own_name: String,
-    /// Does it ask for another cluster than the one that runs?
+    /// Whether the setup requires a new run.
     pub wants_new_run: bool,
-    /// Is anything cut, so that there is something to heal?
+    /// Whether there is a cut to heal.
     pub is_cut: bool,
     pub on: Callback<Action>,
 }
@@ -72,7 +71,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
     }
 }
 
-/// The ways to what is told of a run, and of a recording.
+/// Renders the links to the events and figures panels.
 pub(in crate::lab) fn ways(on: &Callback<Action>) -> Html {
     html! {
         <>
@@ -87,7 +86,7 @@ fn way(label: &'static str, testid: &'static str, side: Side, on: &Callback<Acti
     ui::way(label, testid, onclick)
 }
 
-/// The button that leads back from what one of these ways leads to.
+/// Renders the Back button of a secondary panel.
 pub(in crate::lab) fn back(on: &Callback<Action>) -> Html {
     ui::back("side-back", on.reform(|()| Action::Back))
 }

@@ -1,4 +1,4 @@
-//! Of the inspected node what it waits for, and what the others believe of it.
+//! The inspected node's timers and other nodes' views of it.
 
 use crate::format::{group, seconds};
 use crate::lab::panel::inspector::belief_cell;
@@ -6,7 +6,7 @@ use crate::lab::wire::insight::{AwaitedLine, DoubtLine, Opinion, Timers};
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
-/// When its next round begins, whose answers it waits for, whom it suspects.
+/// Renders the next round, pending probes and suspicions.
 pub(in crate::lab) fn timers(timers: &Timers) -> Html {
     let is_quiet = timers.awaited.is_empty() && timers.doubts.is_empty();
     html! {
@@ -60,7 +60,7 @@ fn doubt(line: &DoubtLine) -> Html {
     }
 }
 
-/// What the others believe of it.
+/// Renders the other nodes' views of the node.
 pub(in crate::lab) fn opinions(opinions: &[Opinion]) -> Html {
     html! {
         <section aria-label="What the others believe of it" data-testid="opinions">
@@ -75,7 +75,7 @@ pub(in crate::lab) fn opinions(opinions: &[Opinion]) -> Html {
     }
 }
 
-/// How many hold it for something, and who they are, as far as there is room.
+/// Renders the number of nodes that share a view, and the first of their names.
 fn told(opinion: &Opinion) -> Html {
     let unnamed = opinion.count.saturating_sub(opinion.who.len() as u32);
     let names = opinion.who.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");

@@ -1,5 +1,4 @@
-//! One node from the inside: what can be done with it, its store, what it believes of the others, its limiter and
-//! links.
+//! The node inspector: actions, store, membership view, rate limiter and links.
 
 use crate::browser::element;
 use crate::draw::layout::Point;
@@ -56,7 +55,7 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
     }
 }
 
-/// The form with which one writes at it.
+/// Renders the write form.
 fn write_form(form: &Form, on: &Callback<Action>) -> Html {
     let submit = on.reform(|event: SubmitEvent| {
         event.prevent_default();
@@ -84,7 +83,7 @@ fn write_form(form: &Form, on: &Callback<Action>) -> Html {
     }
 }
 
-/// What is wrong with its process, its clock and its paths, if anything is.
+/// Renders any process, clock and path faults.
 fn trouble(detail: &Detail) -> Html {
     let facts = detail.trouble.facts();
     if facts.is_empty() {
@@ -97,7 +96,7 @@ fn trouble(detail: &Detail) -> Html {
     }
 }
 
-/// Whether it has the write: on which way it came, or why it has not and what will bring it.
+/// Renders the path by which the node received the write, or why it lacks the write.
 fn knowledge(view: &View, detail: &Detail) -> Html {
     html! {
         <div class="knowledge">
@@ -116,14 +115,14 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
     }
 }
 
-/// A message that brought it, with what its ends are called.
+/// Describes one hop of a write.
 fn hop_words(hop: &Hop, called: impl Fn(u32) -> String) -> String {
     let how =
         hop.by.map_or_else(String::new, |(kind, cause)| format!(": {kind}, because {}", cause.as_str()));
     format!("{} → {}, {}{how}", called(hop.from), called(hop.to), seconds(hop.at_us))
 }
 
-/// What a message carries, as a list.
+/// Lists a message's contents.
 pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html {
     if !line.flight.payload {
         return html! { <p class="field-hint">{ "No state: a message of this kind only asks, answers or tells of members." }</p> };
@@ -150,8 +149,7 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
     }
 }
 
-/// How it learned of the write. Of a node without records a recording tells only what others had from it, and of a write
-/// without one only who had it when.
+/// Describes how the node received the write. For an unrecorded node or write, only receipts are known.
 fn news(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
     let is_told = !recorded || detail.inside.is_some();
@@ -303,7 +301,7 @@ fn facts(inside: &Inside) -> Vec<Fact> {
     ]
 }
 
-/// The state in a word, for a badge.
+/// Returns the badge text for a state.
 pub fn state_word(state: NodeState) -> &'static str {
     match state {
         NodeState::Alive => "UP",
@@ -325,7 +323,7 @@ pub fn state_tone(state: NodeState) -> Tone {
     }
 }
 
-/// What is believed of a node, with the shape that it has on the picture.
+/// Renders a member's observed status with its symbol.
 pub(in crate::lab) fn belief_cell(believed: Option<Status>) -> Html {
     let (shape, word) = match believed {
         Some(Status::Alive) => (state_shape(NodeState::Alive, false), "alive"),
@@ -346,7 +344,7 @@ pub(in crate::lab) fn belief_cell(believed: Option<Status>) -> Html {
     html! { <span class="state-cell">{ shape }{ word }</span> }
 }
 
-/// A node's state, as on the ring.
+/// Renders the symbol for a node's state.
 pub fn state_shape(state: NodeState, news: impl Into<News>) -> Html {
     let Node { state, news, .. } = Mark { state, news: news.into() }.node(Point::default());
     node_sign(state, news)

@@ -1,4 +1,4 @@
-//! One message: why it was sent, what it carries, what became of it.
+//! The message inspector: cause, contents and delivery status.
 
 use crate::format::{bytes, seconds};
 use crate::lab::model::action::Action;
@@ -53,7 +53,7 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
     }
 }
 
-/// What became of a message, by now.
+/// Describes a message's delivery status at `now_us`.
 fn fate(line: &MessageLine, now_us: u64) -> String {
     let arrives_us = line.flight.sent_us + u64::from(line.flight.travels_us);
     match line.fate {
@@ -73,7 +73,7 @@ mod tests {
     use rumormill_core::{Cause, MessageKind};
 
     #[test]
-    fn its_fate_is_told() {
+    fn delivery_status_is_described() {
         let flight =
             Flight { from: 0, to: 1, sent_us: 1_000, travels_us: 9_000, payload: true, lost: false, id: 3 };
         let (kind, cause) = (MessageKind::Rumor, Cause::Tree);

@@ -1,4 +1,4 @@
-//! What stands around the picture: panels, the bar of time, the help. They show the state and hand on what the user does.
+//! The Lab's panels, time bar and help. They render the state and emit actions.
 
 pub mod events_panel;
 pub mod figures_panel;

@@ -1,4 +1,4 @@
-//! The buttons for what can be done to a node.
+//! Buttons for node faults.
 
 use crate::browser::element;
 use crate::lab::model::action::{Action, Form};
@@ -8,7 +8,7 @@ use crate::lab::wire::protocol::NodeState;
 use crate::ui::{Button, ButtonKind};
 use yew::prelude::*;
 
-/// A button for each of the wanted faults that is possible for the selected node.
+/// Renders a button for each fault that matches `is_wanted` and applies in `state`.
 pub(in crate::lab) fn buttons(
     state: NodeState,
     form: &Form,
@@ -25,7 +25,7 @@ pub(in crate::lab) fn buttons(
     FAULTS.iter().filter(|fault| is_wanted(fault) && (fault.applies)(state)).map(button).collect()
 }
 
-/// What one seldom does, folded away.
+/// Renders the collapsed list of less common faults.
 pub(in crate::lab) fn node_acts(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     html! {
         <details class="node-acts" data-testid="node-acts">
@@ -42,7 +42,7 @@ pub(in crate::lab) fn node_acts(state: NodeState, form: &Form, on: &Callback<Act
     }
 }
 
-/// What can be done to it and another node. Whoever asked for one of these by its key has only to name that node.
+/// Renders the link faults. If one was chosen by shortcut, entering the second node applies it.
 fn with_other(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     let other = on.reform(|event: InputEvent| Action::Other(element::value(&event)));
     let named = on.reform(|event: SubmitEvent| {

@@ -1,4 +1,4 @@
-//! The table of all nodes: everything that the ring shows, in words.
+//! The node table, a text equivalent of the ring view.
 
 use crate::draw::nodes::News;
 use crate::lab::model::action::Action;
@@ -10,7 +10,7 @@ use crate::ui::{Button, Column, RowField, Table};
 use rumormill_core::Status;
 use yew::prelude::*;
 
-/// What the table and its export tell of a node. Scripts read the export: a new field stands last.
+/// The fields of the table and its export. Append new fields, because scripts read the export.
 pub const NODE_FIELDS: &[RowField<Row>] = &[
     Field::new("node", |row| Some(row.id.to_string())),
     Field::new("state", |row| Some(row.state.as_str().to_owned())).shown("State", |row| {
@@ -79,7 +79,7 @@ pub fn node_table(view: &View, on: &Callback<Action>) -> Html {
 struct NodeRowProps {
     row: Row,
     selected: bool,
-    /// What the node believes of it by whose beliefs the rows are coloured, if they are.
+    /// This node's status in the selected node's view, if that view is shown.
     believed: Option<Option<Status>>,
     recorded: bool,
     on: Callback<Action>,

@@ -1,4 +1,4 @@
-//! The picture of the cluster, with the choice of the view in its corner; in the table view the table that stands for it.
+//! The cluster view with its view selector, or the table that replaces it.
 
 use crate::browser::canvas;
 use crate::draw::layout::Point;
@@ -9,13 +9,13 @@ use crate::lab::picture::legend::{legend, matrix_legend, path_legend, writes_leg
 use crate::lab::wire::paths::PathSigns;
 use yew::prelude::*;
 
-/// What a mouse or a finger does.
+/// A mouse or touch event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pointer {
     Down,
-    /// It moves, pressed or not.
+    /// The pointer moved, whether pressed or not.
     Moved,
-    /// It is released, or leaves the picture.
+    /// The pointer was released or left the view.
     Up,
     Click,
 }
@@ -23,26 +23,26 @@ pub enum Pointer {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PicturePanelProps {
     pub view_kind: ViewKind,
-    /// Which signs of paths stand in the picture.
+    /// The path symbols in use.
     pub signs: PathSigns,
-    /// Are there nodes of which it is not known what they have?
+    /// Whether any node's possession of the write is unknown.
     pub has_unknown: bool,
-    /// Is it known who is really up?
+    /// Whether the nodes' actual states are known.
     pub knows_truth: bool,
     pub nodes: u32,
-    /// What stands in the left corner: what is looked at.
+    /// The data source, shown in the left corner.
     pub source: Html,
-    /// What to do next, if that is worth a line.
+    /// A hint for the next step.
     pub hint: Option<AttrValue>,
-    /// How the view is to be read, if that is not plain.
+    /// An explanation of the view.
     pub caption: Option<AttrValue>,
-    /// What stands in the right corner: the view, and what can be chosen for it.
+    /// The view selector and options, shown in the right corner.
     pub options: Html,
-    /// The selection in words, for screen readers.
+    /// A description of the selection for screen readers.
     pub selection: AttrValue,
-    /// The canvases, the lowest first.
+    /// The canvases, bottom first.
     pub canvases: [NodeRef; 3],
-    /// The table, if it is in sight.
+    /// The table, if visible.
     pub table: Html,
     pub on_pointer: Callback<(Pointer, Point)>,
 }

@@ -1,4 +1,4 @@
-//! The settings that are not at hand beside the picture.
+//! The settings that are not in the default side panel.
 
 use crate::browser::time::random_u32;
 use crate::lab::model::action::Action;
@@ -12,9 +12,9 @@ use yew::prelude::*;
 pub struct SettingsPanelProps {
     pub setup: Setup,
     pub errors: Errors,
-    /// Does time slow down while news is under way?
+    /// Whether playback slows down while updates are in flight.
     pub legible: bool,
-    /// Does it ask for another cluster than the one that runs?
+    /// Whether the setup requires a new run.
     pub wants_new_run: bool,
     pub on: Callback<Action>,
 }

@@ -1,4 +1,4 @@
-//! The story's caption above the picture: where one is, what there is to see, and the button that leads on.
+//! The story's caption: progress, text and the button for the next scene.
 
 use crate::compare::Curves;
 use crate::lab::model::action::Action;

@@ -1,4 +1,4 @@
-//! What a run or a recording puts on the bar of time: the course of the latest write, branches and the speed.
+//! The Lab's time bar: the coverage curve, branches and speed.
 
 use crate::browser::element;
 use crate::format::{after, group, hops, seconds, zone};
@@ -15,7 +15,7 @@ use yew::prelude::*;
 const TO_END: StepButton = ("To the end of what was played", IconName::Last, "G", "to-end");
 const FORK: StepButton = ("Fork here: go another way, and keep this one", IconName::Fork, "f", "fork");
 
-/// `shortfall` is the part of the speed that is reached, if the run falls behind.
+/// Renders the time bar. `shortfall` is the achieved fraction of the speed if the run is falling behind.
 pub fn time_bar(
     view: &View,
     chart: &NodeRef,
@@ -75,7 +75,7 @@ fn course(view: &View, chart: &NodeRef, theory: Option<&str>, on: &Callback<Acti
     )
 }
 
-/// How far the latest write has come.
+/// Describes the propagation of the latest write.
 fn covered(spread: &Spread) -> String {
     match (spread.since_us, spread.complete_us) {
         (None, _) => "no write known".to_owned(),
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn how_long_it_took_all_is_said_however_short_that_was() {
+    fn propagation_time_is_shown_at_any_scale() {
         let check = |took_us: u64, hops, expected: &str| {
             let complete_us = Some(5 + took_us);
             let spread = Spread { since_us: Some(5), complete_us, hops, ..Spread::default() };

@@ -1,5 +1,4 @@
-//! The choice of the view, and what can be chosen for the one in sight: how much time, and by which write nodes are
-//! coloured.
+//! The view selector and view options: the time window and the write by which nodes are coloured.
 
 use crate::format::counted;
 use crate::lab::model::action::{Action, ViewKind};
@@ -9,7 +8,7 @@ use crate::lab::model::views::WINDOWS;
 use crate::ui::{Choice, Segmented, Select};
 use yew::prelude::*;
 
-/// What stands in the right corner of the picture.
+/// Renders the controls in the view's right corner.
 pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
     html! {
         <>
@@ -28,7 +27,7 @@ pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
     }
 }
 
-/// The list of views. Without a tree of the strategy's own, only the way of the write is a tree.
+/// Renders the view selector. The tree view is offered only if `has_tree` is set.
 pub(crate) fn views(
     id: &'static str,
     shown: ViewKind,
@@ -65,7 +64,7 @@ fn zones(view: &View, on: &Callback<Action>) -> Html {
     }
 }
 
-/// How much time the space-time diagram shows.
+/// Renders the selector for the space-time diagram's duration.
 pub(crate) fn window(
     name: &'static str,
     all: &[(u64, &'static str)],
@@ -79,7 +78,7 @@ pub(crate) fn window(
     }
 }
 
-/// By which write or key nodes are coloured. A choice is a value and its words.
+/// Renders the selector for the write or key by which nodes are coloured. Each choice is a value and a label.
 pub(crate) fn who_has(
     name: &'static str,
     chosen: Option<String>,

@@ -1,5 +1,5 @@
-//! The course of a run as shapes, on the scale of the time bar: how many have the latest write, beside what theory and
-//! other seeds expect, with a mark for everything that was done. Pure: from the run's series to layers.
+//! The time bar's chart: coverage of the latest write, the theoretical curve, the sweep band and a mark for
+//! each operation.
 
 use crate::draw::chart::{Plot, area_between};
 use crate::draw::layout::{Point, round_step};
@@ -13,33 +13,32 @@ use crate::runs::Band;
 #[derive(Clone, Copy, Debug)]
 pub struct Chart<'a> {
     pub series: &'a Series,
-    /// The names of all nodes, cut where they are long.
+    /// All node names, shortened.
     pub names: &'a [String],
-    /// The moment that is shown.
+    /// The displayed time.
     pub now_us: u64,
-    /// The moment at its right end.
+    /// The time at the right edge.
     pub span_us: u64,
-    /// Which part of the nodes has the latest write at that moment, if it is the newest one.
+    /// The coverage at the displayed time, if that is the latest time played.
     pub part_now: Option<f32>,
-    /// When the latest write was, if anything was written.
+    /// The time of the latest write, if any.
     pub since_us: Option<u64>,
-    /// What theory expects, from the write on.
+    /// The theoretical curve, relative to the write.
     pub theory: Option<&'a [(u64, f32)]>,
-    /// Where the coverage of most runs of this setup lies, from the write on.
+    /// The sweep's percentile band, relative to the write.
     pub band: Option<&'a Band>,
     pub width: f32,
     pub height: f32,
 }
 
-/// Room at both ends: half of the slider's thumb, whose middle points at the moment, and a little more. The stylesheet
-/// has it too.
+/// Horizontal margin: slightly more than half the slider's thumb. It must match the stylesheet.
 const EDGE: f32 = 10.0;
-/// Room for the names of what was done.
+/// Top margin for operation labels.
 const TOP: f32 = 18.0;
-/// Room for the scale.
+/// Bottom margin for the axis.
 const BOTTOM: f32 = 18.0;
 
-/// The layers, the lowest first.
+/// Returns the layers, bottom first.
 pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     let plot = Plot::new((chart.width, chart.height), [TOP, EDGE, BOTTOM, EDGE], chart.span_us);
     let from_write = |values: &[(u64, f32)]| -> Vec<Point> {
@@ -49,12 +48,12 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     let [low, median, high] =
         chart.band.map(Band::percentiles).unwrap_or_default().map(|values| from_write(&values));
     let samples = chart.series.samples();
-    // If time was turned back, the data goes beyond the moment that is shown, under a veil.
+    // After a backward seek, data beyond the displayed time is dimmed.
     let end_us = samples.last().map_or(0, |sample| sample.at_us).max(chart.now_us).min(plot.end_us);
     let veil = (end_us > chart.now_us).then(|| plot.span(chart.now_us, end_us));
     let shown = samples.iter().take_while(|sample| sample.at_us <= end_us);
     let mut values: Vec<_> = shown.map(|sample| (sample.at_us, part(sample))).collect();
-    // The last ones may have learned of it since the last sample.
+    // Nodes may have received the write since the last sample.
     values.extend(values.last().map(|(_, last)| (end_us, chart.part_now.unwrap_or(*last))));
     let measured = plot.steps(&values);
     let mut layers = vec![
@@ -81,11 +80,11 @@ fn seconds(plot: &Plot) -> Layer {
     let step_us = tick_step_us(plot.end_us as f32 / ((plot.right - plot.left) / 70.0).max(1.0));
     let ticks = (0..=plot.end_us / step_us).map(|tick| tick * step_us);
     let ticks = ticks.map(|at_us| (plot.tick(at_us), moment(at_us, step_us)));
-    // A word at the very edge would be cut.
+    // Omit labels that would be clipped at the edges.
     words(Anchor::Middle, ticks.filter(|(at, _)| at.x > plot.left + 6.0 && at.x < plot.right - 6.0).collect())
 }
 
-/// 0.1, 0.2, 0.5, 1, 2, 5 … seconds: the first that is not below.
+/// Rounds up to the next of 0.1, 0.2, 0.5, 1, 2, 5 seconds and so on.
 pub fn tick_step_us(at_least_us: f32) -> u64 {
     round_step((at_least_us.ceil() as u64).max(100_000))
 }
@@ -94,7 +93,7 @@ fn part(sample: &Sample) -> f32 {
     if sample.up == 0 { 0.0 } else { sample.informed as f32 / sample.up as f32 }
 }
 
-/// A line for each operation, named where there is room.
+/// Draws a line for each operation, labelled if there is space.
 fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
     let called = |node: u32| chart.names.get(node as usize).cloned().unwrap_or_default();
     let shown = || chart.series.operations().iter().filter(|(at_us, _)| *at_us <= plot.end_us);
@@ -112,7 +111,7 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
         };
         let text = name(operation, &called) + &more;
         let x = plot.at(*at_us, 0.0).x;
-        // A little more than a letter of the font takes.
+        // Slightly more than the font's character width.
         let width = text.len() as f32 * 6.5;
         if *at_us <= plot.end_us && x >= free_from && x + width < plot.right + EDGE {
             free_from = x + width + 6.0;

@@ -47,7 +47,7 @@ fn words(layers: &[Layer]) -> Vec<String> {
 }
 
 #[test]
-fn coverage_rises_in_steps_to_the_top() {
+fn coverage_rises_in_steps_to_full() {
     let series = series(&[(0, 0), (1_000, 5), (2_000, 10)], &[]);
     let line = path(&layers(&chart(&series, 3_000)), Color::Fresh).expect("a line");
     assert!(line.is_sorted_by(|a, b| a.x <= b.x && a.y >= b.y));
@@ -56,7 +56,7 @@ fn coverage_rises_in_steps_to_the_top() {
 }
 
 #[test]
-fn everything_stays_on_the_canvas() {
+fn shapes_stay_on_canvas() {
     let operations = [(500, Operation::Crash(7)), (510, Operation::Heal), (89_000, Operation::Cut(vec![1]))];
     let points: Vec<(u64, u32)> = (0..900).map(|n| (n * 100, (n % 11) as u32)).collect();
     let series = series(&points, &operations);
@@ -101,7 +101,7 @@ fn theory_starts_at_the_write() {
 }
 
 #[test]
-fn operations_are_named_where_there_is_room() {
+fn operations_are_labelled_if_they_fit() {
     let operations = [(1_000, Operation::Crash(7)), (1_001, Operation::Restart(7)), (2_500, Operation::Heal)];
     let series = series(&[(0, 0)], &operations);
     let names: Vec<String> = (0..8).map(|node| format!("n{node}")).collect();
@@ -125,7 +125,7 @@ fn a_cluster_without_nodes_has_no_coverage() {
 }
 
 #[test]
-fn the_band_lies_behind_the_line_from_the_write_on() {
+fn band_starts_at_write_below_line() {
     let series = series(&[(0, 0), (1_000, 1), (2_000, 10)], &[]);
     let points = (0..=10u64).map(|n| (n * 100_000, [n as f32 / 20.0, n as f32 / 15.0, n as f32 / 10.0]));
     let band = Band { points: points.collect(), runs: 9, reached: 9, took_us: None, unluckiest: (1, None) };

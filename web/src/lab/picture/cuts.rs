@@ -1,4 +1,4 @@
-//! Partitions, and paths that are cut or slow, as shapes. Only simulations and their recordings know of them. Pure.
+//! Draws partitions and cut or slow paths, which are known only in simulations and their recordings.
 
 use crate::draw::layout::{Layout, Point, Shape};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
@@ -12,7 +12,7 @@ pub fn layers(layout: &Layout, frame: &Frame) -> Vec<Layer> {
     layers
 }
 
-/// Paths that are cut or slow, dashed. Where one is cut there is a head at each end that hears nothing.
+/// Draws cut and slow paths as dashed lines, with an arrowhead at each end that cannot receive.
 fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
     let (mut cut, mut heads, mut slow) = (Vec::new(), Vec::new(), Vec::new());
     for path in paths {
@@ -35,7 +35,7 @@ fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
     ]
 }
 
-/// A dashed circle around those that a cut has parted from the first nodes, where they do not stand side by side.
+/// Circles the nodes outside the first partition group, for layouts in which groups are not contiguous.
 fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     let places = |part: u8| {
         let of_part = layout.nodes.iter().zip(groups).filter(|(_, group)| **group == part);
@@ -48,7 +48,7 @@ fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
         .collect()
 }
 
-/// A bracket around each part of a cut network.
+/// Draws a bracket around each partition group.
 fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     if layout.shape != Shape::Ring {
         return parted(layout, groups);
@@ -59,7 +59,7 @@ fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     }
     let gap = (4.0 / layout.radius).min(0.02);
     let arcs: Vec<(f32, f32)> = arcs.iter().map(|(start, end, _)| (start + gap, end - gap)).collect();
-    // Beyond the names.
+    // Outside the labels.
     let radius = layout.radius + layout.node_radius + 33.0;
     let border = |angle: f32, out: f32| layout.center.beside(angle, out);
     let (inner, outer) = (layout.radius * 0.2, layout.radius + layout.node_radius + 35.0);

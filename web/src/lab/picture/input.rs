@@ -1,4 +1,4 @@
-//! Turns the Lab's state and the last frame into the input of the cluster's picture. Pure.
+//! Converts the Lab's state and last frame into the input for the cluster view.
 
 use crate::draw::figure::Cluster;
 use crate::draw::layout::{Layout, Point};
@@ -9,9 +9,9 @@ use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, Shown};
 use rumormill_core::Status;
 
-/// `moving` is the move of a node that is being dragged.
+/// Builds the figure's input. `moving` is the move of a node that is being dragged.
 pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Operation>) -> Cluster {
-    // The tree goes by who is held to be up: a crash is noticed only later.
+    // The tree follows the membership view, because a crash is detected only later.
     let held =
         |(node, mark): (usize, &Mark)| (node as u32, *frame.held.get(node).unwrap_or(&mark.state.is_up()));
     Cluster {
@@ -26,7 +26,7 @@ pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Ope
     }
 }
 
-/// Nodes and messages at a moment a little after the frame's. One node's `beliefs` take the place of the truth.
+/// Builds the scene at `now_us`, shortly after the frame. If given, `beliefs` replace the actual states.
 pub fn scene(
     layout: &Layout,
     frame: &Frame,
@@ -43,7 +43,7 @@ pub fn scene(
     };
     let message = |flight: &Flight| {
         let (from, to) = layout.line(flight.from.into(), flight.to.into())?;
-        // One that stands still stands before its receiver.
+        // Without animation, a message is drawn just before its receiver.
         let part = if is_still { 0.9 } else { progress(flight, now_us) };
         Some((Some(flight.id), Message { from, to, part, is_payload: flight.payload, is_lost: flight.lost }))
     };
@@ -56,7 +56,7 @@ pub fn scene(
 }
 
 impl Mark {
-    /// The node at its place, as it is drawn.
+    /// Returns the drawable node at `at`.
     pub fn node(self, at: Point) -> Node {
         let state = match self.state {
             NodeState::Alive => State::Alive,
@@ -69,7 +69,7 @@ impl Mark {
     }
 }
 
-/// How much of its way a message has behind it: 0 at the sender, 1 at the receiver.
+/// Returns a message's progress from the sender (0) to the receiver (1).
 fn progress(flight: &Flight, now_us: u64) -> f32 {
     let gone_us = now_us.saturating_sub(flight.sent_us);
     (gone_us as f32 / flight.travels_us.max(1) as f32).min(1.0)

@@ -25,7 +25,7 @@ fn shown(layout: &Layout, frame: &Frame, now_us: u64) -> Vec<Layer> {
     scene(layout, frame, None, false, now_us).layers(&figure(layout)).concat()
 }
 
-/// All circles and crosses of a colour.
+/// Returns the positions of all circles and crosses in `color`.
 fn places(layers: &[Layer], color: Color) -> Vec<Point> {
     let of = layers.iter().filter(|layer| layer.color == color).flat_map(|layer| match &layer.shapes {
         Shapes::Circles(_, places) | Shapes::Crosses(_, places) => places.clone(),
@@ -54,7 +54,7 @@ fn each_state_has_its_colour_and_shape() {
 }
 
 #[test]
-fn a_message_is_half_way_at_half_time_and_never_beyond_its_end() {
+fn message_progress_is_linear_and_clamped() {
     let message = flight(0, 1, true, false);
     assert_eq!(
         [900, 1_000, 1_050, 1_100, 9_999].map(|now| progress(&message, now)),
@@ -78,14 +78,14 @@ fn a_lost_message_stops_half_way_as_a_cross() {
 }
 
 #[test]
-fn messages_of_nodes_that_are_not_there_are_left_out() {
+fn messages_of_missing_nodes_are_omitted() {
     let layout = Layout::ring(2, 400.0, 400.0);
     let frame = frame(&[UP; 2], vec![flight(0, 9, true, false)]);
     assert!(places(&shown(&layout, &frame, 1_050), Color::Fresh).is_empty());
 }
 
 #[test]
-fn nothing_travels_for_those_who_want_it_still() {
+fn reduced_motion_disables_animation() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![flight(0, 2, true, false), flight(1, 3, false, false)]);
     let at = |now_us| scene(&layout, &frame, None, true, now_us).layers(&figure(&layout)).concat();
@@ -94,7 +94,7 @@ fn nothing_travels_for_those_who_want_it_still() {
 }
 
 #[test]
-fn the_tree_leaves_out_who_is_held_to_be_down() {
+fn tree_omits_nodes_marked_down() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP, DOWN, UP, UP], vec![]);
     let tree = BroadcastTree::Fixed(rumormill_core::broadcast::tree::Tree { arity: 2, cycles: false });
@@ -108,7 +108,7 @@ fn the_tree_leaves_out_who_is_held_to_be_down() {
 }
 
 #[test]
-fn beliefs_take_the_place_of_the_truth() {
+fn membership_view_replaces_actual_states() {
     let layout = Layout::ring(3, 400.0, 400.0);
     let frame = frame(&[UP, UP, DOWN], vec![]);
     let beliefs = [Some(Status::Alive), None, Some(Status::Alive)];
@@ -118,7 +118,7 @@ fn beliefs_take_the_place_of_the_truth() {
 }
 
 #[test]
-fn a_cut_is_drawn_between_its_parts_and_nothing_without_one() {
+fn partition_marks_appear_only_when_partitioned() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP; 4], vec![]);
     let marks = |frame: &Frame| {
@@ -130,7 +130,7 @@ fn a_cut_is_drawn_between_its_parts_and_nothing_without_one() {
 }
 
 #[test]
-fn a_cut_path_has_a_head_at_each_end_that_hears_nothing() {
+fn cut_path_has_arrowhead_at_each_blocked_end() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP; 4], vec![]);
     let mut lines = |paths: &[(u16, u16, PathState)]| -> Vec<(Color, Vec<(Point, Point)>)> {
@@ -168,7 +168,7 @@ fn the_selection_shows_its_links() {
 }
 
 #[test]
-fn a_click_finds_a_node_then_a_message_then_a_node_nearby() {
+fn click_prefers_node_then_message_then_nearby_node() {
     let (layout, frame) = (Layout::ring(4, 400.0, 400.0), frame(&[UP; 4], vec![flight(0, 2, true, false)]));
     let hit = |at, now_us| scene(&layout, &frame, None, false, now_us).hit(&figure(&layout), at, 10.0);
     let nearby = layout.nodes[0].toward(layout.nodes[2], 0.05);

@@ -1,5 +1,4 @@
-//! The simulated cluster as a space-time diagram: which lanes and messages there are, and what was done. Pure; the diagram
-//! itself is [`crate::draw::space_time`]'s.
+//! Builds the input for [`crate::draw::space_time`] from a simulated cluster.
 
 use crate::draw::nodes::{News, State};
 use crate::draw::space_time::{Diagram, Lane, Message, Phase};
@@ -10,23 +9,23 @@ use rumormill_core::Status;
 pub struct Subject<'a> {
     /// The nodes that have a lane, from the top.
     pub lanes: &'a [u32],
-    /// The names of all nodes, cut where they are long.
+    /// All node names, shortened.
     pub names: &'a [String],
-    /// When each of the lanes' nodes learned the write.
+    /// When each lane's node received the write.
     pub learned: &'a [Option<u64>],
     pub frame: &'a Frame,
-    /// What was done to it.
+    /// The applied operations.
     pub operations: &'a [(u64, Operation)],
-    /// The moment at the right end.
+    /// The time at the right edge.
     pub now_us: u64,
-    /// What the inspected node believes of each, if that is to be shown in place of what is true.
+    /// The inspected node's membership view, if it replaces the actual states.
     pub beliefs: Option<&'a [Option<Status>]>,
 }
 
-/// Room above the lanes: the picture's caption stands there.
+/// Top margin for the caption.
 const TOP: f32 = 44.0;
 
-/// The diagram, but for its size, its window and what is selected.
+/// Builds the diagram. The caller sets its size, window and selection.
 pub fn diagram(subject: &Subject<'_>) -> Diagram {
     let Subject { lanes, frame, now_us, .. } = *subject;
     let place = |node: u32| lanes.iter().position(|lane| *lane == node);
@@ -82,7 +81,8 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
     }
 }
 
-/// What a node was, by its crashes and restarts. Of a belief, and of an end that nobody recorded, only the present is known.
+/// Derives a node's phases from its crashes and restarts. For an observed status or an unrecorded stop, only
+/// the current state is known.
 fn phases(
     mark: Option<&Mark>,
     believed: Option<Option<Status>>,
@@ -100,7 +100,7 @@ fn phases(
     if let Some(learned_us) = learned_us {
         let after = phases.partition_point(|(at_us, _)| *at_us <= learned_us);
         phases.insert(after, (learned_us, Phase::Fresh));
-        // It still has the write, so it was restarted with its data.
+        // The node still has the write, so it restarted with its data.
         phases[after..].iter_mut().filter(|(_, it)| *it == Phase::Up).for_each(|(_, it)| *it = Phase::Fresh);
     }
     phases
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_happened_between_lanes_is_in_it_and_nothing_else() {
+    fn diagram_contains_only_events_of_its_lanes() {
         let diagram = of(&frame(), None);
         assert_eq!(diagram.messages.len(), 1, "node 3 has no lane");
         assert_eq!((diagram.messages[0].lanes, diagram.messages[0].came_us), ((0, 2), Some(300_000)));
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn lanes_show_what_a_node_believes() {
+    fn lanes_show_membership_view() {
         let beliefs = [Some(Status::Alive), Some(Status::Suspect), None, None, None, Some(Status::Down)];
         let diagram = of(&frame(), Some(&beliefs));
         let ends: Vec<_> = diagram.lanes.iter().map(|lane| lane.end).collect();

@@ -1,4 +1,4 @@
-//! Which signs the Lab explains, under its pictures and in its help.
+//! The Lab's legend, shown below the view and in the help.
 
 use crate::draw::nodes::{News, State};
 use crate::draw::shapes::{Color, Ink};
@@ -6,7 +6,7 @@ use crate::draw::sign::{self, Sign};
 use crate::lab::wire::paths::PathSigns;
 use yew::Html;
 
-/// All signs of nodes and messages, or those that one always meets.
+/// Renders all node and message symbols, or only the common ones.
 pub fn legend(all: bool, has_unknown: bool) -> Html {
     let entries = [
         (true, Sign::Node(State::Alive, News::Has), "has the news"),

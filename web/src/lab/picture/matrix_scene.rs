@@ -1,5 +1,5 @@
-//! What the matrix shows, as shapes: a row for each node that knows, a column for each member or write that is known.
-//! Pure; the shapes are the same as elsewhere, a wrong belief has a box around it.
+//! Draws the matrix view, with one row per node and one column per member or write. Incorrect statuses are
+//! boxed.
 
 use crate::draw::layout::Point;
 use crate::draw::names::widest_px;
@@ -13,24 +13,24 @@ use rumormill_core::Status;
 #[derive(Clone, Copy, Debug)]
 pub struct Board<'a> {
     pub matrix: &'a Matrix,
-    /// The names of all nodes, cut where they are long.
+    /// All node names, shortened.
     pub names: &'a [String],
-    /// The writes of the columns, if they are writes.
+    /// The writes, if the columns represent writes.
     pub writes: Option<&'a [WriteLine]>,
-    /// The nodes as they are; empty where that is not known.
+    /// The actual node states; empty if unknown.
     pub marks: &'a [Mark],
     pub selected: Option<u32>,
     pub size: (f32, f32),
 }
 
-/// Room for the rows' names, the columns' names, and on the other sides.
+/// Margins for the row labels, the column labels and the other edges.
 const LEFT: f32 = 48.0;
 const TOP: f32 = 72.0;
 const EDGE: f32 = 14.0;
-/// Room below, for the legend.
+/// Bottom margin for the legend.
 const FOOT: f32 = 34.0;
 const CELL_MAX: f32 = 28.0;
-/// The same where the columns are writes, which have long names.
+/// Maximum width of a write column, which has a long label.
 const WRITE_CELL_WIDE: f32 = 74.0;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -40,7 +40,7 @@ struct Cells {
     high: f32,
     rows: u32,
     columns: u32,
-    /// Rows of writes stand in several blocks side by side.
+    /// Rows of writes wrap into blocks placed side by side.
     rows_per_block: u32,
     block_wide: f32,
 }
@@ -64,7 +64,7 @@ impl Board<'_> {
         Cells { left, wide: side, high: side, rows, columns, rows_per_block: rows.max(1), block_wide: width }
     }
 
-    /// The node in whose row a point is.
+    /// Returns the node whose row contains `point`.
     pub fn hit(&self, point: Point) -> Option<u32> {
         let cells = self.cells();
         if point.y < TOP {
@@ -76,7 +76,7 @@ impl Board<'_> {
         (row < cells.rows).then_some(self.matrix.first + row)
     }
 
-    /// The shapes, the lowest first.
+    /// Returns the layers, bottom first.
     pub fn layers(&self) -> Vec<Layer> {
         let cells = self.cells();
         let mut layers = vec![self.names(&cells), self.headings(&cells)];
@@ -131,14 +131,14 @@ impl Board<'_> {
         words(Anchor::Middle, labels)
     }
 
-    /// Under the columns' names, how the members really are: so one sees which beliefs are wrong.
+    /// Draws the members' actual states below the column labels, for comparison.
     fn columns_as_they_are(&self, cells: &Cells) -> Vec<Layer> {
         if self.writes.is_some() {
             return Vec::new();
         }
         let node = |column: u32| {
             let mark = self.marks.get((self.matrix.first + column) as usize)?;
-            // Here it matters who is up, not who has the news.
+            // Show only liveness here, not possession of the write.
             let node = mark.node(Point::new(cells.center(0, column).x, TOP - 8.0));
             let state = if mark.state.is_up() { State::Alive } else { node.state };
             Some(Node { state, news: News::Lacks, ..node })
@@ -188,7 +188,7 @@ impl Cells {
     }
 }
 
-/// Is a member that is up held to be gone, or the other way round?
+/// Returns `true` if the observed status contradicts the member's actual state.
 fn is_wrong(known: Known, is_up: Option<bool>) -> bool {
     let Known::Status(status) = known else { return false };
     match is_up {
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn each_belief_has_its_shape_and_a_wrong_one_a_box() {
+    fn statuses_have_shapes_and_incorrect_ones_are_boxed() {
         let alive = Known::Status(Status::Alive);
         let cells = vec![alive, alive, Known::Nobody, Known::Nobody];
         let matrix = Matrix { first: 0, columns: 2, cells };
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_click_finds_the_row_under_it() {
+    fn click_hits_row_under_pointer() {
         for rows in [3_u32, 100] {
             let matrix = Matrix { first: 50, columns: rows, cells: vec![Known::No; (rows * rows) as usize] };
             let board = board(&matrix, &[]);
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn many_rows_of_writes_stand_in_blocks_that_fit() {
+    fn write_rows_wrap_into_blocks_that_fit() {
         let matrix = Matrix { first: 0, columns: 8, cells: vec![Known::Yes; 800] };
         let board = Board { writes: Some(&[]), ..board(&matrix, &[]) };
         let cells = board.cells();

@@ -1,4 +1,4 @@
-//! The simulated cluster as shapes, and the canvases that they are painted on.
+//! Draws the simulated cluster and manages its canvases.
 
 pub mod chart;
 pub mod cuts;

@@ -1,5 +1,5 @@
-//! The Lab's canvases: they are painted from the last frame before each repaint of the display, and only if there is
-//! something new. What is painted is decided by `draw` and `chart`.
+//! The Lab's canvases. Before each display frame, those whose content changed are repainted from the last
+//! worker frame.
 
 use crate::draw::scene::{Hit, Scene};
 use crate::draw::views::{Form, ViewKind};
@@ -15,23 +15,23 @@ use yew::NodeRef;
 
 #[derive(Debug, Default)]
 pub struct Stage {
-    /// The canvases of the picture, the lowest first: edges, names and cuts; messages; nodes. Each is painted only when it
-    /// changes: a thousand nodes take most of a frame where there is no graphics card.
+    /// The view's canvases, bottom first: edges, labels and cuts; messages; nodes. They are separate because
+    /// painting a thousand nodes takes most of a frame without a GPU.
     pub canvases: [NodeRef; 3],
-    /// The course of the run, in the time bar.
+    /// The time bar's chart.
     pub chart: NodeRef,
     painters: [Painter; 3],
     chart_painter: Painter,
     pub figure: Figure,
-    /// The node on which the pointer went down, and where.
+    /// The pressed node and the pointer position at the press.
     pub held: Option<(u32, Point)>,
-    /// Its move, once it is dragged.
+    /// The pending move while that node is dragged.
     pub moving: Option<Operation>,
     whole_names: Vec<String>,
-    /// The same, cut to fit.
+    /// The names, shortened to fit.
     names: Vec<String>,
     lanes: Vec<u32>,
-    // What each part was last made for.
+    // Cache keys.
     names_of: Option<(u32, usize)>,
     figure_of: Option<(ViewKind, u64)>,
     backdrop_of: Option<(Vec<u8>, Vec<Path>, bool)>,
@@ -42,23 +42,23 @@ pub struct Stage {
 type FrontKey = (u32, u64, u64, Option<u32>, bool, bool, bool);
 type ChartKey = (u32, u64, usize, u64, u64, bool, u32);
 
-/// What the painting depends on, besides the frame and the view.
+/// Painting inputs other than the frame and the view.
 #[derive(Clone, Copy, Debug)]
 pub struct Light<'a> {
-    /// The moment that is shown.
+    /// The displayed time.
     pub shown_us: u64,
     pub is_dark: bool,
-    /// Does nothing travel?
+    /// Whether animation is disabled.
     pub still: bool,
     pub theory: Option<&'a TheoryLine>,
-    /// Where most runs of this setup lie.
+    /// The sweep's percentile band.
     pub band: Option<&'a Band>,
-    /// Counts everything else that changes the picture: a selection's links, its beliefs.
+    /// Incremented on other visible changes, such as the selection's links or membership view.
     pub revision: u64,
 }
 
 impl Stage {
-    /// Takes the canvases once they are on the page.
+    /// Attaches to the canvases after they are mounted.
     pub fn attach(&mut self) {
         self.painters
             .iter_mut()
@@ -67,12 +67,12 @@ impl Stage {
         self.chart_painter.attach(&self.chart, None);
     }
 
-    /// How many rows the ring has.
+    /// Returns the number of ring rows.
     pub fn rows(&self) -> u32 {
         self.figure.layout.rows
     }
 
-    /// What is at a place of the picture; a node up to `slack` pixels beside its shape.
+    /// Returns the item at `place`, with a tolerance of `slack` pixels around nodes.
     pub fn hit(
         &self,
         view: &View,
@@ -82,7 +82,7 @@ impl Stage {
         slack: f32,
     ) -> Option<Hit> {
         match view.view_kind.form() {
-            // The story asks for clicks on nodes, among hundreds of messages.
+            // Ignore messages, because the story requires clicks on nodes among hundreds of them.
             Form::Places(_) if view.story_step().is_some() => {
                 self.figure.layout.hit(place, slack).map(Hit::Node)
             }
@@ -96,7 +96,7 @@ impl Stage {
         }
     }
 
-    /// Paints what has changed.
+    /// Repaints the canvases that changed.
     pub fn paint(&mut self, view: &View, frame: &Frame, light: &Light<'_>) {
         self.lay_out(view, frame, light);
         let Light { shown_us, revision, is_dark, still, .. } = *light;
@@ -125,7 +125,7 @@ impl Stage {
         self.paint_chart(view, light);
     }
 
-    /// The figure's input is put together only as often as texts change, not for each frame.
+    /// Updates the figure. Its input is rebuilt on text updates, not on every frame.
     fn lay_out(&mut self, view: &View, frame: &Frame, light: &Light<'_>) {
         if self.painters.each_mut().map(Painter::fit).contains(&true) {
             (self.figure_of, self.backdrop_of, self.front_of) = (None, None, None);
@@ -195,7 +195,7 @@ impl Stage {
         }
     }
 
-    /// It moves less than a pixel most of the time: it is painted as often as texts.
+    /// Repaints the chart at a reduced rate, because it usually moves less than a pixel per frame.
     fn paint_chart(&mut self, view: &View, light: &Light<'_>) {
         let samples = view.series.samples().last().map_or(0, |sample| sample.at_us / 50_000) as usize;
         let chart_of = (
@@ -228,13 +228,13 @@ impl Stage {
     }
 }
 
-/// What the inspected node believes of each, if that is to be shown in place of what is true.
+/// Returns the inspected node's membership view, if it replaces the actual states.
 fn beliefs(view: &View) -> Option<&[Option<rumormill_core::Status>]> {
     let detail = view.detail.as_ref().filter(|detail| view.beliefs && Some(detail.node) == view.selected)?;
     Some(detail.inside.as_ref()?.beliefs.as_slice())
 }
 
-/// Remembers a key, and says whether it differs from the last one.
+/// Stores `key` and returns `true` if it differs from the previous one.
 fn renew<K: PartialEq>(last: &mut Option<K>, key: K) -> bool {
     last.replace(key) != *last
 }

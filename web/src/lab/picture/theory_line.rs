@@ -1,5 +1,5 @@
-//! The curve that theory expects for a strategy, beside the measured one, with its formula and its assumptions. The
-//! formulas are the simulator's; the way between start and end is the mean of the same models.
+//! The theoretical coverage curve of a strategy, with its formula and assumptions. The formulas come from the
+//! simulator, and intermediate points are the mean of the same models.
 
 use crate::browser::math::pow;
 use crate::format::{counted, group};
@@ -7,23 +7,23 @@ use rumormill_core::broadcast::sender;
 use rumormill_core::{Mode, Strategy, Tuning};
 use rumormill_sim::{Network, theory};
 
-/// What theory expects of a spreading.
+/// The predicted propagation of a write.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TheoryLine {
-    /// Microseconds since the write, and the part of the nodes that have it.
+    /// Microseconds since the write, and the fraction of nodes that have it.
     pub points: Vec<(u64, f32)>,
-    /// The end, in a few words.
+    /// A short summary of the prediction.
     pub summary: String,
-    /// The formula and where it is from.
+    /// The formula and its source.
     pub formula: &'static str,
-    /// Why it does not quite apply to this run.
+    /// Assumptions that this run does not meet.
     pub caveats: Vec<&'static str>,
 }
 
-/// Most steps of a curve; spreading that takes longer is not drawn to its end.
+/// Maximum number of steps; longer curves are truncated.
 const STEPS_MAX: u32 = 400;
 
-/// What theory expects of a cluster of so many nodes that are up. `None` where there is no formula to quote.
+/// Returns the prediction for `nodes` running nodes, or `None` if there is no formula.
 pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Option<TheoryLine> {
     if nodes < 2 {
         return None;
@@ -39,12 +39,13 @@ pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Opt
         Strategy::Hybrid => Some(ranges(nodes, network, caveats)),
         Strategy::Tree => tree(nodes, tuning, network, caveats),
         Strategy::Random => random(nodes, tuning, caveats),
-        // Its tree grows by what arrives first: there is no formula for its depth.
+        // Plumtree's tree depends on arrival order, so there is no formula for its depth.
         Strategy::Plumtree => None,
     }
 }
 
-/// Each member is told once, by the one that stands where [`sender`] says.
+/// Predicts range-based broadcast, in which each member receives the write once, from the parent given by
+/// [`sender`].
 fn ranges(nodes: u32, network: &Network, mut caveats: Vec<&'static str>) -> TheoryLine {
     let mut hops = vec![0_u32; nodes as usize];
     for distance in 1..nodes {
@@ -66,7 +67,7 @@ fn ranges(nodes: u32, network: &Network, mut caveats: Vec<&'static str>) -> Theo
     }
 }
 
-/// What a line assumes that counts hops.
+/// The assumptions of hop-based predictions.
 const OF_EACH_HOP: &str = "It takes the median latency for every hop, open links, and one zone.";
 
 fn tree(
@@ -109,7 +110,8 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
     let mut informed = 1.0 / n;
     let mut points = vec![(0, informed as f32)];
     for round in 1..=STEPS_MAX {
-        // A node stays without the news if none of the informed pushes to it and, with pull, if it asks none of them.
+        // A node stays uninformed if no informed node pushes to it and, with pull, it contacts no informed
+        // node.
         let not_pushed = pow(1.0 - 1.0 / n, n * informed * fanout);
         let not_pulled = if tuning.mode.pulls() { pow(1.0 - informed, fanout) } else { 1.0 };
         informed = 1.0 - (1.0 - informed) * not_pushed * not_pulled;
@@ -151,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_curve_of_push_ends_near_the_formula() {
+    fn push_curve_matches_formula() {
         let tuning = Tuning { strategy: Strategy::Random, mode: Mode::Push, ..Tuning::default() };
         for nodes in [10, 100, 1_000] {
             let line = of(nodes, tuning).expect("there is a formula");
@@ -163,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn push_pull_is_faster_and_a_larger_fanout_too() {
+    fn push_pull_and_larger_fanout_are_faster() {
         let rounds = |mode, fanout| {
             let tuning = Tuning { strategy: Strategy::Random, mode, fanout, ..Tuning::default() };
             of(500, tuning).expect("there is a formula").points.len()
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tree_reaches_all_in_its_hops() {
+    fn tree_reaches_all_nodes_in_expected_hops() {
         let line = of(100, Tuning { strategy: Strategy::Tree, ..Tuning::default() }).expect("arity 2");
         assert_eq!(line.points.len(), 8);
         assert_eq!(line.points[7].1, 1.0);
@@ -181,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn where_there_is_no_formula_there_is_no_line() {
+    fn no_curve_without_formula() {
         let random = Tuning { strategy: Strategy::Random, ..Tuning::default() };
         assert_eq!(of(1, random), None);
         assert_eq!(of(9, Tuning { mode: Mode::Pull, ..random }), None);

@@ -1,5 +1,5 @@
-//! What the worker sees when it looks at the cluster: frames, rows, the inspected node. It changes nothing but the
-//! lists of news, which it empties into the frame. What single views ask for is in `look_views`.
+//! Builds frames, table rows and node details from the simulator. Its only side effect is draining pending
+//! updates into the frame. View-specific data is in `look_views`.
 
 use crate::lab::simulation::look_views;
 use crate::lab::simulation::run::Run;
@@ -17,22 +17,22 @@ use rumormill_core::store::{Entry, Reading};
 use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
 use rumormill_sim::{Latency, NodeView, Sim, Watch};
 
-/// Most highlights of a topic handed over at once, and most of all other records: more than anyone can read.
+/// Maximum number of highlights per topic, and of other records, in one report.
 const HIGHLIGHTS_MAX: usize = 200;
 const PLAIN_MAX: usize = 150;
 
-/// Most messages drawn at once; more would be a fog.
+/// Maximum number of messages drawn, to limit clutter.
 pub(crate) const FLIGHTS_MAX: usize = 4_000;
 
 /// The order of [`Inside::believed`].
 pub(crate) const STATUSES: [Status; 6] =
     [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
 
-/// Everything that a look asks for.
+/// Builds a frame with everything that `look` requests.
 pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
     let news = std::mem::take(&mut timeline.news);
     let course = (news.branches || news.series).then(|| Box::new(course(timeline)));
-    // A whole course holds what is new in it.
+    // A full course already includes the new samples and operations.
     let (samples, done) = if course.is_some() { Default::default() } else { (news.samples, news.done) };
     let run = &timeline.run;
     let sim = &run.sim;
@@ -111,8 +111,8 @@ fn text(timeline: &mut Timeline, look: &Look) -> Text {
     }
 }
 
-/// What happened in sentences: the newest highlights and the newest of the rest, in order, since highlights must not
-/// drown in messages.
+/// Formats the newest records in order. Highlights have separate limits, so that messages cannot displace
+/// them.
 pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
     let (mut plain, mut highlights) = (PLAIN_MAX, [HIGHLIGHTS_MAX; Topic::ALL.len()]);
     let mut kept: Vec<&TraceRecord> = records
@@ -153,7 +153,7 @@ fn held(sim: &Sim) -> Vec<bool> {
     first.map_or_else(Vec::new, |members| sim.iter().map(|view| members.is_active(view.id)).collect())
 }
 
-/// Paths that are cut by themselves, then those that are slow.
+/// Returns individually cut paths, followed by slow paths.
 fn paths(sim: &Sim, cut: &[Path]) -> Vec<Path> {
     let slow = |(a, b, _): (u32, u32, Latency)| Path { from: a as u16, to: b as u16, state: PathState::Slow };
     let slow = sim.delayed_links().take(PATHS_MAX).map(slow);
@@ -205,7 +205,7 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
     }
 }
 
-/// So many rows of the table from the first one on, by the latest write.
+/// Returns `count` table rows from `first`, for the latest write.
 pub(in crate::lab) fn rows(run: &Run, first: u32, count: u32) -> Vec<Row> {
     rows_of(run, run.sim.latest(), first, count, &suspected(&run.sim))
 }
@@ -215,7 +215,8 @@ fn rows_of(run: &Run, watch: Option<&Watch>, first: u32, count: u32, suspected: 
     nodes.map(|node| row(run, &run.sim.node(node), watch, suspected[node as usize])).collect()
 }
 
-/// By how many of those that are up each node is suspected. Each engine keeps a list of its suspicions, which is mostly empty.
+/// Returns, for each node, how many running nodes suspect it. This is cheap because suspicion lists are
+/// usually empty.
 fn suspected(sim: &Sim) -> Vec<u32> {
     let mut by = vec![0; sim.nodes() as usize];
     let engines = sim.iter().filter_map(|view| view.engine);
@@ -225,7 +226,7 @@ fn suspected(sim: &Sim) -> Vec<u32> {
     by
 }
 
-/// The node that most suspect, the first of several, and how many do.
+/// Returns the first most suspected node and its count.
 pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
     let most = by.iter().max().copied().filter(|most| *most > 0)?;
     by.iter().position(|count| *count == most).map(|node| (node as u32, most))
@@ -309,7 +310,7 @@ fn entry(entry: Entry<'_>) -> EntryLine {
     EntryLine { key: entry.key.as_str().to_owned(), is_counter, value, author }
 }
 
-/// Those who want attention first, then by name.
+/// Returns the member list, with members that are not alive first, then by name.
 fn members(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Vec<MemberLine> {
     let linked = engine.linked_peers();
     let line = |member: &Member| MemberLine {

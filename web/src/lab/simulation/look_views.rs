@@ -1,5 +1,4 @@
-//! What single views ask for beside the frame: links, matrices, messages of the last seconds, one message in full.
-//! It only looks.
+//! Read-only queries for view-specific data: links, matrices, recent messages and message details.
 
 use crate::lab::wire::protocol::{
     Asked, CARRIED_SHOWN_MAX, Flight, Hop, Known, Look, MATRIX_NODES_MAX, Matrix, MessageLine, MessageRef,
@@ -8,13 +7,13 @@ use crate::lab::wire::protocol::{
 use rumormill_core::{Engine, Store};
 use rumormill_sim::{InFlight, Learned, Sim, Watch};
 
-/// The write that a look asks for, if it is still watched; else the latest.
+/// Returns the requested write if it is still tracked, otherwise the latest.
 pub(in crate::lab) fn watch<'a>(sim: &'a Sim, look: &Look) -> Option<&'a Watch> {
     let asked = look.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
     asked.or_else(|| sim.latest())
 }
 
-/// The writes that are watched, newest first.
+/// Returns the tracked writes, newest first.
 pub(in crate::lab) fn writes(sim: &Sim) -> Vec<WriteLine> {
     let line = |watch: &Watch| WriteLine {
         number: watch.number,
@@ -30,7 +29,7 @@ pub(in crate::lab) fn writes(sim: &Sim) -> Vec<WriteLine> {
 pub(in crate::lab) fn flight(flight: &InFlight) -> Flight {
     let travels_us = flight.arrives_at.since(flight.sent_at).as_micros();
     Flight {
-        // The Lab's clusters are far smaller than 65,536 nodes.
+        // The Lab's clusters have far fewer than 65,536 nodes.
         from: flight.from as u16,
         to: flight.to as u16,
         sent_us: flight.sent_at.as_micros(),
@@ -41,7 +40,7 @@ pub(in crate::lab) fn flight(flight: &InFlight) -> Flight {
     }
 }
 
-/// The messages of the last while among the nodes that have lanes.
+/// Returns the recent messages between nodes that have lanes.
 pub(in crate::lab) fn landed(sim: &Sim, look: &Look) -> Vec<Flight> {
     let Asked::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
     let since_us = sim.now().as_micros().saturating_sub(*window_us);
@@ -74,8 +73,8 @@ pub(in crate::lab) fn shown(sim: &Sim, look: &Look) -> Shown {
     }
 }
 
-/// From whom each node learned of a write. One that has crashed or restarted since keeps its place if the write went on
-/// through it.
+/// Returns the node from which each node received the write. A crashed or restarted node is kept if it
+/// forwarded the write.
 fn way(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
     let mut first: Vec<Option<Learned>> = vec![None; sim.nodes() as usize];
     let paths = watch.into_iter().flat_map(|watch| (0..sim.nodes()).map(|node| watch.path(node)));
@@ -86,7 +85,7 @@ fn way(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
     first.into_iter().map(|learned| Some(learned?.from)).collect()
 }
 
-/// Who sends what is new to whom.
+/// Returns the sender and receiver of each push link.
 pub(super) fn links(sim: &Sim) -> Vec<(u32, u32)> {
     let mut links = Vec::new();
     for view in sim.iter() {
@@ -96,7 +95,7 @@ pub(super) fn links(sim: &Sim) -> Vec<(u32, u32)> {
     links
 }
 
-/// The rows that a matrix from `first` on has, with their engines.
+/// Returns the engines for the matrix rows that start at `first`.
 fn rows(sim: &Sim, first: u32) -> impl Iterator<Item = Option<&Engine<Store>>> {
     (first..first.saturating_add(MATRIX_NODES_MAX).min(sim.nodes())).map(|node| sim.node(node).engine)
 }
@@ -126,7 +125,7 @@ fn who_has(sim: &Sim, first: u32) -> Matrix {
     matrix
 }
 
-/// The messages that brought a write to a node, the first one first.
+/// Returns the hops that delivered a write to `node`, in order.
 pub(in crate::lab) fn path(watch: &Watch, node: u32) -> Vec<Hop> {
     let hop = |(to, learned): (u32, Learned)| Hop {
         from: learned.from,
@@ -137,7 +136,7 @@ pub(in crate::lab) fn path(watch: &Watch, node: u32) -> Vec<Hop> {
     watch.path(node).into_iter().map(hop).filter(|hop| hop.from != hop.to).collect()
 }
 
-/// A message under way in full, or what is remembered of one that was.
+/// Returns the details of an in-flight message, or the retained data of a completed one.
 pub(in crate::lab) fn message(sim: &Sim, asked: MessageRef) -> Option<MessageLine> {
     let is_asked = |flight: &InFlight| match asked {
         MessageRef::Id(id) => flight.id == id,

@@ -1,5 +1,5 @@
-//! The worker's side of the Lab: it keeps the simulated cluster, plays it forward and back, and looks at it. Nothing here knows
-//! what the page shows.
+//! The Lab's worker: runs the simulated cluster, seeks within it and answers queries. It is independent of
+//! the UI.
 
 pub mod look;
 pub mod look_views;

@@ -1,6 +1,5 @@
-//! What the worker hands over of a run to be kept: what was done, the table of nodes, a scenario file, and the whole trace
-//! with its hash. The trace is made by playing the run again from its start, because the Lab hashes nothing and keeps
-//! only the end.
+//! Exports a run: its operations, node table, scenario file, and trace with hash. The trace is produced by
+//! replaying the run, because interactive runs do not hash and keep only recent records.
 
 use crate::lab::simulation::look;
 use crate::lab::simulation::run::Run;
@@ -10,13 +9,13 @@ use crate::replay::file::lines;
 use rumormill_core::{Duration, Instant};
 use rumormill_sim::Scenario;
 
-/// Most records of a trace that is handed over: of a longer one the end, and how many are missing.
+/// Maximum number of exported records. A longer trace keeps its end and the number omitted.
 pub const TRACE_RECORDS_MAX: u32 = 200_000;
 
-/// Events between two looks at whether an act is due. It changes nothing.
+/// Events per batch between checks for due actions. It does not affect the result.
 const BATCH: u32 = 100_000;
 
-/// The run in sight.
+/// Exports the current run.
 pub(in crate::lab) fn record(timeline: &Timeline) -> Record {
     let run = &timeline.run;
     let mut scenario = run.sim.recorded();
@@ -29,7 +28,7 @@ pub(in crate::lab) fn record(timeline: &Timeline) -> Record {
     }
 }
 
-/// A scenario as YAML: a line for each of its parts and each act. What stands behind a name is JSON, which YAML takes.
+/// Formats a scenario as YAML with one line per field and action. Values are JSON, which is valid YAML.
 fn yaml(scenario: &Scenario) -> String {
     let serde_json::Value::Object(parts) = serde_json::to_value(scenario).expect("scenarios encode") else {
         return String::new();
@@ -47,7 +46,7 @@ fn yaml(scenario: &Scenario) -> String {
     text
 }
 
-/// Plays a run again up to a moment.
+/// Replays a run up to `to_us`.
 pub(in crate::lab) fn retrace(
     scenario: Scenario,
     script: &[(u64, Operation)],
@@ -60,7 +59,7 @@ pub(in crate::lab) fn retrace(
     run.sim.keep_trace(if with_lines { TRACE_RECORDS_MAX } else { 0 });
     for (at_us, operation) in script.iter().filter(|(at_us, _)| *at_us <= to_us) {
         play(&mut run, *at_us);
-        // What is not possible was refused in the Lab, too.
+        // An invalid operation was also rejected in the original run.
         let _ = run.perform(operation);
     }
     play(&mut run, to_us);
@@ -109,7 +108,7 @@ mod tests {
         assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
     }
 
-    /// Reads what [`yaml`] writes, as far as this needs; the real reader is tested with the program.
+    /// Parses the output of [`yaml`]. The real parser is covered by the binary's tests.
     fn run_of(text: &str) -> Scenario {
         let mut json = serde_json::Map::new();
         let mut acts = Vec::new();

@@ -1,5 +1,5 @@
-//! A run at one moment: the simulated cluster, and what the simulator itself does not keep. It knows how to go on and
-//! how to be acted upon; what was done when, and how to go back, is the timeline's business.
+//! A run's state at one time: the simulator and supplementary data. History and seeking are handled by the
+//! timeline.
 
 use crate::lab::simulation::why::Clues;
 use crate::lab::wire::operation::{act, split};
@@ -7,19 +7,19 @@ use crate::lab::wire::protocol::{Operation, Sample, WRITES_MAX};
 use rumormill_core::Instant;
 use rumormill_sim::{NodeView, Scenario, Sim, Totals};
 
-/// Most trace records kept between two texts; which of them are handed over is decided by the look.
+/// Maximum number of trace records buffered between text reports.
 pub(in crate::lab) const RECORDS_MAX: u32 = 8_000;
 
-/// Frames remembered for who looks back: ten seconds of thirty nodes.
+/// The number of completed messages retained; about ten seconds for thirty nodes.
 const LANDED_MAX: u32 = 2_000;
 
-/// Most steps of a write that are noted between two looks for them: a batch of events makes fewer.
+/// Maximum number of buffered coverage steps; more than one event batch produces.
 const STEPS_MAX: u32 = 4_096;
 
-/// The closest that points of the charts are, in microseconds.
+/// Minimum interval between chart samples.
 const SAMPLE_MIN_US: u64 = 20;
 
-/// A place in a run's course. Several events may happen at one time, so the time alone does not tell it.
+/// A position in a run. It includes the event count because events can share a timestamp.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::lab) struct Moment {
     /// Microseconds since the start.
@@ -28,19 +28,19 @@ pub(in crate::lab) struct Moment {
     pub(in crate::lab) events: u64,
 }
 
-/// A run at one moment.
+/// A run's state at one time.
 #[derive(Clone, Debug)]
 pub(in crate::lab) struct Run {
     pub(in crate::lab) sim: Sim,
-    /// The part of the network in which each node is; empty without a cut.
+    /// Each node's partition group; empty without a partition.
     pub(in crate::lab) groups: Vec<u8>,
-    /// Nodes that said goodbye.
+    /// Whether each node has left gracefully.
     pub(in crate::lab) left: Vec<bool>,
-    /// How many of the things that are to be done have been done.
+    /// The number of log entries applied.
     pub(in crate::lab) done: usize,
     sample_every_us: u64,
     pub(in crate::lab) next_sample_us: u64,
-    /// What was seen lost.
+    /// Observed message losses.
     pub(in crate::lab) clues: Clues,
 }
 
@@ -69,7 +69,7 @@ impl Run {
         self.sim.now().as_micros()
     }
 
-    /// When the oldest message arrived that is remembered, if older ones are forgotten.
+    /// Returns the arrival time of the oldest retained message if older ones were dropped, otherwise 0.
     pub(in crate::lab) fn landed_from_us(&self) -> u64 {
         let mut landed = self.sim.landed();
         let is_full = landed.len() >= LANDED_MAX as usize;
@@ -80,17 +80,17 @@ impl Run {
         Moment { us: self.now_us(), events: self.sim.totals().events }
     }
 
-    /// Has everything happened that happens at this time?
+    /// Returns `true` if all events at the current time have been handled.
     pub(in crate::lab) fn is_between_times(&self) -> bool {
         self.sim.next_at().is_none_or(|next| next > self.sim.now())
     }
 
-    /// Lets time pass in which nothing happens, or at most so many events.
+    /// Advances to `us`, handling at most `events_max` events.
     pub(in crate::lab) fn run_until(&mut self, us: u64, events_max: u32) -> u32 {
         self.sim.run_until(Instant::from_micros(us), events_max)
     }
 
-    /// Does something now, or says why that is not possible.
+    /// Applies an operation now, or returns the reason for rejecting it.
     pub(in crate::lab) fn perform(&mut self, operation: &Operation) -> Result<(), String> {
         let groups = match operation {
             Operation::Cut(nodes) => split(&self.groups, self.sim.nodes(), nodes)?,
@@ -109,7 +109,7 @@ impl Run {
         Ok(())
     }
 
-    /// A point of the charts; the next one is due a while later.
+    /// Takes a chart sample and schedules the next one.
     pub(in crate::lab) fn sample(&mut self) -> Sample {
         let at_us = self.now_us();
         let every_us = self.sample_step_us(at_us);
@@ -117,12 +117,12 @@ impl Run {
         self.reading()
     }
 
-    /// A point of the charts beside those that are due.
+    /// Takes an unscheduled chart sample.
     pub(in crate::lab) fn reading(&self) -> Sample {
         point(self.sim.now(), self.sim.informed(), self.sim.up(), &self.sim.totals())
     }
 
-    /// Points of the charts at which one more node had the latest write, each with the moment in the run's course.
+    /// Takes the samples at which another node received the latest write, with their positions.
     pub(in crate::lab) fn take_steps(&mut self) -> impl Iterator<Item = (Moment, Sample)> + use<> {
         self.sim.take_steps().into_iter().map(|step| {
             let moment = Moment { us: step.at.as_micros(), events: step.totals.events };
@@ -130,8 +130,8 @@ impl Run {
         })
     }
 
-    /// Messages that travel for less than a millisecond would spread a write between two points. So while it spreads,
-    /// points are as close as it is young: each part of the curve has as many.
+    /// Returns the sampling interval. While a write spreads, it is proportional to the write's age, so that
+    /// sub-millisecond propagation is resolved.
     fn sample_step_us(&self, at_us: u64) -> u64 {
         let spreads = self.sim.informed() > 0 && self.sim.informed() < self.sim.up();
         let latest = self.sim.latest().filter(|_| spreads);
@@ -139,10 +139,9 @@ impl Run {
         age_us.map_or(self.sample_every_us, |age_us| (age_us / 32).clamp(SAMPLE_MIN_US, self.sample_every_us))
     }
 
-    /// About how many bytes a copy takes in a tab beside another one, with which it shares the nodes that are the same in
-    /// both: a node, and each entry of its store with what goes with it; for all nodes the links, the frames under way and
-    /// those that have landed. Measured natively (4.8 KB, 3 KB and 1 KB for a thousand nodes), where pointers are twice as
-    /// wide.
+    /// Estimates a snapshot's size in bytes, excluding nodes shared with `beside`. It counts nodes, store
+    /// entries, links and messages. The constants derive from native measurements with a thousand nodes (4.8
+    /// KB, 3 KB and 1 KB), where pointers are twice as wide.
     pub(in crate::lab) fn weight_bytes(&self, beside: Option<&Self>) -> u64 {
         let node =
             |view: NodeView<'_>| 3_500 + 1_500 * view.engine.map_or(0, |engine| engine.state().len() as u64);
@@ -166,7 +165,7 @@ fn point(at: Instant, informed: u32, up: u32, totals: &Totals) -> Sample {
     }
 }
 
-/// Fine enough that a step of the slowest part of a run shows as a curve.
+/// Returns a sampling interval that resolves both the latency and the gossip interval.
 fn sample_every_us(scenario: &Scenario) -> u64 {
     let latency_us = scenario.network.latency.median().as_micros();
     let interval_us = scenario.tuning.interval_us.as_micros();

@@ -1,7 +1,7 @@
-//! A run's whole course: its branches with what was done in each, and copies of the run on the way, from which any
-//! moment is reached again by letting it happen again. Pure: what ends a tick is handed in.
+//! A run's history: branches, their operation logs, and snapshots from which any time can be reached by
+//! deterministic replay. The caller decides when a tick ends.
 //!
-//! Doing something where time has been before forks the run: the old branch keeps what came after.
+//! Applying an operation in the past forks the run, and the old branch keeps its later history.
 
 use crate::lab::simulation::run::{Moment, Run};
 use crate::lab::wire::operation::{is_write, name};
@@ -10,37 +10,37 @@ use crate::lab::wire::series::Series;
 use rumormill_core::{TraceRecord, sort::sort_by};
 use rumormill_sim::Scenario;
 
-/// Events between two copies of the run: half of them are played again for a jump, on average.
+/// Events between snapshots. A seek replays half as many on average.
 const SPACING_EVENTS: u64 = 1_000;
 
-/// What all copies may take together where nobody knows how much memory there is, by [`Run::weight_bytes`]: what two
-/// neighbours share counts once. A guess at what a tab may take of a small computer.
+/// The snapshot budget if device memory is unknown, sized for a small computer. It is measured by
+/// [`Run::weight_bytes`], which counts shared data once.
 const KEPT_BYTES: u64 = 240_000_000;
 
-/// What they may take at most, of however much memory: a jump is quick enough with so many.
+/// The maximum snapshot budget, at which seeks are fast enough.
 const KEPT_BYTES_MAX: u64 = 720_000_000;
 
-/// The part of the device's memory that they may take: a guess.
+/// Snapshots can use the device's memory divided by this.
 const KEPT_PART: u64 = 12;
 
-/// So many copies are kept whatever they take.
+/// Minimum number of snapshots, regardless of size.
 const KEPT_MIN: usize = 3;
 
-/// Most branches, so that the time bar stays readable.
+/// Maximum number of branches, to keep the time bar readable.
 const BRANCHES_MAX: usize = 24;
 
-/// Events handled between two looks at the clock.
+/// Events handled between clock checks.
 const BATCH: u32 = 64;
 
-/// The name of the branch on which a run begins.
+/// The name of the initial branch.
 const FIRST_NAME: &str = "first run";
 
-/// Something that is done at a time of a branch.
+/// An operation in a branch's log.
 #[derive(Clone, Debug)]
 struct Entry {
     at_us: u64,
     operation: Operation,
-    /// Did the user do it? Otherwise the script has it.
+    /// Whether it came from the user rather than the script.
     by_hand: bool,
 }
 
@@ -48,11 +48,11 @@ struct Entry {
 struct Line {
     name: String,
     parent: Option<usize>,
-    /// Up to here both are the same.
+    /// The point at which the branch diverges from its parent.
     from: Moment,
-    /// How far it has been played.
+    /// The latest point played.
     end: Moment,
-    /// All that is done on it from the start on, by time.
+    /// All operations since the start of the run, sorted by time.
     log: Vec<Entry>,
     series: Series,
 }
@@ -61,31 +61,31 @@ struct Line {
 struct Copy {
     branch: usize,
     moment: Moment,
-    /// What it takes beside the copy before it.
+    /// The size in addition to the previous snapshot.
     weight_bytes: u64,
     run: Run,
 }
 
-/// What the page has not been told.
+/// Updates not yet sent to the UI.
 #[derive(Debug, Default)]
 pub(in crate::lab) struct News {
     pub(in crate::lab) samples: Vec<Sample>,
     pub(in crate::lab) done: Vec<(u64, Operation)>,
     pub(in crate::lab) refused: Option<String>,
-    /// Records are handed over anew from this time on.
+    /// The time from which records are resent.
     pub(in crate::lab) turned_us: Option<u64>,
-    /// The branches changed, or another one is in sight.
+    /// Whether the branch list or the current branch changed.
     pub(in crate::lab) branches: bool,
-    /// The charts' data is another branch's.
+    /// Whether the chart data now belongs to another branch.
     pub(in crate::lab) series: bool,
 }
 
-/// What the copies of a run may take on a device with so many bytes of memory, if it tells.
+/// Returns the snapshot budget for a device with `memory_bytes` of memory.
 pub(in crate::lab) fn room_for_copies(memory_bytes: Option<u64>) -> u64 {
     memory_bytes.map_or(KEPT_BYTES, |bytes| (bytes / KEPT_PART).min(KEPT_BYTES_MAX))
 }
 
-/// A run's whole course, and the moment that is looked at.
+/// A run's history and the current position in it.
 #[derive(Debug)]
 pub(in crate::lab) struct Timeline {
     pub(in crate::lab) number: u32,
@@ -93,13 +93,13 @@ pub(in crate::lab) struct Timeline {
     pub(in crate::lab) news: News,
     lines: Vec<Line>,
     current: usize,
-    /// By branch, then by moment.
+    /// Snapshots, sorted by branch and then by position.
     copies: Vec<Copy>,
-    /// What they may take together.
+    /// The snapshot budget.
     room_bytes: u64,
-    /// After how many events a copy was made last for which there was no room.
+    /// The event count of the last snapshot that was discarded for lack of space.
     unkept: u64,
-    /// How many copies were ever made.
+    /// The total number of snapshots taken.
     #[cfg(test)]
     made: u64,
     records: Vec<TraceRecord>,
@@ -137,25 +137,25 @@ impl Timeline {
         })
     }
 
-    /// The same, with so much room for copies; without any, nobody gets back in it.
+    /// Sets the snapshot budget. Zero disables backward seeking.
     pub(in crate::lab) fn with_room(mut self, bytes: u64) -> Self {
         self.room_bytes = bytes;
         self
     }
 
-    /// Before anything happens: the start is kept. Who only looks waits for no copy.
+    /// Takes the initial snapshot on first use, so that read-only queries do not wait for it.
     fn begin(&mut self) {
         if self.copies.is_empty() && self.room_bytes > 0 {
             self.keep();
         }
     }
 
-    /// How far the branch in sight has been played.
+    /// Returns the latest time played on the current branch.
     pub(in crate::lab) fn end_us(&self) -> u64 {
         self.line().end.us
     }
 
-    /// The branch in sight.
+    /// Returns the current branch.
     pub(in crate::lab) fn current(&self) -> u32 {
         self.current as u32
     }
@@ -170,24 +170,25 @@ impl Timeline {
         self.lines.iter().map(branch).collect()
     }
 
-    /// The charts' data of the branch in sight.
+    /// Returns the current branch's chart data.
     pub(in crate::lab) fn series(&self) -> &Series {
         &self.line().series
     }
 
-    /// All that is done on the branch in sight, by time, also what is still to come.
+    /// Returns the current branch's operations in time order, including future ones.
     pub(in crate::lab) fn log(&self) -> Vec<(u64, Operation)> {
         self.line().log.iter().map(|entry| (entry.at_us, entry.operation.clone())).collect()
     }
 
-    /// What happened since this was last asked.
+    /// Takes the trace records produced since the last call.
     pub(in crate::lab) fn take_records(&mut self) -> Vec<TraceRecord> {
         let mut records = std::mem::take(&mut self.records);
         records.extend(self.run.sim.take_trace());
         records
     }
 
-    /// Lets time pass until then, or until it is enough. True if it came so far.
+    /// Advances towards `to_us` until `events_max` or `is_over` stops it. Returns `true` if it reached
+    /// `to_us`.
     pub(in crate::lab) fn advance(
         &mut self,
         to_us: u64,
@@ -217,7 +218,7 @@ impl Timeline {
         self.run.now_us() >= to_us
     }
 
-    /// The next event, or the next thing that is to be done if that comes first.
+    /// Handles the next event or logged operation, whichever is first.
     pub(in crate::lab) fn step(&mut self) {
         self.begin();
         let next_us = self.run.sim.next_at().map(|at| at.as_micros());
@@ -234,7 +235,7 @@ impl Timeline {
         self.arrive();
     }
 
-    /// The moment before the last event.
+    /// Goes back by one event.
     pub(in crate::lab) fn step_back(&mut self) {
         self.begin();
         let Some(events) = self.run.moment().events.checked_sub(1) else { return };
@@ -245,13 +246,12 @@ impl Timeline {
         }
     }
 
-    /// Goes to a time of the branch in sight, forth or back, or as far as it gets before it is enough. True if it came
-    /// so far.
+    /// Seeks within the current branch until `is_over` stops it. Returns `true` if it reached `to_us`.
     pub(in crate::lab) fn seek(&mut self, to_us: u64, is_over: impl Fn() -> bool) -> bool {
         self.begin();
         let now = self.run.moment();
         if let Some(at) = self.copy_before(|moment| moment.us <= to_us) {
-            // Forth from here, unless a copy is nearer.
+            // Continue from the current position unless a snapshot is closer.
             if to_us < now.us || self.copies[at].moment > now {
                 self.restore(at);
             }
@@ -259,7 +259,7 @@ impl Timeline {
         self.advance(to_us, u32::MAX, is_over)
     }
 
-    /// Does something now. If it is not possible, the news say why.
+    /// Applies an operation now. A rejection is reported in `news`.
     pub(in crate::lab) fn act(&mut self, operation: Operation) {
         self.begin();
         self.news.refused = None;
@@ -277,7 +277,7 @@ impl Timeline {
         }
         let now = self.run.moment();
         if is_past {
-            // The act itself counts as one event.
+            // The operation itself counts as one event.
             let from = Moment { us: now.us, events: now.events - 1 };
             let called = |node| self.run.sim.node(node).id.to_string();
             self.branch_off(name(&operation, &called), from);
@@ -289,7 +289,7 @@ impl Timeline {
         self.note_done(operation, before);
     }
 
-    /// Does several things now, one after the other. What is not possible leaves the others as they are.
+    /// Applies operations in order. A rejected one does not affect the others.
     pub(in crate::lab) fn act_all(&mut self, operations: Vec<Operation>) {
         let (more, branches) = (operations.len().saturating_sub(1), self.lines.len());
         let mut refused = None;
@@ -304,7 +304,7 @@ impl Timeline {
         }
     }
 
-    /// Begins another branch here, on which nothing else is different yet.
+    /// Starts an identical branch at the current position.
     pub(in crate::lab) fn fork(&mut self) {
         self.begin();
         self.news.refused = None;
@@ -315,7 +315,7 @@ impl Timeline {
         self.branch_off(format!("fork {}", self.lines.len()), self.run.moment());
     }
 
-    /// Puts another branch in sight, at this time or at its end if that comes before.
+    /// Switches to `branch` at the current time, or at its end if that is earlier.
     pub(in crate::lab) fn switch(&mut self, branch: usize, is_over: impl Fn() -> bool) -> bool {
         self.begin();
         if branch >= self.lines.len() || branch == self.current {
@@ -338,7 +338,7 @@ impl Timeline {
         self.line().log.get(self.run.done).map(|entry| entry.at_us)
     }
 
-    /// Does what comes next in the log. What is not possible was refused the first time, and is again.
+    /// Applies the next log entry. An invalid operation is rejected again on each replay.
     fn do_next(&mut self) {
         let Some(entry) = self.line().log.get(self.run.done) else { return };
         let operation = entry.operation.clone();
@@ -359,7 +359,7 @@ impl Timeline {
         self.run.done += 1;
         let now = self.run.moment();
         if now > self.line().end {
-            // What the writer sends at once is part of what a write takes.
+            // Sample before the write, so that its immediate sends count towards its cost.
             if is_write(&operation) {
                 self.note(before);
             }
@@ -385,7 +385,7 @@ impl Timeline {
         }
     }
 
-    /// Takes the points at which one more node had the latest write, where time has not been before.
+    /// Records the coverage steps that are beyond the part already played.
     fn note_steps(&mut self) {
         for (moment, sample) in self.run.take_steps() {
             if moment > self.line().end {
@@ -402,7 +402,7 @@ impl Timeline {
         }
     }
 
-    /// Time has come so far on this branch.
+    /// Extends the branch's end to the current position.
     fn arrive(&mut self) {
         let now = self.run.moment();
         let line = &mut self.lines[self.current];
@@ -422,7 +422,7 @@ impl Timeline {
         (self.news.samples, self.news.done) = (Vec::new(), Vec::new());
     }
 
-    /// The latest copy on the way to the branch in sight that will do.
+    /// Returns the latest snapshot in the current branch's ancestry that satisfies `will_do`.
     fn copy_before(&self, will_do: impl Fn(Moment) -> bool) -> Option<usize> {
         let mut best: Option<usize> = None;
         let mut branch = self.current;
@@ -447,7 +447,7 @@ impl Timeline {
         self.records.clear();
         let turned_us = self.news.turned_us.map_or(copy.moment.us, |us| us.min(copy.moment.us));
         self.news.turned_us = Some(turned_us);
-        // On the way to a fork the parent's copies hold what was to be done there; up to the fork that is the same.
+        // A parent's snapshot refers to the parent's log, which is identical up to the fork.
     }
 
     fn keep_if_due(&mut self) {
@@ -456,14 +456,14 @@ impl Timeline {
         }
         let now = self.run.moment();
         let last = self.copy_before(|moment| moment <= now).map_or(0, |at| self.copies[at].moment.events);
-        // What went at once would go again.
+        // Do not immediately retake a snapshot that was just discarded.
         let last = if self.unkept <= now.events { last.max(self.unkept) } else { last };
         if now.events >= last + SPACING_EVENTS && self.run.is_between_times() {
             self.keep();
         }
     }
 
-    /// Keeps a copy of the run as it is. Its trace goes to the news, not into the copy.
+    /// Takes a snapshot. Pending trace records are moved out first, so that it excludes them.
     fn keep(&mut self) {
         let records = self.run.sim.take_trace();
         self.run.clues.note(&self.run.sim, &records);
@@ -487,7 +487,7 @@ impl Timeline {
         }
     }
 
-    /// Drops copies, the least useful first, until they take no more than this. Where they are missing a jump takes longer.
+    /// Drops the least useful snapshots until they fit in `room_bytes`. This makes some seeks slower.
     pub(in crate::lab) fn thin(&mut self, room_bytes: u64) {
         while self.weight_bytes() > room_bytes && self.copies.len() > KEPT_MIN {
             let Some(at) = self.least_useful() else { break };
@@ -496,7 +496,8 @@ impl Timeline {
         }
     }
 
-    /// Weighs copies that have another one before them than they had: these, and the first of each branch, which may.
+    /// Recomputes the size of snapshots whose predecessor may have changed: those in `of` and the first of
+    /// each branch.
     fn weigh(&mut self, of: &[usize]) {
         for at in 0..self.copies.len() {
             let before = self.before(at);
@@ -507,7 +508,7 @@ impl Timeline {
         }
     }
 
-    /// The copy before one, on its branch or on those from which that comes.
+    /// Returns the preceding snapshot on the same branch or an ancestor.
     fn before(&self, at: usize) -> Option<usize> {
         let mut branch = self.copies[at].branch;
         if at > 0 && self.copies[at - 1].branch == branch {
@@ -527,7 +528,8 @@ impl Timeline {
         self.copies.iter().map(|copy| copy.weight_bytes).sum()
     }
 
-    /// The copy whose loss costs least: the gap that it would leave, compared with how far away it is. Never the start.
+    /// Returns the snapshot with the smallest resulting gap relative to its distance from the current
+    /// position. The initial snapshot is excluded.
     fn least_useful(&self) -> Option<usize> {
         let here = self.run.moment().events;
         let far = self.line().end.events.max(here) * 2 + SPACING_EVENTS;
@@ -547,7 +549,7 @@ impl Timeline {
         (1..self.copies.len()).min_by(|a, b| cost(*a).total_cmp(&cost(*b)))
     }
 
-    /// What the copies take, for the meter and the tests.
+    /// Returns the number and total size of the snapshots.
     #[cfg(test)]
     pub(in crate::lab) fn kept(&self) -> (usize, u64) {
         (self.copies.len(), self.weight_bytes())

@@ -1,5 +1,5 @@
-//! Why a node does not know something yet, and what will bring it: one sentence each, from the run itself and from what
-//! was seen lost. Pure; it looks at the simulated cluster and changes nothing.
+//! Explains why a node lacks a write and how it will receive it, from the simulator's state and the observed
+//! losses.
 
 use crate::draw::layout_rows::parents_over;
 use crate::format::seconds;
@@ -10,7 +10,7 @@ use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy
 use rumormill_sim::{InFlight, Sim, Watch};
 use std::cell::OnceCell;
 
-/// A message with state that did not reach a node.
+/// A lost payload message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Loss {
     from: u32,
@@ -19,14 +19,14 @@ struct Loss {
     fate: Fate,
 }
 
-/// What was seen lost, by receiver: the latest of each.
+/// The latest observed loss for each receiver.
 #[derive(Clone, Debug, Default)]
 pub struct Clues {
     losses: Vec<Option<Loss>>,
 }
 
 impl Clues {
-    /// Takes in what happened.
+    /// Records the losses in `records`.
     pub fn note(&mut self, sim: &Sim, records: &[TraceRecord]) {
         self.losses.resize(sim.nodes() as usize, None);
         for record in records {
@@ -46,7 +46,7 @@ impl Clues {
     }
 }
 
-/// Why a node lacks a write; none if it has it.
+/// Explains why `node` lacks the write, or returns `None` if it has it.
 pub fn why(sim: &Sim, clues: &Clues, watch: &Watch, node: u32) -> Option<Why> {
     if watch.learned(node).is_some() {
         return None;
@@ -57,7 +57,7 @@ pub fn why(sim: &Sim, clues: &Clues, watch: &Watch, node: u32) -> Option<Why> {
     Some(Why { reason, because, next })
 }
 
-/// How a message was lost, behind its name.
+/// Returns the phrase that follows a lost message's name.
 pub(crate) fn lost_how(fate: Fate) -> &'static str {
     match fate {
         Fate::Loss => "was lost by chance",
@@ -71,13 +71,13 @@ struct Case<'a> {
     sim: &'a Sim,
     clues: &'a Clues,
     watch: &'a Watch,
-    /// Who is to send the write to each node; found only if it is needed.
+    /// Each node's expected sender, computed lazily.
     senders: OnceCell<Vec<Option<u32>>>,
-    /// To whom the write cannot come, not even by way of others.
+    /// The nodes that the write cannot reach, even indirectly.
     cut_off: OnceCell<Vec<u32>>,
 }
 
-/// How far up a tree the cause is looked for.
+/// Maximum number of tree levels searched for the cause.
 const UP_MAX: u32 = 32;
 
 impl<'a> Case<'a> {
@@ -97,11 +97,11 @@ impl<'a> Case<'a> {
         (0..self.sim.nodes()).filter(|&node| self.has(node) && self.engine(node).is_some())
     }
 
-    /// Those who run and have the write, or may be about to get it.
+    /// Returns the running nodes that have the write or may be about to receive it.
     fn sources(&self) -> impl Iterator<Item = u32> {
         let is_news = |flight: &InFlight| !self.has(flight.to) && self.engine(flight.to).is_some();
         let flights = self.sim.in_flight().filter(move |flight| is_news(flight) && self.brings(flight));
-        // It may wait where a process stands still, or is slow.
+        // The write may be queued at a paused or slow node.
         let waiting = self.sim.iter().filter(|view| view.up && (view.paused || !view.delay.is_zero()));
         self.holders().chain(flights.map(|flight| flight.to)).chain(waiting.map(|view| view.index))
     }
@@ -174,7 +174,7 @@ impl<'a> Case<'a> {
         self.upstream(node, up)
     }
 
-    /// Who sends to the node at once, and why that has not happened.
+    /// Explains why the node's expected sender has not delivered the write.
     fn upstream(&self, node: u32, up: u32) -> (Reason, String) {
         let (name, id) = (self.name(node), self.sim.node(node).id);
         let senders = self.senders.get_or_init(|| senders(self.sim, self.watch.node).unwrap_or_default());
@@ -190,12 +190,12 @@ impl<'a> Case<'a> {
             let (reason, because) = self.reason(parent, up + 1);
             let parent = self.name(parent);
             return match reason {
-                // The whole chain waits for the topmost: that is what one wants to know.
+                // Report the topmost cause, on which the whole chain is waiting.
                 Reason::Upstream if up > 0 => (Reason::Upstream, because),
                 Reason::Upstream => {
                     (Reason::Upstream, format!("It is to come by {parent}, and further up {because}"))
                 }
-                // It may have had it.
+                // The stopped node may have had the write.
                 Reason::Down => {
                     (Reason::Upstream, format!("{parent}, which sends to {name}, is not running."))
                 }
@@ -245,7 +245,7 @@ impl<'a> Case<'a> {
                 let debts =
                     self.holders().filter_map(|holder| Some((holder, self.engine(holder)?.backlog(id)?)));
                 let soonest = debts.filter_map(|(holder, debt)| {
-                    // The token comes by the holder's clock.
+                    // The token time is on the holder's clock.
                     Some(debt.token_at?.since(self.sim.node(holder).clock))
                 });
                 return match soonest.min() {
@@ -274,7 +274,7 @@ impl<'a> Case<'a> {
         [takes_over, &self.repair(node)].concat()
     }
 
-    /// What a comparison of whole states brings, and when.
+    /// Describes whether and when anti-entropy repair will deliver the write.
     fn repair(&self, node: u32) -> String {
         let name = self.name(node);
         let Some(engine) = self.engine(node) else { return String::new() };
@@ -308,8 +308,8 @@ impl<'a> Case<'a> {
     }
 }
 
-/// For each node, who is to send it a write of this one. None where that cannot be told: with zones, `hybrid` goes by which
-/// links there are.
+/// Returns each node's expected sender for a write by `writer`. Returns `None` for `hybrid` with zones, where
+/// routes depend on the existing links.
 fn senders(sim: &Sim, writer: u32) -> Option<Vec<Option<u32>>> {
     let engine = sim.node(writer).engine?;
     if engine.config().tuning.strategy != Strategy::Hybrid {

@@ -2,7 +2,7 @@ use super::*;
 use rumormill_core::{Duration, LimiterConfig, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario};
 
-/// A run in which a reason can be looked for.
+/// A run and its observed losses.
 struct Played {
     sim: Sim,
     clues: Clues,
@@ -48,7 +48,7 @@ impl Played {
 const FREE: LimiterConfig = LimiterConfig::Unlimited;
 
 #[test]
-fn who_has_it_needs_no_reason() {
+fn informed_node_has_no_explanation() {
     let mut played = Played::new(Strategy::Hybrid, FREE, 0);
     played.write(0);
     assert_eq!(played.why(0), None);
@@ -57,7 +57,7 @@ fn who_has_it_needs_no_reason() {
 }
 
 #[test]
-fn it_is_under_way() {
+fn explains_write_in_flight() {
     let mut played = Played::new(Strategy::Tree, FREE, 0);
     played.write(0);
     played.check(1, Reason::UnderWay, "A rumor from n00 with it is on its way to n01.", "It arrives in 0.0");
@@ -67,7 +67,7 @@ fn it_is_under_way() {
 }
 
 #[test]
-fn everyone_who_has_it_is_behind_the_cut() {
+fn explains_partition() {
     let mut played = Played::new(Strategy::Hybrid, FREE, 0);
     played.act(Act::Partition { groups: vec![(0..8).collect(), (8..15).collect()] });
     played.write(0);
@@ -79,7 +79,7 @@ fn everyone_who_has_it_is_behind_the_cut() {
 }
 
 #[test]
-fn it_was_lost_by_chance() {
+fn explains_random_loss() {
     let mut played = Played::new(Strategy::Tree, FREE, 0);
     played.act(Act::Network(Network { loss_ppm: 1_000_000, ..Network::default() }));
     played.write(0);
@@ -94,7 +94,7 @@ fn it_was_lost_by_chance() {
 }
 
 #[test]
-fn the_limiter_denies_it() {
+fn explains_throttling() {
     let limiter = LimiterConfig::Bucket { capacity: 1, refill_per_s: 1, reserve: 0 };
     let mut played = Played::new(Strategy::Tree, limiter, 0);
     played.write(0);
@@ -107,7 +107,7 @@ fn the_limiter_denies_it() {
 }
 
 #[test]
-fn it_is_not_running_or_paused() {
+fn explains_stopped_or_paused_node() {
     let mut played = Played::new(Strategy::Hybrid, FREE, 0);
     played.act(Act::Crash { node: 9 });
     played.act(Act::Pause { node: 8 });
@@ -120,7 +120,7 @@ fn it_is_not_running_or_paused() {
 }
 
 #[test]
-fn the_way_of_a_write_outlasts_its_writer() {
+fn write_path_survives_writer_crash() {
     use crate::lab::wire::protocol::{Asked, Look};
     let mut played = Played::new(Strategy::Hybrid, FREE, 0);
     played.write(0);
@@ -135,7 +135,7 @@ fn the_way_of_a_write_outlasts_its_writer() {
 }
 
 #[test]
-fn nobody_has_chosen_it() {
+fn explains_node_not_yet_selected() {
     let mut played = Played::new(Strategy::Random, FREE, 0);
     played.write(0);
     let why = played.why(5).expect("it lacks the write");
@@ -147,7 +147,7 @@ fn nobody_has_chosen_it() {
 }
 
 #[test]
-fn it_went_with_the_node_that_wrote_it() {
+fn explains_write_lost_with_writer() {
     let mut played = Played::new(Strategy::Random, FREE, 0);
     played.write(0);
     played.act(Act::Crash { node: 0 });
@@ -156,7 +156,7 @@ fn it_went_with_the_node_that_wrote_it() {
 }
 
 #[test]
-fn whoever_is_named_as_a_sender_sends() {
+fn predicted_sender_is_actual_sender() {
     let mut named = 0;
     for (strategy, zones) in [(Strategy::Hybrid, 1), (Strategy::Hybrid, 2), (Strategy::Tree, 1)] {
         let mut played = Played::new(strategy, FREE, 0);
@@ -182,9 +182,9 @@ fn whoever_is_named_as_a_sender_sends() {
     assert!(named > 10, "{named}");
 }
 
-/// Whatever is said to come, or not to come, is held against what the run does then.
+/// Checks each prediction against the subsequent run.
 #[test]
-fn what_is_foretold_comes_true() {
+fn predictions_match_run() {
     let troubles = [
         vec![],
         vec![Act::Crash { node: 0 }],

@@ -1,5 +1,5 @@
-//! The worker's side: keeps the simulated cluster, obeys commands, and reports. It knows no browser: the clock that
-//! ends a tick is handed in, so it is tested natively. Recordings are another worker's business (`replay::worker`).
+//! The Lab's worker, which owns the simulation and executes commands. Its clock is injected, so it can be
+//! tested natively. Recordings are handled by `replay::worker`.
 
 use crate::lab::simulation::look;
 use crate::lab::simulation::record;
@@ -7,18 +7,18 @@ use crate::lab::simulation::timeline::{Timeline, room_for_copies};
 use crate::lab::wire::protocol::{Command, Frame, Look, Report};
 use rumormill_sim::trace_hash_of;
 
-/// A tick handles at most so many events, however fast they are.
+/// Maximum number of events per tick.
 const EVENTS_MAX: u32 = 50_000;
 
-/// A tick takes about so long, so that frames keep coming when the cluster is large.
+/// Time budget per tick, so that large clusters still produce frames regularly.
 const TICK_MS: f64 = 12.0;
 
-/// A jump to another time may take longer than a tick: nothing moves meanwhile, and it shall be there at once.
+/// Time budget per seek. It is larger because nothing is animated during a seek.
 const SEEK_MS: f64 = 40.0;
 
 pub struct Machine {
     clock: Box<dyn Fn() -> f64>,
-    /// What the copies of a run may take.
+    /// The snapshot budget.
     room_bytes: u64,
     timeline: Option<Timeline>,
 }
@@ -30,18 +30,18 @@ impl std::fmt::Debug for Machine {
 }
 
 impl Machine {
-    /// A machine without a run; `clock` tells milliseconds of real time.
+    /// Creates a machine without a run. `clock` returns real time in milliseconds.
     pub fn new(clock: impl Fn() -> f64 + 'static) -> Self {
         Self { clock: Box::new(clock), room_bytes: room_for_copies(None), timeline: None }
     }
 
-    /// The same on a device with so many bytes of memory, if it tells.
+    /// Sets the snapshot budget from the device's memory, if known.
     pub fn on_device(mut self, memory_bytes: Option<u64>) -> Self {
         self.room_bytes = room_for_copies(memory_bytes);
         self
     }
 
-    /// Obeys an encoded command and returns the encoded report.
+    /// Executes an encoded command and returns the encoded report.
     pub fn answer(&mut self, bytes: &[u8]) -> Vec<u8> {
         crate::lab::wire::protocol::answer(bytes, |command| self.obey(command))
     }
@@ -85,7 +85,7 @@ impl Machine {
         }
     }
 
-    /// Does something with the run, if there is one, and reports.
+    /// Applies `does` to the current run, if any, and returns a report.
     fn with(&mut self, look: &Look, does: impl FnOnce(&mut Timeline, &dyn Fn() -> f64)) -> Report {
         let started_ms = (self.clock)();
         if let Some(timeline) = &mut self.timeline {

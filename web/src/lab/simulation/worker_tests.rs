@@ -4,7 +4,7 @@ use crate::lab::wire::protocol::{NodeState, Operation, decode, encode};
 use rumormill_sim::Scenario;
 use std::cell::Cell;
 
-/// A machine whose clock stands still, so that only events end a tick.
+/// Returns a machine with a frozen clock, so that only the event limit ends a tick.
 fn machine() -> Machine {
     Machine::new(|| 0.0)
 }
@@ -30,7 +30,7 @@ fn text() -> Look {
 }
 
 #[test]
-fn a_write_spreads_and_the_frame_says_so() {
+fn frames_report_write_propagation() {
     let mut machine = machine();
     let begun = frame(machine.obey(start(9, vec![(500_000, write(0, "red"))])));
     assert_eq!((begun.run, begun.now_us, begun.marks.len(), begun.spread.up), (7, 0, 9, 9));
@@ -52,7 +52,7 @@ fn a_write_spreads_and_the_frame_says_so() {
 }
 
 #[test]
-fn the_length_of_ticks_changes_nothing() {
+fn tick_length_does_not_affect_result() {
     let counts = [1_000u64, 77_777, 4_000_000].map(|tick_us| {
         let mut machine = machine();
         machine.obey(start(12, vec![(100_000, write(3, "1")), (900_000, Operation::Crash(5))]));
@@ -70,7 +70,7 @@ fn the_length_of_ticks_changes_nothing() {
 }
 
 #[test]
-fn a_tick_ends_when_its_time_is_over() {
+fn tick_ends_at_time_budget() {
     let ticks = std::rc::Rc::new(Cell::new(0.0));
     let clock = {
         let ticks = ticks.clone();
@@ -87,7 +87,7 @@ fn a_tick_ends_when_its_time_is_over() {
 }
 
 #[test]
-fn a_cut_stops_a_write_and_a_heal_lets_it_through() {
+fn partition_blocks_write_until_healed() {
     let mut machine = machine();
     machine.obey(start(10, vec![]));
     machine.obey(Command::Advance { to_us: 100_000, look: Look::default() });
@@ -107,7 +107,7 @@ fn a_cut_stops_a_write_and_a_heal_lets_it_through() {
 }
 
 #[test]
-fn what_is_not_possible_is_refused_in_words() {
+fn invalid_commands_are_rejected_with_reason() {
     let mut machine = machine();
     assert_eq!(machine.obey(Command::Look(Look::default())), Report::Idle);
     assert!(matches!(machine.obey(start(0, vec![])), Report::NotStarted(why) if why.contains("0 nodes")));
@@ -126,7 +126,7 @@ fn what_is_not_possible_is_refused_in_words() {
 }
 
 #[test]
-fn a_node_that_says_goodbye_has_left_and_can_come_back() {
+fn node_can_leave_and_restart() {
     let mut machine = machine();
     machine.obey(start(4, vec![(200_000, Operation::Leave(2))]));
     let gone = frame(machine.obey(Command::Advance { to_us: 3_000_000, look: text() }));
@@ -138,7 +138,7 @@ fn a_node_that_says_goodbye_has_left_and_can_come_back() {
 }
 
 #[test]
-fn steps_are_single_events_and_the_script_counts_as_one() {
+fn step_handles_one_event_or_scripted_operation() {
     let mut machine = machine();
     machine.obey(start(3, vec![(1, write(0, "x"))]));
     let mut done = 0;
@@ -153,7 +153,7 @@ fn steps_are_single_events_and_the_script_counts_as_one() {
 }
 
 #[test]
-fn messages_survive_the_wire_and_rubbish_is_refused() {
+fn commands_round_trip_and_garbage_is_rejected() {
     let mut machine = machine();
     let report: Report = decode(&machine.answer(&encode(&start(5, vec![(9, write(1, "[1,2]"))])))).unwrap();
     assert_eq!(frame(report).marks.len(), 5);
@@ -165,7 +165,7 @@ fn messages_survive_the_wire_and_rubbish_is_refused() {
 }
 
 #[test]
-fn a_named_scenario_has_a_hash_and_no_other() {
+fn only_known_scenarios_have_a_hash() {
     let name = rumormill_sim::scenarios::named()[0].name.clone();
     let hash = |name: &str| match machine().obey(Command::TraceHash { id: 4, name: name.to_owned() }) {
         Report::TraceHash { id: 4, hash } => hash,

@@ -1,5 +1,4 @@
-//! What the worker shows of the cluster at a moment: the marks and messages of the picture, and the text beside it. Only
-//! types; times are microseconds of simulated time.
+//! The frame types that the worker sends to the UI. Times are microseconds of simulated time.
 
 use crate::draw::nodes::News;
 use crate::lab::wire::insight::{Opinion, Timers, Why};
@@ -10,28 +9,28 @@ use rumormill_core::event::Fate;
 use rumormill_core::{Cause, Generation, Incarnation, LimiterConfig, MessageKind, NodeId, Status};
 use serde::{Deserialize, Serialize};
 
-/// A node as the ring draws it.
+/// A node's drawn state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
-    /// Up, and how; or not.
+    /// The actual state.
     pub state: NodeState,
-    /// Does it have the write that the look asks for?
+    /// Whether the node has the requested write.
     pub news: News,
 }
 
-/// What is true of a node, whatever others believe.
+/// A node's actual state, regardless of other nodes' views.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NodeState {
     Alive,
-    /// Up, and has not yet heard from another member.
+    /// Running, but has not received anything from another member yet.
     Joining,
     /// Crashed.
     Down,
-    /// Said goodbye and stopped.
+    /// Left gracefully.
     Left,
-    /// Up, but its process stands still.
+    /// The process is suspended.
     Paused,
-    /// Not there yet: it joins later. Only known of recordings.
+    /// Has not joined yet. Used only in recordings.
     Absent,
 }
 
@@ -52,111 +51,112 @@ impl NodeState {
     }
 }
 
-/// A message under way.
+/// A message in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flight {
     pub from: u16,
     pub to: u16,
     pub sent_us: u64,
     pub travels_us: u32,
-    /// Can it carry state?
+    /// Whether the message can carry state.
     pub payload: bool,
     pub lost: bool,
-    /// Names it within the run.
+    /// An ID that is unique within the run.
     pub id: u64,
 }
 
-/// The cluster at a moment.
+/// The cluster's state at one time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Frame {
     pub run: u32,
     pub now_us: u64,
-    /// When something happens next.
+    /// The time of the next event.
     pub next_us: Option<u64>,
-    /// How long the worker took, in microseconds of real time.
+    /// The worker's processing time, in microseconds of real time.
     pub took_us: u32,
-    /// The nodes, in order.
+    /// Node states by index.
     pub marks: Vec<Mark>,
-    /// Which nodes the first one that is up holds to be there: the tree goes by that. Empty where that is not told.
+    /// Which nodes the first running node considers active, which determines the tree. Empty if unknown.
     pub held: Vec<bool>,
-    /// The part of a cut network in which each node is; empty without a cut.
+    /// Each node's partition group; empty without a partition.
     pub groups: Vec<u8>,
-    /// Paths that are cut by themselves or slow; at most [`PATHS_MAX`](crate::lab::wire::paths::PATHS_MAX) of each.
+    /// Individually cut paths and slow paths; at most [`PATHS_MAX`](crate::lab::wire::paths::PATHS_MAX) of
+    /// each.
     pub paths: Vec<Path>,
-    /// Messages under way, oldest first.
+    /// Messages in flight, oldest first.
     pub flights: Vec<Flight>,
-    /// Messages under way that were left out, because there are too many to draw.
+    /// The number of in-flight messages omitted because of the drawing limit.
     pub flights_unseen: u32,
-    /// Messages that have arrived or would have, if the look asks for lanes.
+    /// Delivered and lost messages, if lanes were requested.
     pub landed: Vec<Flight>,
-    /// Messages that arrived before this moment are not kept.
+    /// Messages that arrived before this time are not retained.
     pub landed_from_us: u64,
-    /// How it stands with the latest write.
+    /// The propagation of the latest write.
     pub spread: Spread,
-    /// Points of the charts since the last frame.
+    /// Chart samples since the last frame.
     pub samples: Vec<Sample>,
-    /// What was done to the cluster since the last frame, and when.
+    /// Operations since the last frame, with their times.
     pub done: Vec<(u64, Operation)>,
-    /// Why the operation that was asked for was not possible.
+    /// Why the requested operation was rejected.
     pub refused: Option<String>,
-    /// How far the branch in sight has been played.
+    /// The latest time played on the current branch.
     pub end_us: u64,
-    /// Time was turned: what happened after this moment is told anew.
+    /// After a seek, the time from which events are resent.
     pub turned_us: Option<u64>,
-    /// The branches, if they changed or another one is in sight.
+    /// The branches, if the list or the current branch changed.
     pub course: Option<Box<Course>>,
-    /// Texts, if they were asked for.
+    /// Text data, if requested.
     pub text: Option<Box<Text>>,
 }
 
-/// The branches of a run, and what belongs to the one in sight.
+/// A run's branches and the current branch's data.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Course {
-    /// All branches, in the order in which they began.
+    /// All branches in creation order.
     pub branches: Vec<Branch>,
-    /// The one in sight.
+    /// The current branch.
     pub current: u32,
-    /// Its charts' points, in place of all before.
+    /// The branch's chart samples, replacing all earlier ones.
     pub samples: Vec<Sample>,
-    /// What was done on it, in place of all before.
+    /// The branch's operations, replacing all earlier ones.
     pub done: Vec<(u64, Operation)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Branch {
-    /// What it is called: by what was done where it began.
+    /// The name, derived from the operation that created the branch.
     pub name: String,
-    /// The branch that it comes from; none for the first.
+    /// The parent branch; `None` for the first.
     pub parent: Option<u32>,
-    /// Up to when both are the same.
+    /// The time at which it diverges from its parent.
     pub from_us: u64,
-    /// How far it has been played.
+    /// The latest time played.
     pub end_us: u64,
 }
 
-/// How it stands with the latest write.
+/// The propagation of the latest write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
-    /// When it was written, if anything was.
+    /// The time of the write, if any.
     pub since_us: Option<u64>,
-    /// The node that wrote it.
+    /// The writer.
     pub origin: u32,
-    /// Nodes that are up and have it.
+    /// The number of running nodes that have the write.
     pub informed: u32,
     pub up: u32,
-    /// When the last of them learned it, if all have it.
+    /// The time of the last receipt, once all running nodes have the write.
     pub complete_us: Option<u64>,
-    /// The longest way on which any node learned it, in messages.
+    /// The maximum number of hops to any node.
     pub hops: u32,
-    /// Do all nodes that are up hold the same state?
+    /// Whether all running nodes have the same state.
     pub converged: bool,
-    /// Is a message that can carry state under way or owed?
+    /// Whether a payload message is in flight or pending.
     pub owed: bool,
-    /// Do the nodes compare whole states now and then?
+    /// Whether the strategy runs anti-entropy repair.
     pub repairs: bool,
-    /// Is the network in parts, between which nothing passes?
+    /// Whether the network is partitioned.
     pub cut: bool,
-    /// Paths between two nodes that are cut beside that, one way or both.
+    /// The number of additional paths cut in one or both directions.
     pub paths_cut: u32,
 }
 
@@ -166,238 +166,239 @@ impl Spread {
     }
 }
 
-/// A point of the charts.
+/// A chart sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
     pub at_us: u64,
-    /// Nodes that are up and have the latest write.
+    /// The number of running nodes that have the latest write.
     pub informed: u32,
     pub up: u32,
     /// Messages sent since the start.
     pub messages: u64,
-    /// Of these, those that can carry state.
+    /// The number of those messages that can carry state.
     pub payload: u64,
     /// Bytes sent since the start.
     pub bytes: u64,
-    /// Messages that can carry state and have arrived since the start.
+    /// Payload messages delivered since the start.
     pub arrived: u64,
 }
 
-/// What is read rather than seen.
+/// The textual part of a frame.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Text {
-    /// Counts since the start.
+    /// Counters since the start.
     pub totals: Totals,
-    /// What happened since the last text, oldest first.
+    /// Events since the last text, oldest first.
     pub lines: Vec<Line>,
     /// The inspected node.
     pub node: Option<Box<Detail>>,
-    /// The rows in sight.
+    /// The visible table rows.
     pub rows: Vec<Row>,
-    /// The writes that are watched, newest first.
+    /// The tracked writes, newest first.
     pub writes: Vec<WriteLine>,
-    /// What the view asked for.
+    /// View-specific data.
     pub shown: Shown,
-    /// Whom most suspect, and how many do, if anyone is suspected.
+    /// The most suspected node, if any, and the number of nodes that suspect it.
     pub suspect: Option<(NodeId, u32)>,
-    /// The inspected message, while it is under way.
+    /// The inspected message, if available.
     pub message: Option<Box<MessageLine>>,
 }
 
-/// What a view asked for.
+/// View-specific data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Shown {
     #[default]
     Nothing,
-    /// From whom to whom.
+    /// Pairs of sender and receiver.
     Links(Vec<(u32, u32)>),
-    /// Node by node, from whom it learned the write: itself if it wrote it, none if it does not have it.
+    /// The sender from which each node received the write: itself for the writer, `None` if it lacks the
+    /// write.
     Way(Vec<Option<u32>>),
-    /// What nodes hold of each other.
+    /// Each node's view of the other nodes.
     Beliefs(Matrix),
-    /// Which of the writes, in the order of [`Text::writes`], nodes have.
+    /// Which writes each node has, in the order of [`Text::writes`].
     Writes(Matrix),
-    /// When each of the lanes' nodes learned the write.
+    /// When each lane's node received the write.
     Lanes(Vec<Option<u64>>),
 }
 
-/// Cells, row by row.
+/// Cells in row-major order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Matrix {
     /// The node of the first row.
     pub first: u32,
-    /// How many cells a row has.
+    /// The number of cells per row.
     pub columns: u32,
     pub cells: Vec<Known>,
 }
 
-/// What a node knows of a member or a write.
+/// A node's knowledge of a member or write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Known {
-    /// The node is not up: it knows nothing.
+    /// The node is not running.
     Nobody,
-    /// It does not know it.
+    /// The node does not know the member or write.
     No,
-    /// It has the write.
+    /// The node has the write.
     Yes,
-    /// A recording does not tell whether it has the write.
+    /// The recording does not show whether the node has the write.
     Untold,
-    /// It holds the member for this.
+    /// The member's status in the node's view.
     Status(Status),
 }
 
-/// A write and how far it has come.
+/// A write and its coverage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteLine {
-    /// Counts the run's writes, from 1.
+    /// The write's number in the run, starting at 1.
     pub number: u64,
     pub at_us: u64,
-    /// The node that wrote it, or else the first that is known to have had it.
+    /// The writer, or the first known holder.
     pub node: u32,
-    /// Is it known where and when it was made?
+    /// Whether the write's origin and time are known.
     pub is_recorded: bool,
     pub key: String,
-    /// How many nodes that are up have it.
+    /// The number of running nodes that have the write.
     pub informed: u32,
 }
 
-/// A message under way, in full.
+/// The details of a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MessageLine {
-    /// Where it is.
+    /// The endpoints and timing.
     pub flight: Flight,
     pub kind: MessageKind,
     pub cause: Cause,
-    /// The sender's number for it.
+    /// The sender's sequence number.
     pub number: u64,
     pub bytes: u32,
-    /// The writes in it, each as key and what was written; at most [`CARRIED_SHOWN_MAX`].
+    /// The key and value of each contained write; at most [`CARRIED_SHOWN_MAX`].
     pub carried: Vec<(String, String)>,
-    /// Writes that it brings, shown or not, standing or superseded.
+    /// The total number of writes, including unlisted and superseded ones.
     pub writes: u32,
-    /// How it was lost, if it was.
+    /// The drop reason, if the message was lost.
     pub fate: Option<Fate>,
 }
 
-/// Most writes listed of one message.
+/// Maximum number of writes listed per message.
 pub const CARRIED_SHOWN_MAX: usize = 12;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
     /// Messages sent.
     pub messages: u64,
-    /// Of these, those that can carry state.
+    /// The number of those messages that can carry state.
     pub payload: u64,
-    /// Their bytes together.
+    /// Bytes sent.
     pub bytes: u64,
     pub lost: u64,
-    /// Sends that limiters put off.
+    /// Sends deferred by rate limiters.
     pub throttled: u64,
     /// Events handled.
     pub events: u64,
 }
 
-/// What was sent from a write on.
+/// Traffic since a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sent {
-    /// Until all had it, or else until now?
+    /// Whether the counts end at the write's completion rather than now.
     pub is_whole: bool,
     /// Messages of all kinds.
     pub messages: u64,
-    /// Of these, those that can carry state.
+    /// The number of those messages that can carry state.
     pub payload: u64,
-    /// Bytes of all kinds.
+    /// Bytes in all messages.
     pub bytes: u64,
 }
 
-/// A row of the table of nodes.
+/// A row of the node table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
     pub node: u32,
     pub id: NodeId,
     pub state: NodeState,
-    /// Does it have the latest write?
+    /// Whether the node has the latest write.
     pub news: News,
-    /// How many of those that are up suspect it to be down.
+    /// The number of running nodes that suspect it.
     pub suspected_by: u32,
-    /// Is known what it holds and does? Otherwise the numbers after this mean nothing.
+    /// Whether the node's internal state is known. If not, the following fields are meaningless.
     pub told: bool,
     /// Entries in its store.
     pub keys: u32,
-    /// Members that it holds active.
+    /// The number of active members in its view.
     pub active: u32,
     pub links: u32,
-    /// Messages that it has sent in this life.
+    /// Messages sent in the current generation.
     pub sent: u64,
-    /// Sends that its limiter put off.
+    /// Sends deferred by its rate limiter.
     pub throttled: u64,
 }
 
-/// Everything about one node.
+/// The details of one node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Detail {
     pub node: u32,
     pub id: NodeId,
-    /// Which run of it.
+    /// The current generation.
     pub generation: Generation,
     pub state: NodeState,
-    /// The part of a cut network in which it is.
+    /// The partition group.
     pub group: Option<u8>,
-    /// What is wrong with its process, its clock and its paths.
+    /// Process, clock and path faults.
     pub trouble: Trouble,
-    /// How it learned of the latest write: when, and over how many messages.
+    /// The time and hop count of its receipt of the latest write.
     pub learned: Option<(u64, u32)>,
-    /// The way on which the write came to it, the first message first; empty if it does not have it.
+    /// The hops that delivered the write, in order; empty if the node lacks it.
     pub path: Vec<Hop>,
-    /// Why it does not have the write, if there is one.
+    /// Why the node lacks the write, if it does.
     pub why: Option<Why>,
-    /// What it holds and believes, while it is up.
+    /// The internal state, while the node is running.
     pub inside: Option<Inside>,
-    /// What the others believe of it.
+    /// Other nodes' views of this node.
     pub opinions: Vec<Opinion>,
 }
 
-/// A message that brought a write.
+/// A message that delivered a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hop {
     pub from: u32,
     pub to: u32,
-    /// When it arrived.
+    /// The arrival time.
     pub at_us: u64,
-    /// What it was, and why it was sent.
+    /// The message's kind and cause.
     pub by: Option<(MessageKind, Cause)>,
 }
 
-/// What a running node holds and believes.
+/// A running node's internal state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Inside {
-    /// Writes that it has seen.
+    /// The number of writes seen.
     pub version: u64,
-    /// Hash of what it has seen.
+    /// The hash of the writes seen.
     pub hash: u64,
-    /// Its entries, by key.
+    /// Entries, sorted by key.
     pub entries: Vec<EntryLine>,
-    /// Entries that did not fit the list.
+    /// The number of entries omitted.
     pub entries_unseen: u32,
-    /// Its member list, in the order of names; at most [`MEMBERS_SHOWN_MAX`], those that are not alive first.
+    /// At most [`MEMBERS_SHOWN_MAX`] members: those that are not alive first, then by name.
     pub members: Vec<MemberLine>,
-    /// How many members it holds for alive, joining, suspect, down, leaving, left.
+    /// Member counts for alive, joining, suspect, down, leaving and left.
     pub believed: [u32; 6],
-    /// What it believes of each node, by index; `None` if it does not know it.
+    /// Each node's status in this node's view, by index; `None` if unknown.
     pub beliefs: Vec<Option<Status>>,
-    /// The limit in force.
+    /// The current rate limit.
     pub limiter: LimiterConfig,
-    /// Tokens left; none without a limit.
+    /// Remaining tokens; `None` without a limit.
     pub tokens: Option<u32>,
-    /// Sends that the limiter put off.
+    /// Sends deferred by the rate limiter.
     pub throttled: u64,
-    /// Members to whom something is owed.
+    /// The number of members with pending updates.
     pub owed: u32,
-    /// Nodes to which it has an established link.
+    /// Peers with an established link.
     pub linked: Vec<u32>,
-    /// Rounds begun.
+    /// Rounds started.
     pub rounds: u64,
-    /// What it waits for; a recording does not tell.
+    /// Pending timers; not available in recordings.
     pub timers: Option<Timers>,
     /// Messages sent and received.
     pub messages: [u64; 2],
@@ -405,10 +406,10 @@ pub struct Inside {
     pub bytes: [u64; 2],
 }
 
-/// Most members listed of one node, so that a list stays readable.
+/// Maximum number of members listed per node.
 pub const MEMBERS_SHOWN_MAX: usize = 200;
 
-/// Most entries listed of one node.
+/// Maximum number of entries listed per node.
 pub const ENTRIES_SHOWN_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -416,21 +417,21 @@ pub struct EntryLine {
     pub key: String,
     pub is_counter: bool,
     pub value: String,
-    /// Who wrote a register.
+    /// The writer of a register.
     pub author: Option<NodeId>,
 }
 
-/// A member as a node sees it.
+/// A member in one node's view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberLine {
-    /// The node, if its name is one of the run's.
+    /// The node's index, if it belongs to the run.
     pub node: Option<u32>,
     pub id: NodeId,
-    /// What is believed of it.
+    /// The observed status.
     pub status: Status,
-    /// How late its word on itself is.
+    /// The member's incarnation number.
     pub incarnation: Incarnation,
     pub linked: bool,
-    /// For how long it has owed an answer.
+    /// How long a response has been outstanding.
     pub silent_us: Option<u64>,
 }

@@ -1,23 +1,22 @@
-//! One node beyond what it holds: what it waits for and until when, and what the others believe of it. First the types
-//! that travel, then what the worker sees; it only looks.
+//! Types and queries for a node's timers and other nodes' views of it.
 
 use rumormill_core::{Engine, Instant, NodeId, Status, Store};
 use rumormill_sim::{NodeView, Sim};
 use serde::{Deserialize, Serialize};
 
-/// Most lines of one list, so that it stays readable.
+/// Maximum number of lines per list.
 pub const LINES_MAX: usize = 12;
 
-/// Most names listed of those who believe the same.
+/// Maximum number of names listed per status.
 pub const NAMES_MAX: usize = 8;
 
 /// Why a node lacks a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Why {
     pub reason: Reason,
-    /// The same as a sentence.
+    /// The reason as a sentence.
     pub because: String,
-    /// What brings it next, as a sentence.
+    /// A sentence that describes how the write will arrive.
     pub next: String,
 }
 
@@ -25,76 +24,76 @@ pub struct Why {
 pub enum Reason {
     Down,
     Paused,
-    /// Nobody who is up has it any more.
+    /// No running node has the write.
     Forgotten,
-    /// It is under way to the node.
+    /// The write is in flight to the node.
     UnderWay,
-    /// All who have it are behind a cut.
+    /// All holders are on the other side of a cut.
     Cut,
-    /// Someone who has it may not send now.
+    /// A holder is throttled.
     Denied,
     Lost,
-    /// Whoever is to send it has no link to the node yet.
+    /// The expected sender has no link to the node yet.
     NoLink,
-    /// Whoever sends to the node lacks it too.
+    /// The expected sender also lacks the write.
     Upstream,
-    /// The node handles everything late.
+    /// The node has a processing delay.
     Slow,
-    /// None of these: no message with it is under way to the node.
+    /// No other reason applies, and no message with the write is in flight to the node.
     NotChosen,
 }
 
-/// What a node waits for, by its own clock.
+/// A node's timers, by its own clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timers {
-    /// How long until its next round.
+    /// Time until the next round.
     pub round_us: u64,
-    /// How many times longer than usual it waits, because it takes itself for slow; 1 is usual.
+    /// The probe timeout multiplier, which rises if the node considers itself slow. The normal value is 1.
     pub patience: u32,
-    /// Who owes it an answer, those who have for longest first; at most [`LINES_MAX`].
+    /// Pending probes, oldest first; at most [`LINES_MAX`].
     pub awaited: Vec<AwaitedLine>,
-    /// How many more do.
+    /// The number of pending probes omitted.
     pub awaited_unseen: u32,
-    /// Whom it suspects, those whose time is over soonest first; at most [`LINES_MAX`].
+    /// Suspicions, earliest deadline first; at most [`LINES_MAX`].
     pub doubts: Vec<DoubtLine>,
-    /// How many more it suspects.
+    /// The number of suspicions omitted.
     pub doubts_unseen: u32,
 }
 
-/// A member that owes an answer.
+/// A member with a pending probe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AwaitedLine {
     pub id: NodeId,
-    /// For how long.
+    /// Time since the probe was sent.
     pub since_us: u64,
-    /// How long it has left to give it.
+    /// Time until the probe times out.
     pub left_us: u64,
-    /// How many were asked to help.
+    /// The number of relays used for indirect probes.
     pub helpers: u32,
 }
 
-/// A member that is suspected.
+/// A suspected member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoubtLine {
     pub id: NodeId,
-    /// How long it has left to deny it.
+    /// Time left to refute the suspicion.
     pub left_us: u64,
-    /// How many confirm the suspicion.
+    /// The number of confirmations.
     pub confirmations: u32,
 }
 
-/// What some believe of a node.
+/// A group of nodes that see a member with the same status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Opinion {
-    /// For what they hold it; none if they do not know it.
+    /// The status; `None` if they do not know the member.
     pub status: Option<Status>,
-    /// How many do.
+    /// The size of the group.
     pub count: u32,
-    /// Who; at most [`NAMES_MAX`].
+    /// The first names in the group; at most [`NAMES_MAX`].
     pub who: Vec<NodeId>,
 }
 
-/// What a node waits for.
+/// Returns a node's timers.
 pub(in crate::lab) fn timers(engine: &Engine<Store>, now: Instant) -> Timers {
     let mut awaited: Vec<AwaitedLine> = engine
         .pending_probes()
@@ -125,13 +124,13 @@ pub(in crate::lab) fn timers(engine: &Engine<Store>, now: Instant) -> Timers {
     }
 }
 
-/// What those who are up believe of a node.
+/// Returns the running nodes' views of a node.
 pub(in crate::lab) fn opinions(sim: &Sim, view: &NodeView<'_>) -> Vec<Opinion> {
     let believers = sim.iter().filter(|other| other.index != view.index);
     counted(believers.filter_map(|other| Some((other.id, other.engine?.members().status(view.id)))))
 }
 
-/// Who believes what, the most common belief first.
+/// Groups nodes by observed status, most common first.
 pub(crate) fn counted<'a>(beliefs: impl Iterator<Item = (&'a NodeId, Option<Status>)>) -> Vec<Opinion> {
     let mut opinions: Vec<Opinion> = Vec::new();
     for (who, status) in beliefs {
@@ -148,7 +147,7 @@ pub(crate) fn counted<'a>(beliefs: impl Iterator<Item = (&'a NodeId, Option<Stat
     opinions
 }
 
-/// Leaves as many lines as are shown; how many that leaves out.
+/// Truncates `lines` to the limit and returns the number removed.
 fn cut<T>(lines: &mut Vec<T>) -> u32 {
     let unseen = lines.len().saturating_sub(LINES_MAX) as u32;
     lines.truncate(LINES_MAX);
@@ -160,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn opinions_are_counted_and_some_named() {
+    fn opinions_are_counted_with_limited_names() {
         let names: Vec<NodeId> = (0..20).map(|n| NodeId::new(&format!("n{n:02}")).expect("valid")).collect();
         let status = |at: usize| match at {
             3 => None,

@@ -1,5 +1,4 @@
-//! What the page and its worker say to each other: commands, frames, and what they are made of. Only types, and what is true of
-//! them alone.
+//! The data types exchanged between the UI and the worker.
 
 pub mod operation;
 pub mod frame;

@@ -1,10 +1,11 @@
-//! What an operation means to the simulator, and the parts of a cut network. Pure.
+//! Maps operations to simulator actions and computes partition groups.
 
 use crate::lab::wire::protocol::Operation;
 use rumormill_core::Duration;
 use rumormill_sim::{Act, Latency};
 
-/// The simulator's act; `groups` is the part of the network in which each node is, once the operation is done.
+/// Converts an operation to a simulator action. `groups` contains each node's partition group after the
+/// operation.
 pub(in crate::lab) fn act(operation: &Operation, groups: &[u8]) -> Act {
     let json = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.into());
     match operation {
@@ -46,7 +47,7 @@ pub(in crate::lab) fn act(operation: &Operation, groups: &[u8]) -> Act {
     }
 }
 
-/// An operation in a word or two, with what its nodes are called: a mark on the chart, the name of a fork.
+/// Returns a short label for chart marks and branch names.
 pub fn name(operation: &Operation, called: &dyn Fn(u32) -> String) -> String {
     let of = |what: &str, node: u32| [what, " ", &called(node)].concat();
     match operation {
@@ -78,7 +79,7 @@ pub fn name(operation: &Operation, called: &dyn Fn(u32) -> String) -> String {
     }
 }
 
-/// Does it take something away?
+/// Returns `true` if the operation injects a fault.
 pub fn is_fault(operation: &Operation) -> bool {
     match operation {
         Operation::Crash(_) | Operation::Leave(_) | Operation::Pause(_) | Operation::Drop(_) => true,
@@ -89,7 +90,7 @@ pub fn is_fault(operation: &Operation) -> bool {
     }
 }
 
-/// Does it write, so that something has to spread?
+/// Returns `true` if the operation is a write.
 pub fn is_write(operation: &Operation) -> bool {
     matches!(
         operation,
@@ -101,7 +102,7 @@ pub fn is_write(operation: &Operation) -> bool {
     )
 }
 
-/// The nodes of each part, in the order of the parts' numbers.
+/// Returns the nodes of each group, ordered by group number.
 pub(in crate::lab) fn parts(groups: &[u8]) -> Vec<Vec<u32>> {
     let count = groups.iter().max().map_or(0, |last| usize::from(*last) + 1);
     let mut parts = vec![Vec::new(); count];
@@ -111,8 +112,8 @@ pub(in crate::lab) fn parts(groups: &[u8]) -> Vec<Vec<u32>> {
     parts
 }
 
-/// Each part that `nodes` divides becomes two; numbers go by the first node, so that they are the same for the same
-/// parts.
+/// Splits each group by membership in `nodes`. Groups are numbered by their first node, so the numbering is
+/// canonical.
 pub(crate) fn split(groups: &[u8], count: u32, nodes: &[u32]) -> Result<Vec<u8>, String> {
     let mut inside = vec![false; count as usize];
     for &node in nodes {
@@ -139,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cuts_within_cuts_make_more_parts() {
+    fn nested_partitions_create_more_groups() {
         let halves = split(&[], 4, &[2, 3]).unwrap();
         assert_eq!(halves, [0, 0, 1, 1]);
         assert_eq!(split(&halves, 4, &[1, 3]).unwrap(), [0, 1, 2, 3]);

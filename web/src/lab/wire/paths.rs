@@ -1,41 +1,40 @@
-//! What is out of order beyond a crash and a cut through the whole network: paths between two nodes that are cut or slow, a
-//! process that is late, a clock that is off. What the worker tells of it, and its words. Pure.
+//! Types and descriptions for cut or slow paths, slow processes and clock skew.
 
 use crate::format::{group, seconds};
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// Most paths told of in a frame that are cut, and most that are slow: more would be a fog.
+/// Maximum number of cut paths per frame, and separately of slow paths.
 pub const PATHS_MAX: usize = 200;
 
-/// Most nodes listed of one node's paths, so that a line stays readable.
+/// Maximum number of names in a list of affected peers.
 const LISTED_MAX: usize = 8;
 
-/// A path between two nodes that is not like the others.
+/// A faulty path between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Path {
-    /// One end; the one that still hears the other, if only one does.
+    /// One endpoint. For a one-way cut, it is the blocked sender.
     pub from: u16,
     pub to: u16,
     pub state: PathState,
 }
 
-/// What is the matter with a path.
+/// The fault on a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PathState {
-    /// What the first end sends never reaches the other; back it does.
+    /// Messages from `from` to `to` are dropped; the reverse direction works.
     CutOneWay,
     Cut,
-    /// Messages take a time of their own.
+    /// The path has its own latency.
     Slow,
 }
 
-/// Which signs of paths stand in the picture.
+/// The path symbols used in the view.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PathSigns {
     pub cut: bool,
     pub slow: bool,
-    /// Those of nodes in another part of a network that is cut.
+    /// The symbol for nodes in another partition group.
     pub parts: bool,
 }
 
@@ -46,14 +45,14 @@ impl PathSigns {
     }
 }
 
-/// Each path that is cut, once: from the ways that are, in order, and whether a way is.
+/// Merges directed cuts into paths, returning a two-way cut once.
 pub(crate) fn cut_paths(
     ways: impl Iterator<Item = (u32, u32)>,
     is_cut: impl Fn(u32, u32) -> bool,
 ) -> impl Iterator<Item = Path> {
     ways.filter_map(move |(from, to)| {
         let state = if is_cut(to, from) { PathState::Cut } else { PathState::CutOneWay };
-        // There are fewer nodes than 65,536.
+        // The node count is below 65,536.
         (state == PathState::CutOneWay || from < to).then_some(Path {
             from: from as u16,
             to: to as u16,
@@ -62,22 +61,22 @@ pub(crate) fn cut_paths(
     })
 }
 
-/// What is wrong with one node's process, its clock and its paths.
+/// A node's process, clock and path faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {
-    /// How late it handles what reaches it, in microseconds.
+    /// The processing delay in microseconds.
     pub slow_us: u64,
-    /// How far its clock is ahead of the true time, in microseconds; negative is behind.
+    /// The clock offset in microseconds; positive is ahead.
     pub ahead_us: i64,
-    /// Who never gets what it sends.
+    /// Peers that cannot receive from this node.
     pub cut_to: Few,
-    /// Whose messages never reach it.
+    /// Peers from which this node cannot receive.
     pub cut_from: Few,
-    /// To and from whom messages take a time of their own.
+    /// Peers whose path has its own latency.
     pub delayed: Few,
 }
 
-/// The first few of some nodes.
+/// A truncated list of nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Few {
     pub names: Vec<NodeId>,
@@ -85,7 +84,7 @@ pub struct Few {
 }
 
 impl Few {
-    /// Of these nodes the first few.
+    /// Keeps the first names and counts the rest.
     pub(crate) fn of(nodes: impl Iterator<Item = NodeId>) -> Self {
         let mut few = Self::default();
         for node in nodes {
@@ -109,7 +108,7 @@ impl Few {
 }
 
 impl Trouble {
-    /// Names and values of what is wrong, in words; empty if nothing is.
+    /// Returns a label and value for each fault.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let late = (self.slow_us > 0).then(|| ("Slow by", seconds(self.slow_us)));
         let ahead = match self.ahead_us {
@@ -127,7 +126,7 @@ impl Trouble {
     }
 }
 
-/// How many paths are cut, in words.
+/// Formats the number of cut paths.
 pub fn paths_cut_words(count: u32) -> String {
     if count == 1 { "1 path cut".to_owned() } else { format!("{} paths cut", group(u64::from(count))) }
 }
@@ -142,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_that_is_cut_both_ways_is_one_path() {
+    fn two_way_cut_counts_as_one_path() {
         let ways = BTreeSet::from([(0, 1), (1, 0), (2, 5), (7, 3)]);
         let paths: Vec<_> = cut_paths(ways.iter().copied(), |from, to| ways.contains(&(from, to)))
             .map(|path| (path.from, path.to, path.state))
@@ -154,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn trouble_has_its_words_and_none_without_it() {
+    fn only_present_faults_are_described() {
         assert_eq!(Trouble::default().facts(), []);
         let trouble = Trouble {
             slow_us: 500_000,

@@ -1,5 +1,5 @@
-//! What the page and the worker say to each other: commands one way, one report for each the other way, in postcard.
-//! Only types and their encoding; times are microseconds of simulated time. What a frame shows is told in `frame`.
+//! The protocol between the UI and the worker: each command receives one report, encoded with postcard. Times
+//! are microseconds of simulated time. Frames are defined in `frame`.
 
 pub use crate::lab::wire::frame::*;
 use crate::replay::recording::Facts;
@@ -7,281 +7,281 @@ use rumormill_core::Tuning;
 use rumormill_sim::{Network, Scenario};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// Everything of the run in sight that can be kept or handed on.
+/// The exportable data of the current run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     pub now_us: u64,
-    /// What is done on the branch in sight, also after this moment.
+    /// The current branch's operations, including future ones.
     pub log: Vec<(u64, Operation)>,
-    /// Every node.
+    /// A row for every node.
     pub rows: Vec<Row>,
-    /// The run up to this moment as a scenario file, but for its first lines.
+    /// The run up to now as a scenario file, without the leading comments.
     pub scenario: String,
 }
 
-/// A run that was played again.
+/// The result of replaying a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retraced {
-    /// The hash of its trace.
+    /// The trace hash.
     pub hash: u64,
-    /// The trace as lines of JSON, the header first, if it was asked for.
+    /// The trace as JSON Lines with a header, if requested.
     pub lines: String,
 }
 
-/// What the page asks of the worker.
+/// A command from the UI to the worker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Begin a run, in place of the one before.
+    /// Starts a run, replacing the previous one.
     Start {
-        /// The page's number for the run, repeated in its frames.
+        /// The run number, echoed in each frame.
         run: u32,
-        /// Nodes, tuning, network and seed. Its acts do not travel.
+        /// Nodes, tuning, network and seed. The scenario's actions are not serialised.
         #[serde(with = "bare")]
         scenario: Box<Scenario>,
-        /// What is done when, in place of the scenario's acts.
+        /// Timed operations that replace the scenario's actions.
         script: Vec<(u64, Operation)>,
-        /// Will anyone go back in it? Only then copies are kept on the way.
+        /// Whether to keep snapshots for backward seeking.
         goes_back: bool,
         look: Look,
     },
-    /// Let time pass until then, or as far as one tick gets.
+    /// Advances towards `to_us` for at most one tick.
     Advance {
-        /// When to stop.
+        /// The target time.
         to_us: u64,
         look: Look,
     },
-    /// Let the next event happen.
+    /// Handles the next event.
     Step {
         look: Look,
     },
-    /// Go to the moment before the last event.
+    /// Goes back by one event.
     StepBack {
         look: Look,
     },
-    /// Go to a time of this branch, or as far as one tick gets: from there on [`Command::Advance`] goes on.
+    /// Seeks within the current branch. If one tick is not enough, [`Command::Advance`] continues.
     Seek {
         to_us: u64,
         look: Look,
     },
-    /// Begin a branch here, on which nothing else is different yet.
+    /// Starts an identical branch at the current position.
     Fork {
         look: Look,
     },
-    /// Look at another branch, at the same time if it goes so far.
+    /// Switches to another branch, at the same time if it extends that far.
     Switch {
         branch: u32,
         look: Look,
     },
-    /// Do something to the cluster, now. Where time has been before, that begins a branch.
+    /// Applies operations now. Doing so in the past starts a branch.
     Do {
-        /// What, one after the other.
+        /// The operations, in order.
         operations: Vec<Operation>,
         look: Look,
     },
-    /// Give back what memory can be spared: nobody looks.
+    /// Releases spare memory while the Lab is hidden.
     Rest {
         look: Look,
     },
     Look(Look),
-    /// Run a scenario that the simulator knows by name to its end, apart from the cluster in sight, and tell its hash.
+    /// Runs a named scenario, independently of the current run, and reports its trace hash.
     TraceHash {
-        /// The page's number for the question.
+        /// The request ID.
         id: u32,
         name: String,
     },
-    /// Look at a recording, in place of the run or recording before.
+    /// Opens a recording, replacing the previous one.
     Open {
-        /// The page's number for it, repeated in its frames.
+        /// The recording's number, echoed in each frame.
         run: u32,
         name: String,
         bytes: Vec<u8>,
     },
-    /// Hand over everything of the run in sight that can be kept.
+    /// Exports the current run.
     Record,
-    /// Play a run again from its start to a moment, apart from the cluster in sight.
+    /// Replays a run up to `to_us`, independently of the current run.
     Retrace {
         /// As for [`Command::Start`].
         #[serde(with = "bare")]
         scenario: Box<Scenario>,
-        /// What is done when.
+        /// Timed operations.
         script: Vec<(u64, Operation)>,
         to_us: u64,
-        /// The trace too, or only its hash?
+        /// Whether to return the trace in addition to its hash.
         with_lines: bool,
     },
 }
 
-/// What a report shall hold besides the frame.
+/// Selects the optional contents of a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Look {
-    /// Texts too: totals, events, and what `node` and `rows` ask for?
+    /// Whether to include text: totals, events, and the data selected by `node` and `rows`.
     pub text: bool,
-    /// The node that is inspected.
+    /// The inspected node.
     pub node: Option<u32>,
-    /// The nodes whose rows are in sight: the first, and how many.
+    /// The first visible row and the row count.
     pub rows: Option<(u32, u32)>,
-    /// Which write the nodes are coloured by; the latest, if it is none or none of those that are watched.
+    /// The write by which nodes are coloured. If absent or no longer tracked, the latest is used.
     pub write: Option<u64>,
-    /// What a view needs that the ring does not.
+    /// The view-specific data to include.
     pub view: Asked,
-    /// The message that is inspected.
+    /// The inspected message.
     pub message: Option<MessageRef>,
 }
 
-/// Names a message of the run.
+/// Identifies a message in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MessageRef {
-    /// As it was drawn: [`Flight::id`].
+    /// By [`Flight::id`].
     Id(u64),
-    /// As the events tell of it: who sent it, and the sender's number.
+    /// By sender and sequence number, as in events.
     Number(u32, u64),
 }
 
-/// What a view needs.
+/// A request for view-specific data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Asked {
     #[default]
     Nothing,
-    /// To whom each node sends what is new.
+    /// Each node's push targets.
     Links,
-    /// From whom each node learned the write.
+    /// The sender from which each node received the write.
     Way,
-    /// What nodes hold of each other, from this one on.
+    /// The membership matrix, starting at this node.
     Beliefs(u32),
-    /// Which of the latest writes nodes have, from this one on.
+    /// The matrix of recent writes, starting at this node.
     Writes(u32),
-    /// The messages among these nodes, sent not earlier than so many microseconds ago.
+    /// Messages between these nodes within this many microseconds before now.
     Lanes(Vec<u32>, u64),
 }
 
-/// Most nodes in a matrix, each way.
+/// Maximum number of matrix rows and columns.
 pub const MATRIX_NODES_MAX: u32 = 100;
 
-/// Of how many of the latest writes it is known who has them.
+/// The number of recent writes that are tracked.
 pub const WRITES_MAX: u32 = 8;
 
-/// Something done to the cluster from outside. Stored links number these by their order: a new one stands last.
+/// An external operation on the cluster. Append new variants, because stored links encode the variant index.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Operation {
-    /// Set a register at a node. Text that is JSON is that value, any other text is a string.
+    /// Sets a register on a node. The value is parsed as JSON if possible, otherwise used as a string.
     Write {
         node: u32,
         key: String,
         value: String,
     },
-    /// Write to a multi-value register at a node: concurrent writes are all kept.
+    /// Writes to a multi-value register, which keeps concurrent writes.
     Put {
         node: u32,
         key: String,
         /// The value, as for [`Operation::Write`].
         value: String,
     },
-    /// Add to a counter at a node.
+    /// Adds to a counter on a node.
     Increment {
         node: u32,
         key: String,
         by: i64,
     },
-    /// Delete whatever can be read under a key at a node.
+    /// Deletes a key on a node.
     Delete {
         node: u32,
         key: String,
     },
-    /// Stop a node without a word.
+    /// Crashes a node.
     Crash(u32),
-    /// Start a node that is not up, without its data.
+    /// Restarts a stopped node without its data.
     Restart(u32),
-    /// Start a node that is not up, with the data that it had.
+    /// Restarts a stopped node with its data.
     RestartWithData(u32),
-    /// Stop a node's process: it handles nothing until it is resumed.
+    /// Suspends a node's process until it is resumed.
     Pause(u32),
     Resume(u32),
-    /// Let a node handle everything later than it could.
+    /// Adds a processing delay to a node.
     Slow {
         node: u32,
-        /// How much later, in microseconds; 0 ends it.
+        /// The delay in microseconds; 0 removes it.
         delay_us: u64,
     },
-    /// Set a node's clock to the true time and so much.
+    /// Offsets a node's clock from the true time.
     Skew {
         node: u32,
-        /// How far it is ahead, in microseconds; negative is behind.
+        /// The offset in microseconds; positive is ahead.
         skew_us: i64,
     },
-    /// Let a node say goodbye and stop.
+    /// Makes a node leave gracefully.
     Leave(u32),
-    /// Cut these nodes off from all others. An earlier cut stays: each of its parts is cut too.
+    /// Partitions these nodes from the rest, subdividing any existing groups.
     Cut(Vec<u32>),
-    /// Let nothing pass from one node to the other; back it does.
+    /// Blocks messages in one direction between two nodes.
     CutOneWay {
         from: u32,
-        /// Who gets nothing.
+        /// The receiver.
         to: u32,
     },
-    /// Let messages between two nodes take a time of their own.
+    /// Overrides the latency between two nodes.
     DelayLink {
         a: u32,
         b: u32,
-        /// How long, in microseconds; none: as everywhere.
+        /// The latency in microseconds; `None` restores the default.
         latency_us: Option<u64>,
     },
-    /// Take a message out that is under way, by its number in the run.
+    /// Drops the in-flight message with this ID.
     Drop(u64),
     Heal,
-    /// Let all nodes gossip in another way.
+    /// Changes the gossip settings of all nodes.
     Tune(Tuning),
-    /// Let the network treat frames in another way.
+    /// Changes the network settings.
     Network(Network),
-    /// Add an element to a set at a node.
+    /// Adds an element to a set on a node.
     Add {
         node: u32,
         key: String,
-        /// The element, as the value for [`Operation::Write`].
+        /// The element, parsed like the value of [`Operation::Write`].
         element: String,
     },
-    /// Let the nodes stand in zones.
+    /// Assigns the nodes to zones.
     Zones {
-        /// How many nodes each zone has, from the first node on. Those that are left are one more.
+        /// The zone sizes, starting at the first node. Remaining nodes form an additional zone.
         sizes: Vec<u32>,
-        /// How long messages take from one zone to another, in microseconds.
+        /// The latency between zones in microseconds.
         latency_us: u64,
     },
-    /// Let a node stand far from all others.
+    /// Moves a node away from all others.
     Move {
         node: u32,
-        /// How much longer its messages take, either way, in microseconds; 0 brings it back.
+        /// The extra latency in each direction, in microseconds; 0 moves the node back.
         away_us: u64,
-        /// Where it is drawn, seen from its zone: degrees, clockwise from the right.
+        /// The drawn direction from its zone, in degrees clockwise from the right.
         degrees: i16,
     },
 }
 
-/// What the worker tells the page.
+/// A response from the worker to the UI.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Report {
-    /// How things stand.
+    /// The current state.
     Frame(Box<Frame>),
-    /// The run could not begin; the one before stands.
+    /// The run failed to start, and the previous one remains.
     NotStarted(String),
     /// There is no run yet.
     Idle,
-    /// The answer to [`Command::TraceHash`].
+    /// The response to [`Command::TraceHash`].
     TraceHash {
-        /// The page's number for the question.
+        /// The request ID.
         id: u32,
-        /// The hash, or why there is none.
+        /// The hash or an error.
         hash: Result<u64, String>,
     },
-    /// The answer to [`Command::Open`].
+    /// The response to [`Command::Open`].
     Opened {
-        /// The number of its command: a page may have sent another file since.
+        /// The command's number, because the UI may have sent another file since.
         run: u32,
-        /// The recording is open; or it is not: the file's name, and why. What was there before still is then.
+        /// The recording's summary, or the file name and error. On error, the previous recording stays open.
         opened: Result<Box<Facts>, (String, String)>,
     },
-    /// The answer to [`Command::Record`].
+    /// The response to [`Command::Record`].
     Record(Box<Record>),
-    /// The answer to [`Command::Retrace`], or why there is none.
+    /// The response to [`Command::Retrace`].
     Retraced(Result<Retraced, String>),
 }
 
@@ -289,7 +289,7 @@ pub fn encode(message: &impl Serialize) -> Vec<u8> {
     postcard::to_allocvec(message).expect("encoding to memory does not fail")
 }
 
-/// What a worker answers to an encoded command: the encoded report of what `obey` makes of it.
+/// Decodes a command, executes it with `obey` and encodes the report.
 pub fn answer(bytes: &[u8], obey: impl FnOnce(Command) -> Report) -> Vec<u8> {
     let report = match decode(bytes) {
         Ok(command) => obey(command),
@@ -298,13 +298,13 @@ pub fn answer(bytes: &[u8], obey: impl FnOnce(Command) -> Report) -> Vec<u8> {
     encode(&report)
 }
 
-/// Reads a command or a report; what is wrong with it as text.
+/// Decodes a command or report.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     postcard::from_bytes(bytes).map_err(|error| error.to_string())
 }
 
-/// A scenario without its acts: their values are JSON, which does not travel in postcard, and the code that reads acts
-/// would be a good part of the worker.
+/// Serialises a scenario without its actions. Their JSON values are not supported by postcard, and decoding
+/// them would enlarge the worker considerably.
 mod bare {
     use super::Scenario;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};

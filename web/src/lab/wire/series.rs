@@ -1,30 +1,31 @@
-//! The data of the charts: points of a run at a resolution that the screen can show, and what was done when. Pure.
+//! Chart data: a run's samples, thinned to display resolution, and its operations.
 
 use crate::lab::wire::operation::is_write;
 use crate::lab::wire::protocol::{Operation, Sample};
 
-/// Most points kept. Beyond, every other one goes: twice what a wide screen has pixels.
+/// Maximum number of samples, twice the pixel width of a large screen. Above this, every second sample is
+/// dropped.
 const SAMPLES_MAX: usize = 4_096;
 
-/// Most operations kept, beside those that set something.
+/// Maximum number of operations kept, excluding setting changes.
 const DEEDS_MAX: usize = 500;
 
-/// Points and operations, oldest first.
+/// Samples and operations, oldest first.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Series {
     samples: Vec<Sample>,
     operations: Vec<(u64, Operation)>,
-    /// Does every point stay at which one more node, or one less, has the write?
+    /// Whether to keep every sample at which the coverage changes.
     keeps_steps: bool,
 }
 
 impl Series {
-    /// For a run in which few things are written: of what spreads every step stays, however long it takes.
+    /// Creates a series that keeps every coverage step, for runs with few writes.
     pub fn with_steps() -> Self {
         Self { keeps_steps: true, ..Self::default() }
     }
 
-    /// Adds what came.
+    /// Appends samples and operations.
     pub fn extend(&mut self, samples: &[Sample], operations: &[(u64, Operation)]) {
         if !operations.is_empty() {
             self.operations.extend_from_slice(operations);
@@ -36,8 +37,7 @@ impl Series {
         }
     }
 
-    /// Drops every other point. The newest stays, so that what is shown ends now; and so do those between which the cost
-    /// of a write is counted.
+    /// Drops every second sample, except the newest and those that delimit the cost of a write.
     fn thin(&mut self) {
         let mut writes = self.operations.iter().filter(|(_, operation)| is_write(operation)).peekable();
         let (count, mut at, mut informed, mut written_us) = (self.samples.len(), 0, 0, None);
@@ -53,8 +53,8 @@ impl Series {
         });
     }
 
-    /// Forgets the oldest operations that are too many. What is in force follows from all that was ever set, so those operations
-    /// stay; a hand sets them one by one, and the branch's own log has them as well.
+    /// Drops the oldest excess operations. Setting changes are kept because the current settings derive from
+    /// them; they are made manually, so they are few.
     fn forget_operations(&mut self) {
         let passing = self.operations.iter().filter(|(_, operation)| !sets(operation)).count();
         let mut too_many = passing.saturating_sub(DEEDS_MAX);
@@ -67,7 +67,7 @@ impl Series {
         }
     }
 
-    /// What of it had been by then.
+    /// Returns the data up to `us`.
     #[must_use]
     pub fn until(&self, us: u64) -> Self {
         let samples = &self.samples[..self.samples.partition_point(|sample| sample.at_us <= us)];
@@ -79,15 +79,14 @@ impl Series {
         &self.samples
     }
 
-    /// What was done when.
+    /// Returns the operations and their times.
     pub fn operations(&self) -> &[(u64, Operation)] {
         &self.operations
     }
 
-    /// The counts just before a moment, and just after another one, as finely as the points lie: in a long run every other
-    /// one goes.
+    /// Returns the samples at the start and end of an interval. Thinning limits the precision in long runs.
     pub fn around(&self, from_us: u64, to_us: u64) -> Option<(Sample, Sample)> {
-        // Of the points at one time the first one is before what was done then.
+        // Among samples with the same time, the first precedes any operation at that time.
         let last = self.samples.len().checked_sub(1)?;
         let before = self.samples.partition_point(|sample| sample.at_us < from_us).min(last);
         let after = self.samples.partition_point(|sample| sample.at_us < to_us).min(last);
@@ -95,7 +94,7 @@ impl Series {
     }
 }
 
-/// Does it stay in force until the next of its kind?
+/// Returns `true` if the operation changes a setting that stays in effect.
 fn sets(operation: &Operation) -> bool {
     matches!(
         operation,
@@ -114,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_run_keeps_its_shape_in_bounded_memory() {
+    fn long_run_keeps_shape_in_bounded_memory() {
         let mut series = Series::default();
         for at in 0..100_000 {
             series.extend(&[sample(at, at)], &[(at, Operation::Heal)]);
@@ -126,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_write_cost_stays_exact_in_a_long_run() {
+    fn write_cost_stays_exact_after_thinning() {
         let write = Operation::Write { node: 0, key: "k".into(), value: "v".into() };
         let mut series = Series::default();
         series.extend(&[], &[(101_000, write)]);
@@ -137,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_set_outlives_the_operations_that_pass() {
+    fn setting_changes_are_never_dropped() {
         let set = [(1, Operation::Tune(Tuning::default())), (3, Operation::Network(Network::default()))];
         let mut series = Series::default();
         series.extend(&[], &[set[0].clone(), (2, Operation::Heal), set[1].clone()]);
@@ -154,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_change_took_is_what_was_sent_in_its_time() {
+    fn write_cost_covers_its_interval() {
         let mut series = Series::default();
         assert_eq!(series.around(0, 1), None);
         series.extend(&(0..=20).map(|n| sample(n * 100, n * 10)).collect::<Vec<_>>(), &[]);
@@ -166,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sent_as_something_is_written_counts_as_sent_for_it() {
+    fn traffic_at_write_time_counts_towards_write() {
         let mut series = Series::default();
         series.extend(&[sample(100, 10), sample(500, 40), sample(500, 42), sample(900, 60)], &[]);
         let sent = series.around(500_000, 900_000).map(|(before, after)| after.messages - before.messages);
@@ -174,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn every_step_of_a_write_stays_where_that_is_wanted() {
+    fn with_steps_keeps_every_coverage_step() {
         let mut series = Series::with_steps();
         for at in 0..100_000_u64 {
             let informed = (at / 100).min(1_000) as u32;

@@ -1,5 +1,5 @@
-//! The setup as the user types it, and the scenario that it means. Every value that the page can hold is either a
-//! scenario or a sentence that says what is allowed; odd values that make sense are explained. Pure.
+//! The setup form's values and their conversion to a scenario. Invalid values produce an error that states
+//! the allowed range, and unusual ones produce a note.
 
 use crate::format::group;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INTERVAL_MAX, INTERVAL_MIN};
@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// Most nodes of the Lab: what it draws and computes fast enough to watch.
+/// Maximum cluster size that the Lab can simulate and draw interactively.
 pub const NODES_MAX: u32 = 1_000;
 
-/// A number of the setup. Links hold its position, so a new one stands last.
+/// A numeric setup field. Append new variants, because links encode the variant index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Field {
     Nodes,
@@ -28,16 +28,16 @@ pub enum Field {
     Seed,
 }
 
-/// How a field is named, and what may be typed into it.
+/// A field's labels and valid range.
 #[derive(Debug)]
 pub struct Spec {
     pub id: &'static str,
     pub label: &'static str,
-    /// Empty for a count.
+    /// The unit; empty for a count.
     pub unit: &'static str,
-    /// What an error says after the range.
+    /// The noun that follows the range in errors.
     noun: &'static str,
-    /// The value is what was typed times this. Above 1, fractions may be typed.
+    /// The factor from typed to stored value. Fractions are allowed if it exceeds 1.
     scale: u32,
     values: RangeInclusive<u64>,
 }
@@ -62,7 +62,7 @@ impl Field {
     }
 }
 
-/// One change in a form.
+/// An edit to the form.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Edit {
     Type(Field, String),
@@ -74,39 +74,39 @@ pub enum Edit {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LimiterKind {
-    /// Tokens that come back evenly.
+    /// A token bucket that refills continuously.
     Bucket,
-    /// Tokens that are set back at once.
+    /// A fixed window whose tokens are reset periodically.
     Window,
     Unlimited,
 }
 
-/// How latency varies.
+/// The latency distribution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Variation {
     Fixed,
-    /// Evenly, by half of itself either way.
+    /// Uniform within ±50%.
     Even,
-    /// With a long tail: one message in a hundred takes over four times as long.
+    /// Long-tailed: 1% of messages take more than four times as long.
     LongTail,
 }
 
-/// The setup as it stands in the panel.
+/// The values of the setup form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {
     pub strategy: Strategy,
-    /// Who gives in an exchange.
+    /// The direction of a gossip exchange.
     pub mode: Mode,
     pub limiter: LimiterKind,
     pub variation: Variation,
-    /// The fields with text, as typed.
+    /// The text fields, as typed.
     pub typed: BTreeMap<Field, String>,
-    /// What the nodes are called, if they stand for others; it counts as long as there are as many nodes.
+    /// Custom node names, used only while their number matches the node count.
     pub names: Vec<NodeId>,
 }
 
 impl Default for Setup {
-    /// Fifty nodes whose messages travel long enough to be watched.
+    /// Returns fifty nodes with a latency high enough to watch messages.
     fn default() -> Self {
         let typed = [
             (Field::Nodes, "50"),
@@ -130,7 +130,7 @@ impl Default for Setup {
     }
 }
 
-/// What is wrong, field by field.
+/// Validation errors by field.
 pub type Errors = Map<Field, String>;
 
 impl Setup {
@@ -138,14 +138,14 @@ impl Setup {
         self.typed.get(&field).map_or("", String::as_str)
     }
 
-    /// The same with another text in a field.
+    /// Sets a field's text.
     #[must_use]
     pub fn with(mut self, field: Field, text: impl Into<String>) -> Self {
         self.typed.insert(field, text.into());
         self
     }
 
-    /// The same with another limiter, and tokens that suit it: those of the engine's default, or Riak Core's.
+    /// Sets the limiter kind and its default tokens: the engine's for a bucket, or Riak Core's for a window.
     #[must_use]
     pub fn with_limiter(self, limiter: LimiterKind) -> Self {
         if self.limiter == limiter {
@@ -169,7 +169,7 @@ impl Setup {
         }
     }
 
-    /// The same with gossip and limiter as a node has them.
+    /// Copies the gossip and limiter settings from `tuning`.
     #[must_use]
     pub fn with_tuning(self, tuning: &Tuning) -> Self {
         let setup = Self { strategy: tuning.strategy, mode: tuning.mode, ..self }
@@ -193,7 +193,7 @@ impl Setup {
         self.with(field, (value as f64 / f64::from(scale)).to_string())
     }
 
-    /// The same with what a running cluster was tuned to; none where the fields cannot say that.
+    /// Returns the setup with these runtime settings, or `None` if the form cannot represent them.
     pub(in crate::lab) fn tuned(&self, tuning: Tuning, network: Network) -> Option<Self> {
         let (variation, median_us) = match network.latency {
             Latency::Fixed(us) => (Variation::Fixed, us.as_micros()),
@@ -210,7 +210,7 @@ impl Setup {
         (means == Some((tuning, network))).then_some(setup)
     }
 
-    /// The scenario that it means, or what is wrong with it.
+    /// Converts the setup to a scenario, or returns the validation errors.
     pub fn scenario(&self) -> Result<Scenario, Errors> {
         let mut errors = Errors::new();
         let mut value = |field| self.value(field).map_err(|why| errors.insert(field, why)).unwrap_or(0);
@@ -230,7 +230,7 @@ impl Setup {
             fanout,
             arity,
             interval_us,
-            // A round, but never less than a message's way there and back with time to spare.
+            // Probe once per round, but allow for a round trip with a margin.
             probe_us: interval_us
                 .max(Duration::from_micros(latency_us.saturating_mul(8)))
                 .clamp(INTERVAL_MIN, INTERVAL_MAX),
@@ -248,12 +248,12 @@ impl Setup {
         Ok(scenario)
     }
 
-    /// What is typed there, if it is a number: `12`, `0.5`, `.5`, `-3`, `1e3`.
+    /// Parses a field as a number: `12`, `0.5`, `.5`, `-3`, `1e3`.
     pub fn number(&self, field: Field) -> Option<f64> {
         number(self.text(field).trim())
     }
 
-    /// What an odd value means, for values that make sense.
+    /// Returns a note for a valid but unusual value.
     pub fn note(&self, field: Field) -> Option<&'static str> {
         let value = self.number(field)?;
         match field {
@@ -275,7 +275,7 @@ impl Setup {
         }
     }
 
-    /// What is typed there times the field's scale, or a sentence that says what is allowed.
+    /// Returns the field's scaled value, or an error that states the allowed range.
     pub fn value(&self, field: Field) -> Result<u64, String> {
         let Spec { noun, scale, values, .. } = field.spec(self.limiter);
         let (text, ends) = (self.text(field).trim(), [*values.start(), *values.end()]);
@@ -296,14 +296,14 @@ impl Setup {
         Err(format!("{wrong}: {low} to {high} {noun}").trim_end().to_owned() + ".")
     }
 
-    /// The limiter alone, or what is wrong with it.
+    /// Returns the limiter configuration, or its validation error.
     pub fn limiter_config(&self) -> Result<LimiterConfig, String> {
         Ok(limiter(self.limiter, self.value(Field::Tokens)? as u32, self.value(Field::Refill)?))
     }
 }
 
 fn limiter(kind: LimiterKind, tokens: u32, refill: u64) -> LimiterConfig {
-    // An eighth is kept for repair, as in the engine's own default.
+    // Reserve an eighth for repair, as the engine's default does.
     let reserve = tokens / 8;
     match kind {
         LimiterKind::Unlimited => LimiterConfig::Unlimited,
@@ -364,7 +364,7 @@ impl Variation {
     }
 }
 
-/// A number with a point or, as many write it, a comma before its fractions. In `1,000` that would be a guess.
+/// Parses a number with a decimal point or comma. Ambiguous input such as `1,000` is rejected.
 fn number(text: &str) -> Option<f64> {
     let (whole, fraction) = text.split_once(',').unwrap_or((text, ""));
     let is_grouped = fraction.len() == 3 && !whole.trim_start_matches(['-', '0']).is_empty();
@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn every_value_is_a_scenario_or_a_sentence() {
+    fn field_values_yield_scenario_or_error() {
         for text in ["0", "1001", "-1", "", "many", "1.5", "99999999999999999999"] {
             check(Field::Nodes, text, Err("1 to 1,000 nodes"));
         }
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn all_choices_make_valid_scenarios_at_the_ends_of_their_ranges() {
+    fn range_limits_produce_valid_scenarios() {
         for limiter in [LimiterKind::Bucket, LimiterKind::Window, LimiterKind::Unlimited] {
             for variation in [Variation::Fixed, Variation::Even, Variation::LongTail] {
                 for (tokens, latency) in [("0", "0.01"), ("1", "30000"), ("9", "1")] {
@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_mean_what_their_units_say() {
+    fn values_are_scaled_by_unit() {
         let setup = Setup::default().with(Field::Loss, "12.5").with(Field::Latency, "2.5");
         let scenario = setup.scenario().expect("valid");
         assert_eq!(scenario.network.loss_ppm, 125_000);
@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn odd_values_are_explained() {
+    fn unusual_values_have_notes() {
         for (field, text) in
             [(Field::Nodes, "1"), (Field::Loss, "100"), (Field::Tokens, "0"), (Field::Arity, "0")]
         {
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_cluster_is_tuned_to_is_said_in_the_fields_or_not_at_all() {
+    fn tuning_is_represented_exactly_or_rejected() {
         let start = Setup::default().with(Field::Nodes, "7");
         for setup in [
             start.clone().with(Field::Latency, "0.01").with(Field::Loss, "0.0001"),
@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn fractions_may_be_typed_with_a_comma() {
+    fn decimal_comma_is_accepted() {
         let check = |text: &str, expected| assert_eq!(number(text), expected, "{text}");
         check("0,5", Some(0.5));
         check("12,25", Some(12.25));
