@@ -1,5 +1,5 @@
-// <rumormill-lab run="…">: a run of the Lab in any page. `run` is a link that the Lab's Share gave, or `story=1`. The Lab is
-// taken from where this script lies, and only at the first click. It is no module, which another origin could load only with CORS.
+// <rumormill-lab run="…">: embeds a Lab run in any page. `run` is a link from the Lab's Share dialog, or `story=1`. The Lab is
+// loaded from this script's directory on the first click. This is a classic script, because a cross-origin module requires CORS.
 
 {
   const HERE = document.currentScript.src;

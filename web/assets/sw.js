@@ -1,12 +1,11 @@
-// Keeps the page usable without a network. Only the page's own files are touched: what a node answers always comes from
-// the node.
+// Keeps the dashboard usable offline. Only its static files are cached; API requests always go to the node.
 
 const CACHE = `rumormill ${registration.scope}`;
 
-// A name with a hash in it never gets another content. Trunk leaves out its leading zeros.
+// Files with a content hash in their name are immutable. Trunk omits the hash's leading zeros.
 const isFixed = (url) => /-[0-9a-f]{12}/.test(url);
 
-// Keeps the page and every file that it names, and drops what it names no more.
+// Caches the page and the files that it references, and evicts all others.
 const keep = async () => {
   const cache = await caches.open(CACHE);
   const page = await fetch("./", { cache: "no-cache" });
@@ -24,11 +23,11 @@ const keep = async () => {
 
 const answer = async ({ request }) => {
   const cache = await caches.open(CACHE);
-  // A node's answers vary by `origin`, which the page sends for its program and this script does not.
+  // A node's responses vary by `origin`, which the page sends when it loads its code but this script does not.
   const kept = await cache.match(request, { ignoreVary: true, ignoreSearch: request.mode === "navigate" });
   if (!kept) return fetch(request);
   if (isFixed(request.url)) return kept;
-  // A server that has something newer is believed; one that cannot be reached is not needed.
+  // Prefer the network, and fall back to the cache.
   return fetch(request).catch(() => kept);
 };
 
