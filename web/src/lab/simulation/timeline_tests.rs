@@ -5,7 +5,7 @@ fn write(node: u32, value: &str) -> Operation {
     Operation::Write { node, key: "color".into(), value: value.into() }
 }
 
-/// Hashes its trace, so that two runs are the same exactly if their hashes are.
+/// Returns a timeline with trace hashing enabled, so that runs can be compared by hash.
 fn timeline(nodes: u32, script: Vec<(u64, Operation)>) -> Timeline {
     let scenario = Scenario { nodes, seed: 9, ..Scenario::default() };
     let mut timeline = Timeline::new(1, scenario, script).expect("a valid scenario");
@@ -24,14 +24,14 @@ fn seek(timeline: &mut Timeline, to_us: u64) {
     assert_eq!(timeline.run.now_us(), to_us);
 }
 
-/// All that tells one moment from another.
+/// Returns values that identify the current state.
 fn fingerprint(timeline: &Timeline) -> (u64, Moment, u64, Vec<u8>) {
     let sim = &timeline.run.sim;
     (sim.trace_hash(), timeline.run.moment(), sim.in_flight().count() as u64, timeline.run.groups.clone())
 }
 
 #[test]
-fn any_moment_is_what_it_was_when_it_was_played() {
+fn seek_reproduces_played_state() {
     let script = vec![
         (500_000, write(0, "red")),
         (2_000_000, Operation::Cut((20..40).collect())),
@@ -52,14 +52,14 @@ fn any_moment_is_what_it_was_when_it_was_played() {
     assert!(timeline.kept().0 > 3, "{:?}", timeline.kept());
     for at in [0, 39, 12, 13, 5, 1, 6, 2, 30, 8, 7] {
         seek(&mut timeline, stops[at]);
-        // What was done by hand at a moment is done when it has come.
+        // Manual operations at the target time are applied by the seek.
         assert_eq!(fingerprint(&timeline), played[at], "after {} s", at + 1);
     }
     assert_eq!(timeline.branches().len(), 1, "looking forks nothing");
 }
 
 #[test]
-fn steps_go_back_one_event_each() {
+fn step_back_undoes_one_event() {
     let mut timeline = timeline(8, vec![(300_000, write(1, "x")), (300_000, Operation::Crash(2))]);
     let mut met = Vec::new();
     while timeline.run.now_us() < 600_000 {
@@ -78,7 +78,7 @@ fn steps_go_back_one_event_each() {
 }
 
 #[test]
-fn acting_in_the_past_forks_and_nothing_is_lost() {
+fn operation_in_past_forks_and_keeps_old_branch() {
     let script = vec![(500_000, write(0, "red")), (4_000_000, write(5, "blue"))];
     let mut timeline = timeline(12, script.clone());
     play(&mut timeline, 5_000_000);
@@ -95,7 +95,7 @@ fn acting_in_the_past_forks_and_nothing_is_lost() {
     play(&mut timeline, 8_000_000);
     let second = fingerprint(&timeline);
     assert_ne!(first.0, second.0);
-    // The script goes on in the fork; what was done by hand later does not.
+    // The fork keeps the script but not later manual operations.
     let log: Vec<u64> = timeline.log().iter().map(|(at_us, _)| *at_us).collect();
     assert_eq!(log, [500_000, 2_000_000, 4_000_000]);
 
@@ -103,7 +103,7 @@ fn acting_in_the_past_forks_and_nothing_is_lost() {
     assert_eq!(fingerprint(&timeline), first, "the old branch is as it was");
     assert!(timeline.switch(1, || false));
     assert_eq!(fingerprint(&timeline), second);
-    // A fork of a fork, seen again from its own start.
+    // Fork the fork and revisit its start.
     seek(&mut timeline, 3_000_000);
     let before = fingerprint(&timeline);
     timeline.fork();
@@ -114,14 +114,14 @@ fn acting_in_the_past_forks_and_nothing_is_lost() {
     seek(&mut timeline, 2_999_999);
     assert_eq!(timeline.run.groups, before.3);
     seek(&mut timeline, 3_500_000);
-    // The whole log of a branch makes the same run from nothing.
+    // Replaying a branch's log from scratch reproduces it.
     let mut anew = self::timeline(12, timeline.log());
     play(&mut anew, 3_500_000);
     assert_eq!(fingerprint(&anew), fingerprint(&timeline));
 }
 
 #[test]
-fn what_is_told_again_is_told_from_a_moment_on() {
+fn records_are_resent_from_seek_point() {
     let mut timeline = timeline(30, vec![(500_000, write(0, "red"))]);
     play(&mut timeline, 30_000_000);
     let whole: Vec<_> = timeline.take_records();
@@ -142,7 +142,7 @@ fn what_is_told_again_is_told_from_a_moment_on() {
 }
 
 #[test]
-fn copies_stay_within_their_bound_and_dense_where_one_looks() {
+fn snapshots_are_bounded_and_dense_near_position() {
     let mut timeline = timeline(400, vec![]);
     for second in 1..=120 {
         play(&mut timeline, second * 1_000_000);
@@ -158,16 +158,16 @@ fn copies_stay_within_their_bound_and_dense_where_one_looks() {
 }
 
 #[test]
-fn room_for_copies_goes_by_the_memory_that_the_device_tells_of() {
+fn snapshot_budget_follows_device_memory() {
     assert_eq!(room_for_copies(None), KEPT_BYTES);
     assert_eq!(room_for_copies(Some(2_400_000_000)), 200_000_000, "a small one has less");
     assert_eq!(room_for_copies(Some(64_000_000_000)), KEPT_BYTES_MAX);
 }
 
 #[test]
-fn where_there_is_no_room_a_copy_is_not_made_again_and_again() {
+fn discarded_snapshot_is_not_retaken_repeatedly() {
     let mut timeline = timeline(300, vec![]).with_room(1);
-    // In small batches, after each of which a copy could be due.
+    // Use small batches, each of which could trigger a snapshot.
     for tick in 1..=2_000 {
         play(&mut timeline, tick * 10_000);
     }
@@ -178,7 +178,7 @@ fn where_there_is_no_room_a_copy_is_not_made_again_and_again() {
 }
 
 #[test]
-fn where_nobody_goes_back_no_copy_is_made() {
+fn zero_budget_takes_no_snapshots() {
     let scenario = Scenario { nodes: 100, seed: 9, ..Scenario::default() };
     let mut timeline = Timeline::new(1, scenario, vec![]).expect("a valid scenario").with_room(0);
     play(&mut timeline, 10_000_000);
@@ -188,7 +188,7 @@ fn where_nobody_goes_back_no_copy_is_made() {
 }
 
 #[test]
-fn branches_have_a_bound_and_a_refusal_changes_nothing() {
+fn branches_are_limited_and_rejection_has_no_effect() {
     let mut timeline = timeline(3, vec![]);
     play(&mut timeline, 1_000_000);
     seek(&mut timeline, 500_000);
