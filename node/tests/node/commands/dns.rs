@@ -37,7 +37,7 @@ fn down_node_is_immediately_excluded_from_answers() {
     drop(peer);
     scene.node.holds("dns-2", "down");
     assert_eq!(ask(), ["0 1 1 81 dns-1.node.rumormill."]);
-    assert!(scene.run("rumormill status").contains("no valid name: service 'a/b'"));
+    assert!(scene.run("rumormill status").contains("not valid DNS names: service 'a/b'"));
     assert_eq!(scene.node.ask(&["status"])["dns"]["listen"], dns);
     scene.fails(&format!("rumormill run --listen 127.0.0.1:0 --dns {dns}"), 1, "--dns");
 }

@@ -324,7 +324,7 @@ fn values_may_start_with_hyphen_and_exit_codes_identify_errors() {
     fails(&[&["get", "missing"][..], &url].concat(), 3, &["'missing' does not exist"]);
     fails(&["get", "missing", "--url", "http://127.0.0.1:9"], 1, &["refused"]);
     for key in ["a/../b", "/c", "a//b"] {
-        fails(&[&["set", key, "1"][..], &url].concat(), 2, &["paths lose them"]);
+        fails(&[&["set", key, "1"][..], &url].concat(), 2, &["URLs normalise them"]);
     }
 }
 
