@@ -42,9 +42,9 @@ const SMALL: &str = "const side = 44;
 /// the spacing that a page must tolerate according to WCAG 2.2, 1.4.12.
 const LETTER_SPACINGS: [&str; 3] = ["normal", "-0.1em", "0.12em"];
 
-/// Sets the letter spacing of all text to `arguments[0]`.
+/// Sets the letter spacing to `arguments[0]`. Canvases are exempt, because they would keep it until they are redrawn.
 const SET_LETTER_SPACING: &str = "const sheet = new CSSStyleSheet();
-    sheet.replaceSync(`* { letter-spacing: ${arguments[0]} !important }`);
+    sheet.replaceSync(`* { letter-spacing: ${arguments[0]} !important } canvas { letter-spacing: normal !important }`);
     document.adoptedStyleSheets = [sheet];";
 
 /// Injects axe-core, which remains available until another page is loaded.
