@@ -288,7 +288,6 @@ pub(crate) enum ServiceCommand {
 
 /// Connection and output options shared by the client commands.
 #[derive(Debug, Clone, ClapArgs)]
-#[command(next_help_heading = "Connection options")]
 pub(crate) struct Target {
     /// URL of the node
     #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = words::text)]
@@ -305,7 +304,7 @@ pub(crate) struct Target {
     #[arg(long, env = "RUMORMILL_TOKEN", hide_env_values = true, value_parser = words::text)]
     pub(crate) token: Option<String>,
     /// Print JSON: a single value, or one value per line
-    #[arg(long, help_heading = None)]
+    #[arg(long)]
     pub(crate) json: bool,
 }
 
