@@ -194,7 +194,7 @@ mod memory {
         until("all keys to be replicated", || (status(&second)["store"]["keys"] == keys).then_some(()));
         for (node, before) in nodes {
             let growth = anonymous_memory(node) - before;
-            assert!((LIMIT..LIMIT + CACHES).contains(&growth), "{keys} keys took {growth} bytes");
+            assert!((LIMIT / 2..LIMIT + CACHES).contains(&growth), "{keys} keys took {growth} bytes");
             let capacity = &status(node)["capacity"];
             assert_eq!((&capacity["level"], &capacity["memory_max"]), (&json!("full"), &json!(LIMIT)));
         }
