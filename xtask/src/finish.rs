@@ -2,6 +2,7 @@
 //! module as a Web Worker. In release builds it also concatenates the style sheets and writes precompressed
 //! copies of all files.
 
+use crate::imports;
 use anyhow::{Context, Result, ensure};
 use flate2::{Compression, write::GzEncoder};
 use std::{
@@ -28,6 +29,7 @@ pub(crate) fn run() -> Result<()> {
     write_worker(&folder)?;
     if variable("TRUNK_PROFILE")? == "release" {
         join_styles(&folder)?;
+        imports::shorten(&folder)?;
         compress_all(&folder)?;
     }
     Ok(())

@@ -11,6 +11,7 @@ mod circles;
 mod demo;
 mod dist;
 mod finish;
+mod imports;
 mod groups;
 mod page;
 mod process;
