@@ -51,7 +51,8 @@ impl fmt::Display for SyncView {
         let progress = self.keys.zip(self.of).map(|(keys, of)| format!("{keys} of {of} entries"));
         let stall =
             self.stalled_ms.filter(|ms| *ms >= 2_000).map(|ms| format!("no progress for {} s", ms / 1_000));
-        let details: Vec<String> = progress.into_iter().chain(stall).collect();
+        let alone = (self.state == SyncState::Starting).then(|| "no peer found yet".to_owned());
+        let details: Vec<String> = [progress, stall, alone].into_iter().flatten().collect();
         match details.is_empty() {
             true => write!(f, "{}", self.state),
             false => write!(f, "{} ({})", self.state, details.join(", ")),

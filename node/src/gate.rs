@@ -4,21 +4,16 @@
 //! every route, command and library call by what it needs, and tests fail if one is missing. An operation that
 //! needs a complete store waits for the gate, which opens when the node becomes ready and never closes again.
 
-use crate::handle::{NodeHandle, Stopped};
-use crate::revocation::recall_revoked;
-use crate::store_driver::sync_view;
-use crate::trust::Proofs;
-use crate::write::{ChangeError, Checked, Condition};
+use crate::trust::{Proofs, recall_revoked};
 use rumormill_api::SyncView;
 use rumormill_core::{Engine, Store};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::timeout;
 
 /// How long a request waits for the gate before it fails. This covers the start of a node that has little to
 /// fetch, and is well below the request timeout.
-const WAIT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// What an operation requires of the first sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,8 +23,8 @@ pub(crate) enum Need {
     /// Nothing for the operation itself. A client with a token waits for the gate, because revocations are
     /// stored as keys and may not have arrived yet.
     Revocations,
-    /// As `Revocations`, but some arguments make the operation wait: see [`write_needs_gate`], and the
-    /// `Last-Event-ID` of a watch, which makes the node state that all other keys are gone.
+    /// As `Revocations`, but some arguments make the operation wait: a condition or a removal in a write, and
+    /// the `Last-Event-ID` of a watch, which makes the node state that all other keys are gone.
     Depends,
     /// The operation waits for the gate. On a partial member list it would name the wrong nodes.
     Ready,
@@ -45,7 +40,7 @@ struct Rule {
     /// Commands are HTTP clients, and inherit the rules of the routes that they use.
     #[cfg_attr(not(test), expect(dead_code, reason = "tests compare this list with the CLI"))]
     commands: &'static [&'static str],
-    /// Public methods of [`NodeHandle`]. A library caller presents no token.
+    /// Public methods of [`NodeHandle`](crate::NodeHandle). A library caller presents no token.
     #[cfg_attr(not(test), expect(dead_code, reason = "tests compare this list with the source"))]
     calls: &'static [&'static str],
 }
@@ -62,7 +57,7 @@ const RULES: [Rule; 5] = [
         commands: &["status", "run", "demo", "sim", "bench", "maelstrom", "keygen", "token", "completions", "man"],
         calls: &[
             "id", "address", "local_addr", "url", "status", "extended_status", "ready", "synced", "left",
-            "shutdown",
+            "shutdown", "shutdown_checked",
         ],
     },
     Rule {
@@ -123,12 +118,6 @@ pub(crate) fn route_need(method: &str, path: &str) -> Need {
     }
 }
 
-/// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
-/// missing value, and a removal affects only the writes that the node has already received.
-pub(crate) fn write_needs_gate(change: &Checked, condition: &Condition) -> bool {
-    *condition != Condition::Always || matches!(change, Checked::Delete | Checked::Remove(_))
-}
-
 /// An operation needs a complete store, and the node's first sync did not end within a few seconds.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -158,30 +147,6 @@ impl Gate {
                 recall_revoked(engine.state(), proofs);
             }
             self.is_open.send_replace(true);
-        }
-    }
-}
-
-impl NodeHandle {
-    pub(crate) fn is_gate_open(&self) -> bool {
-        *self.0.gate.borrow()
-    }
-
-    /// Waits for the gate without a time limit, for calls whose released signature has no error for it.
-    pub(crate) async fn gate_opened(&self) -> Result<(), Stopped> {
-        let mut gate = self.0.gate.clone();
-        tokio::select! {
-            biased;
-            opened = gate.wait_for(|is_open| *is_open) => opened.map(drop).map_err(|_| Stopped),
-            _ = self.left() => Err(Stopped),
-        }
-    }
-
-    /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
-    pub(crate) async fn pass_gate(&self) -> Result<(), ChangeError> {
-        match timeout(WAIT_MAX, self.gate_opened()).await {
-            Ok(opened) => Ok(opened?),
-            Err(_) => Err(NotReady { sync: Box::new(self.call(|driver| sync_view(driver)).await?) }.into()),
         }
     }
 }

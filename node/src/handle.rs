@@ -523,6 +523,20 @@ impl NodeHandle {
         self.0.caller.stopping().await;
     }
 
+    pub(crate) fn is_gate_open(&self) -> bool {
+        *self.0.gate.borrow()
+    }
+
+    /// Waits for the gate without a time limit, for calls whose released signature has no error for it.
+    pub(crate) async fn gate_opened(&self) -> Result<(), Stopped> {
+        let mut gate = self.0.gate.clone();
+        tokio::select! {
+            biased;
+            opened = gate.wait_for(|is_open| *is_open) => opened.map(drop).map_err(|_| Stopped),
+            _ = self.left() => Err(Stopped),
+        }
+    }
+
     pub(crate) async fn call<T: Send + 'static>(
         &self,
         call: impl FnOnce(&mut StoreDriver) -> T + Send + 'static,

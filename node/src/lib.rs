@@ -76,7 +76,6 @@ pub use faults::Faults;
 pub use gate::NotReady;
 pub use handle::{ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError};
 pub use http::{HostName, InvalidOrigin, Origin};
-pub use revocation::REVOKED_PREFIX;
 pub use services::PublishError;
 pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};

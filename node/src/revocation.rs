@@ -4,13 +4,9 @@
 //! write.
 
 use crate::handle::NodeHandle;
-use crate::trust::{ExchangeError, InvalidTokenId, Keys, Proofs, TOKEN_LIFETIME_MAX, TokenId};
+use crate::trust::{ExchangeError, Keys, Proofs, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TokenId, token_under};
 use crate::write::{Change, ChangeError, Condition};
-use rumormill_core::Store;
 use std::sync::Arc;
-
-/// Prefix of the keys that record revoked tokens. Such a key expires after the maximum lifetime of a token.
-pub const REVOKED_PREFIX: &str = "rumormill:revoked:";
 
 impl NodeHandle {
     /// Replaces the cluster keys.
@@ -37,17 +33,6 @@ impl NodeHandle {
             .await
             .map(drop)
     }
-}
-
-/// Returns the ID of the token that `key` revokes, or `None` if the key is not a revocation.
-fn token_under(key: &str) -> Option<Result<TokenId, InvalidTokenId>> {
-    key.strip_prefix(REVOKED_PREFIX).map(str::parse)
-}
-
-/// Applies the revocations that were loaded from disk. Must be called before the node accepts requests.
-pub(crate) fn recall_revoked(store: &Store, proofs: &Proofs) {
-    let revoked = store.iter_from(REVOKED_PREFIX).map_while(|entry| token_under(entry.key.as_str()));
-    revoked.flatten().for_each(|token| proofs.revoke(token));
 }
 
 /// Applies revocations as they arrive, until the node stops.

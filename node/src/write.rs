@@ -4,13 +4,14 @@
 
 use crate::capacity::{Exceeded, Growth};
 use crate::convert::{self, Entry, plain};
-use crate::gate::{NotReady, write_needs_gate};
+use crate::gate::{self, NotReady};
 use crate::handle::{NodeHandle, Stopped};
-use crate::store_driver::StoreDriver;
+use crate::store_driver::{StoreDriver, sync_view};
 use rumormill_api::EntryView;
 use rumormill_core::store::{InvalidKey, InvalidValue, Key, Store, Value, WriteError};
 use rumormill_core::{Engine, Instant, Kind, Status, TraceEvent};
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// The prefix of keys that only nodes may write. Clients can read them.
 pub use rumormill_core::store::RESERVED_PREFIX as OWN_PREFIX;
@@ -295,6 +296,14 @@ impl NodeHandle {
         self.change_any(key, change, condition).await
     }
 
+    /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
+    pub(crate) async fn pass_gate(&self) -> Result<(), ChangeError> {
+        match timeout(gate::WAIT_MAX, self.gate_opened()).await {
+            Ok(opened) => Ok(opened?),
+            Err(_) => Err(NotReady { sync: Box::new(self.call(|driver| sync_view(driver)).await?) }.into()),
+        }
+    }
+
     /// Applies a change to any key, including reserved ones.
     pub(crate) async fn change_any(
         &self,
@@ -446,6 +455,12 @@ impl Checked {
             Self::Delete => Ok(engine.delete(key, now)),
         }
     }
+}
+
+/// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
+/// missing value, and a removal affects only the writes that the node has already received.
+fn write_needs_gate(change: &Checked, condition: &Condition) -> bool {
+    *condition != Condition::Always || matches!(change, Checked::Delete | Checked::Remove(_))
 }
 
 pub(crate) fn micros(span: Duration) -> rumormill_core::Duration {

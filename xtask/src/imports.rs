@@ -32,7 +32,9 @@ impl Hashes {
     fn replace(&mut self, bytes: &mut [u8]) {
         for word in bytes.split_mut(|byte| !byte.is_ascii_alphanumeric() && *byte != b'_') {
             // In the module, the length of a name precedes it and may look like a letter or a digit.
-            let Some(start) = word.windows(PREFIX.len()).position(|window| window == PREFIX) else { continue };
+            let Some(start) = word.windows(PREFIX.len()).position(|window| window == PREFIX) else {
+                continue;
+            };
             let name = &mut word[start..];
             let (stem, hash) = name.split_at_mut(name.len().saturating_sub(HASH_DIGITS));
             if stem.ends_with(b"_") && hash.iter().all(u8::is_ascii_hexdigit) {

@@ -1,7 +1,7 @@
 //! The periodic gossip round: starts exchanges with random partners, probes suspects and lost members, dials
 //! neighbours and closes idle links.
 
-use super::{Engine, SyncState};
+use super::Engine;
 use crate::config::Strategy;
 use crate::engine::event::Event;
 use crate::id::NodeId;
@@ -99,7 +99,7 @@ impl<S: State> Engine<S> {
         linked.retain(|id| !self.membership.detector.gave_up(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);
         // The first sync must be resumed even under a strategy without anti-entropy.
-        let store = strategy.repairs() || self.sync_status().state != SyncState::Synced;
+        let store = strategy.repairs() || self.first_sync.is_overdue(self.now);
         for id in &ids {
             self.outbox(id).ask(PendingSummary { store, cause: Cause::Round });
         }

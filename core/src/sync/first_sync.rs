@@ -168,6 +168,12 @@ impl FirstSync {
         self.compared == Compared::Staying
     }
 
+    /// Returns `true` if the node has found a peer and is still not synced after the initial wait.
+    pub(crate) fn is_overdue(&self, now: Instant) -> bool {
+        matches!(self.status.state, SyncState::Syncing | SyncState::Incomplete)
+            && now >= self.started + ALONE_MIN
+    }
+
     fn awaits_synced_peer(&self) -> bool {
         self.knows_synced_peer && !self.has_synced_source
     }

@@ -64,7 +64,7 @@ async fn invalid_requests_return_specific_problems() {
         ("GET", long.as_str(), "", 400, "invalid-key", "256 bytes"),
         ("PUT", long.as_str(), r#"{"value": 1}"#, 400, "invalid-key", "256 bytes"),
         ("PUT", "/api/v1/keys/a%00b", r#"{"value": 1}"#, 400, "invalid-key", "control characters"),
-        ("PUT", "/api/v1/keys/a%2F..%2Fb", r#"{"value": 1}"#, 400, "invalid-key", "paths lose them"),
+        ("PUT", "/api/v1/keys/a%2F..%2Fb", r#"{"value": 1}"#, 400, "invalid-key", "URLs normalise them"),
         ("PUT", "/api/v1/keys/deep", deep.as_str(), 422, "invalid-value", "100 lists and objects"),
         ("PUT", "/api/v1/keys/a%FFb", r#"{"value": 1}"#, 400, "invalid-path", "UTF-8"),
         ("PUT", "/api/v1/keys/max", r#"{"value": 1}"#, 409, "wrong-kind", "'max' is a counter"),

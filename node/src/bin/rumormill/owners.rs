@@ -25,7 +25,7 @@ pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
         let list: OwnerList = client(&args.target)?.get(&path).await.map_err(explain)?;
         anyhow::ensure!(
             !list.owners.is_empty(),
-            "no owner found: {} is still joining or is leaving, and sees no healthy node; see `rumormill status`",
+            "no owner found: {} sees no healthy node; see `rumormill status`",
             args.target.url
         );
         show(list);

@@ -119,5 +119,5 @@ fn invalid_host_port_or_name_is_rejected() {
 fn owners_fails_while_node_is_joining() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let scene = Scene::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
-    scene.fails("rumormill owners x", 1, "still joining");
+    scene.fails("rumormill owners x", 1, "the node is starting (no peer found yet)");
 }

@@ -17,7 +17,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Node commands", &["demo", "run", "dashboard"]),
     ("Data commands", &["get", "set", "del", "incr", "keys", "watch", "backup", "restore"]),
     ("Service discovery commands", &["service", "render", "owners"]),
-    ("Cluster commands", &["status", "members", "join", "leave", "forget", "report"]),
+    ("Cluster commands", &["status", "members", "join", "leave", "forget", "report", "accept-loss"]),
     ("Security commands", &["keygen", "keyring", "token", "revoke"]),
     ("Testing commands", &["sim", "bench", "maelstrom"]),
     ("Other commands", &[]),

@@ -1,0 +1,19 @@
+//! The keys in the store that record revoked tokens.
+
+use super::proof::Proofs;
+use super::token_id::{InvalidTokenId, TokenId};
+use rumormill_core::Store;
+
+/// Prefix of the keys that record revoked tokens. Such a key expires after the maximum lifetime of a token.
+pub const REVOKED_PREFIX: &str = "rumormill:revoked:";
+
+/// Returns the ID of the token that `key` revokes, or `None` if the key is not a revocation.
+pub(crate) fn token_under(key: &str) -> Option<Result<TokenId, InvalidTokenId>> {
+    key.strip_prefix(REVOKED_PREFIX).map(str::parse)
+}
+
+/// Applies all revocations that the store contains.
+pub(crate) fn recall_revoked(store: &Store, proofs: &Proofs) {
+    let revoked = store.iter_from(REVOKED_PREFIX).map_while(|entry| token_under(entry.key.as_str()));
+    revoked.flatten().for_each(|token| proofs.revoke(token));
+}
