@@ -69,10 +69,11 @@ const RULES: [Rule; 5] = [
             "GET /api/v1/seen/{node}/{generation}", "GET /api/v1/dns", "GET /api/v1/config",
             "PATCH /api/v1/config", "POST /api/v1/join", "POST /api/v1/leave", "GET /api/v1/trace",
             "GET /api/v1/minutes", "GET /api/v1/incidents", "POST /api/v1/codes", "POST /api/v1/revocations",
+            "POST /api/v1/sync/accept-loss",
         ],
         commands: &[
             "members", "keys", "get", "set", "incr", "service", "keyring", "revoke", "forget", "report", "leave",
-            "join", "dashboard",
+            "join", "dashboard", "accept-loss",
         ],
         calls: &[
             "members", "member_events", "keys", "get", "get_as", "entry", "watch", "watch_all", "set", "set_for",
@@ -94,9 +95,9 @@ const RULES: [Rule; 5] = [
         need: Need::Ready,
         routes: &[
             "DELETE /api/v1/keys/{key}", "GET /api/v1/owners/{key}", "GET /api/v1/watch/owners/{key}",
-            "GET /api/v1/watch/cluster", "POST /api/v1/sync/accept-loss",
+            "GET /api/v1/watch/cluster",
         ],
-        commands: &["del", "owners", "render", "accept-loss"],
+        commands: &["del", "owners", "render"],
         calls: &["delete", "set_remove", "owners", "watch_owners", "watch_cluster", "accept_data_loss"],
     },
     Rule { need: Need::Synced, routes: &[], commands: &["backup", "restore"], calls: &[] },

@@ -55,7 +55,8 @@ pub(crate) fn notice(node: &NodeId, notice: &Notice) {
         Notice::Sync(SyncState::Incomplete) => warn!(
             %node,
             "the first sync has stalled and data is missing; the node serves what it has and keeps trying; \
-             do not restart other nodes until it is synced"
+             do not restart other nodes until it is synced, or run `rumormill accept-loss` if the data is \
+             permanently lost"
         ),
         Notice::Sync(state) => info!(%node, %state, "sync state changed"),
         Notice::ClustersMerged { via, peer, .. } => warn!(

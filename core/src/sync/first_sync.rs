@@ -227,7 +227,9 @@ impl FirstSync {
     ) {
         if batch.is_progress {
             self.status.progressed_at = Some(now);
-            self.status.progress = more.or(self.status.progress);
+            // A peer that is itself missing data would understate the size of the transfer.
+            let is_whole = matches!(peer.flag, SyncFlag::SYNCED | SyncFlag::STARTING);
+            self.status.progress = more.filter(|_| is_whole).or(self.status.progress);
         }
         if batch.is_first && self.adopts(peer) {
             self.sources.push(peer.id.clone());

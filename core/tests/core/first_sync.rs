@@ -123,6 +123,7 @@ fn node_that_copies_a_partial_peer_inherits_its_deficit() {
     assert!(!is_ready(&net, "b") && !is_ready(&net, "c"));
     net.run(STALL_TIMEOUT);
     assert_eq!([state(&net, "b"), state(&net, "c")], [SyncState::Incomplete; 2]);
+    assert_eq!(net.engine("c").sync_status().progress, None, "the size of the partial store is no total");
 }
 
 #[test]

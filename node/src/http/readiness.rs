@@ -32,13 +32,16 @@ pub(super) async fn readyz(State(node): State<NodeHandle>, uri: Uri) -> Result<&
 /// Use this only if every node that had the missing data is permanently lost. It affects this node only.
 #[utoipa::path(post, path = "/sync/accept-loss", tag = "cluster", responses(
     (status = 200, description = "The node is synced", body = SyncView),
-    (status = 409, description = "The node is still receiving data"),
+    (status = 409, description = "The node is still starting or syncing"),
 ))]
 pub(super) async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, Failure> {
-    node.accept_data_loss().await?;
+    if node.is_gate_open() {
+        node.accept_data_loss().await?;
+    }
     let sync = node.call(|driver| sync_view(driver)).await?;
     if sync.state != SyncState::Synced {
-        let detail = format!("cannot accept a loss while the node is {sync}; wait for the sync to end");
+        let detail =
+            format!("cannot accept a loss while the node is {sync}; retry once its state is `incomplete`");
         return Err(problem(StatusCode::CONFLICT, "syncing", "Sync in progress", detail));
     }
     Ok(Json(sync))

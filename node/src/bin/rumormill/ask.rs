@@ -147,7 +147,9 @@ fn disk(disk: Option<&DiskView>) -> String {
 
 fn sync(sync: &SyncView) -> String {
     match sync.state {
-        SyncState::Incomplete => format!("{sync}; DATA IS MISSING, do not restart other nodes"),
+        SyncState::Incomplete => format!(
+            "{sync}; DATA IS MISSING, do not restart other nodes (see `rumormill accept-loss --help`)"
+        ),
         _ => sync.to_string(),
     }
 }

@@ -1,5 +1,5 @@
-//! `rumormill backup` and `rumormill restore`: what can be read in a cluster, one key to a line of JSON. Members, deletes and
-//! who wrote what are no part of it, so a copy can go to any cluster, and as often as one likes.
+//! `rumormill backup` and `rumormill restore`. A backup is JSON Lines with one key per line. It contains no
+//! members, tombstones or writer identities, so it can be restored into any cluster, and more than once.
 
 use crate::args::{BackupArgs, RestoreArgs};
 use crate::connect::{Method, client, explain, print_json};
@@ -25,34 +25,33 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 use tracing::warn;
 
-/// How many keys are asked for at a time. A guess: half a megabyte of small ones.
+/// Number of keys per listing request: about half a megabyte of small entries.
 const PAGE: u32 = 5_000;
 
-/// How many keys are written at a time. A guess.
-const AT_ONCE: usize = 32;
+/// Number of concurrent writes during a restore.
+const CONCURRENCY: usize = 32;
 
-/// How often a key is looked at again that somebody else writes at the same time. A guess.
+/// Number of attempts to restore a key that another client keeps changing.
 const TRIES: usize = 5;
 
-/// How many mistakes in a file are told at once. A guess: what a person reads.
-const MISTAKES_TOLD: usize = 10;
+/// Maximum number of errors reported for an invalid file.
+const ERRORS_MAX: usize = 10;
 
-/// From how many keys on all that are there are listed at once, and not each asked for. A guess.
+/// Backups with at least this many keys are compared with one full listing instead of one read per key.
 const LISTED_MIN: usize = 100;
 
-/// How long a backup waits for a node that has just started, and how often it looks. Guesses: one that finds others is ready
-/// within a second.
+/// How long both commands wait for the node's first sync, and how often they poll.
 const READY_WAIT: Duration = Duration::from_secs(10);
 const READY_PAUSE: Duration = Duration::from_millis(100);
 
-/// A key in a backup.
+/// One entry of a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Line {
     key: String,
     kind: Kind,
     value: Json,
-    /// When it reads as nothing, in microseconds since 1970.
+    /// Expiry time, in microseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     expires_us: Option<u64>,
 }
@@ -64,16 +63,16 @@ impl Line {
     }
 }
 
-/// What became of a key.
+/// The outcome of restoring one key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Restored {
     Written,
-    /// Another value stood under it.
+    /// The key had a different value, which was overwritten.
     Replaced,
-    /// It reads as in the backup, or something else stands there that is to stay.
+    /// The key already has the value from the backup, or has another value that must not be overwritten.
     Kept,
-    /// Its time to live is over.
-    Ended,
+    /// The entry's TTL has expired.
+    Expired,
 }
 
 pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
@@ -129,7 +128,7 @@ async fn wait_for_sync(client: &Client, operation: &str, force: bool) -> anyhow:
             }
             Some(sync) if sync.state == SyncState::Incomplete => bail!(
                 "cannot {operation}: the node is {sync}, so data is missing; use another node with --url, or \
-                 --force to continue anyway"
+                 --force to continue anyway (see also `rumormill accept-loss --help`)"
             ),
             Some(sync) => format!("the node is {sync}"),
             // Versions before 0.2.0 report only readiness.
@@ -146,7 +145,7 @@ async fn wait_for_sync(client: &Client, operation: &str, force: bool) -> anyhow:
     }
 }
 
-/// Hands over all entries whose keys begin so, a page at a time.
+/// Passes all entries with the prefix to `take`, one result page at a time.
 async fn list(
     client: &Client,
     prefix: &str,
@@ -162,8 +161,8 @@ async fn list(
     }
 }
 
-/// Brings back the keys of a backup: those that are missing, or with `overwrite` all of them. Nothing is written if anything in
-/// the file makes no sense.
+/// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is
+/// invalid.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let RestoreArgs { file, overwrite, dry_run, force, target } = args;
     let path = file.as_deref().unwrap_or(Path::new("-"));
@@ -172,11 +171,11 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let lines = lines.map_err(|why| Exit::usage(format!("{name}: {why}; nothing was written")))?;
     let (client, all) = (client(target)?, lines.len());
     wait_for_sync(&client, "restore", *force).await?;
-    let standing = if all < LISTED_MIN { None } else { Some(standing(&client).await?) };
-    let restorer = &Restorer { client, standing, overwrite: *overwrite, dry_run: *dry_run };
+    let existing = if all < LISTED_MIN { None } else { Some(existing(&client).await?) };
+    let restorer = &Restorer { client, existing, overwrite: *overwrite, dry_run: *dry_run };
     let restore_all = |lines: Vec<Line>| {
         let done = stream::iter(lines).map(|line| async move { (restorer.restore(&line).await, line.key) });
-        done.buffer_unordered(AT_ONCE)
+        done.buffer_unordered(CONCURRENCY)
     };
     // Revocations come first, so that a client without the admin role fails before it has restored any data.
     let (revocations, data) = lines.into_iter().partition(|line| line.revoked_token().is_some());
@@ -188,9 +187,9 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
             Ok(Restored::Written) => written += 1,
             Ok(Restored::Replaced) => replaced += 1,
             Ok(Restored::Kept) => kept += 1,
-            Ok(Restored::Ended) => ended += 1,
+            Ok(Restored::Expired) => ended += 1,
             Err(error) => {
-                // What is wrong with one key need not be with the next one; who may not write, may not at all.
+                // Authorisation, readiness and connection errors would affect every remaining key.
                 let ends = match error.downcast_ref() {
                     Some(ClientError::Refused(problem)) => [401, 403, 503].contains(&problem.status),
                     Some(_) => true,
@@ -199,8 +198,10 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
                 let error = error.downcast::<ClientError>().map_or_else(|other| other, explain);
                 if ends {
                     let changed = written + replaced;
+                    let step =
+                        if key.starts_with(REVOKED_PREFIX) { "failed to restore a revocation: " } else { "" };
                     bail!(
-                        "{error}; {changed} of {all} keys were written by then, and the same command goes on there"
+                        "{step}{error}; {changed} of {all} keys were written; run the command again to resume"
                     );
                 }
                 refused += 1;
@@ -217,21 +218,21 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     } else {
         let were = if *dry_run { "keys would be written" } else { "keys written" };
         let others = if *overwrite {
-            format!("{replaced} replaced; {kept} were the same")
+            format!("{replaced} replaced; {kept} unchanged")
         } else {
-            format!("{kept} were there and stay as they are")
+            format!("{kept} existing keys kept")
         };
-        print(&format!("{written} {were}; {others}; {ended} had ended\n"))?;
+        print(&format!("{written} {were}; {others}; {ended} expired\n"))?;
     }
     if refused > 0 {
-        bail!("{refused} keys could not be written; the log above says why");
+        bail!("{refused} keys could not be written; see the warnings above");
     }
     Ok(())
 }
 
-/// The keys in a backup, however its JSON is laid out: one to a line, over several lines, or as one list.
+/// Parses a backup. Accepts JSON Lines, pretty-printed objects, or a single array.
 fn parsed(text: &str) -> Result<Vec<Line>, String> {
-    let (mut lines, mut mistakes) = (Vec::new(), Vec::new());
+    let (mut lines, mut errors) = (Vec::new(), Vec::new());
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Json>();
     let (mut number, mut counted) = (1, 0);
     loop {
@@ -242,31 +243,31 @@ fn parsed(text: &str) -> Result<Vec<Line>, String> {
             None => break,
             Some(Ok(value)) => elements(&value).unwrap_or_else(|| vec![value]),
             Some(Err(error)) => {
-                mistakes.push(format!("what begins in line {number} is no JSON ({error})"));
+                errors.push(format!("the entry at line {number} is not valid JSON ({error})"));
                 break;
             }
         };
         for key in keys {
             match serde_json::from_str::<Line>(key.0.get())
-                // The place within the key is none in the file.
+                // serde reports the position within the entry, not within the file.
                 .map_err(|error| error.to_string().split(" at line").next().unwrap_or_default().to_owned())
                 .and_then(checked)
             {
                 Ok(line) => lines.push(line),
-                Err(why) => mistakes.push(format!("line {number} is not one of a backup: {why}")),
+                Err(why) => errors.push(format!("line {number} is not a valid backup entry: {why}")),
             }
         }
     }
-    let more = mistakes.len().saturating_sub(MISTAKES_TOLD);
-    mistakes.truncate(MISTAKES_TOLD);
-    match mistakes.is_empty() {
+    let more = errors.len().saturating_sub(ERRORS_MAX);
+    errors.truncate(ERRORS_MAX);
+    match errors.is_empty() {
         true => Ok(lines),
-        false if more == 0 => Err(mistakes.join("; ")),
-        false => Err(format!("{}; and {more} more", mistakes.join("; "))),
+        false if more == 0 => Err(errors.join("; ")),
+        false => Err(format!("{}; and {more} more", errors.join("; "))),
     }
 }
 
-/// The elements of a list.
+/// Returns the elements of a JSON array, or `None` for any other value.
 fn elements(value: &Json) -> Option<Vec<Json>> {
     serde_json::from_str(value.0.get()).ok()
 }
@@ -275,11 +276,11 @@ fn sum(value: &Json) -> Option<i64> {
     serde_json::from_str(value.0.get()).ok()
 }
 
-/// Can there be such a key? Then its value is laid out as nodes do it.
+/// Validates an entry and normalises its value, so that it compares equal to the node's encoding.
 fn checked(mut line: Line) -> Result<Line, String> {
     Key::new(&line.key).map_err(|error| error.to_string())?;
     if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {
-        return Err(format!("'{}' is a key of the nodes", line.key));
+        return Err(format!("'{}' is a reserved key", line.key));
     }
     let value = store::Value::raw(&line.value.0).map_err(|error| format!("'{}': {error}", line.key))?;
     line.value = Json(value.to_raw());
@@ -287,18 +288,18 @@ fn checked(mut line: Line) -> Result<Line, String> {
         (Kind::Counter, value) if sum(value).is_none() => "a whole number",
         (Kind::Set, value) if elements(value).is_none() => "a list",
         (Kind::MultiValue, value) if elements(value).is_none_or(|values| values.is_empty()) => {
-            "a list of one value at least"
+            "a list of at least one value"
         }
         _ => return Ok(line),
     };
     Err(format!("'{}' is a {}, so its value must be {expected}", line.key, line.kind))
 }
 
-/// All that can be read in the cluster.
-async fn standing(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
+/// Returns all entries of the node, by key.
+async fn existing(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
     let mut all = HashMap::new();
     list(client, "", |keys| {
-        // Where nodes gave a key two kinds at once, the first is the one that is read.
+        // If concurrent writes gave a key two kinds, reads return the first.
         for entry in keys {
             all.entry(entry.key.clone()).or_insert(entry);
         }
@@ -308,11 +309,11 @@ async fn standing(client: &Client) -> anyhow::Result<HashMap<String, EntryView>>
     Ok(all)
 }
 
-/// How keys are brought back.
+/// Restores single keys.
 struct Restorer {
     client: Client,
-    /// What was there at the beginning, if that was asked for.
-    standing: Option<HashMap<String, EntryView>>,
+    /// The node's entries at the start of the restore, if they were listed.
+    existing: Option<HashMap<String, EntryView>>,
     overwrite: bool,
     dry_run: bool,
 }
@@ -323,7 +324,7 @@ impl Restorer {
         loop {
             tries += 1;
             match self.try_to(line, tries == 1).await {
-                // Somebody has written there since it was looked at.
+                // Another client has changed the key since it was read.
                 Err(error) if has_changed(&error) && tries < TRIES => {}
                 done => return done,
             }
@@ -335,11 +336,11 @@ impl Restorer {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let left = expires_us.map(|at| u128::from(at).saturating_sub(now) / 1_000);
         if left == Some(0) {
-            return Ok(Restored::Ended);
+            return Ok(Restored::Expired);
         }
         let name = key_path(key);
-        let there = match &self.standing {
-            Some(standing) if is_first => standing.get(key).cloned(),
+        let there = match &self.existing {
+            Some(existing) if is_first => existing.get(key).cloned(),
             _ => match self.client.get::<EntryView>(&format!("keys/{name}")).await {
                 Ok(entry) => Some(entry),
                 Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => None,
@@ -354,17 +355,17 @@ impl Restorer {
             return Ok(if there.is_none() { Restored::Written } else { Restored::Kept });
         }
         let is_same_kind = there.as_ref().is_some_and(|entry| entry.kind == *kind);
-        let standing = there.as_ref().filter(|_| is_same_kind).map(|entry| &entry.value);
+        let existing = there.as_ref().filter(|_| is_same_kind).map(|entry| &entry.value);
         let (wanted, held) =
-            (elements(value).unwrap_or_default(), standing.and_then(elements).unwrap_or_default());
+            (elements(value).unwrap_or_default(), existing.and_then(elements).unwrap_or_default());
         let adds = |from: &[Json], to: &[Json]| {
             from.iter().filter(|it| !to.contains(it)).cloned().collect::<Vec<_>>()
         };
         let (missing, surplus) = (adds(&wanted, &held), adds(&held, &wanted));
         let restored = match &there {
             None => Restored::Written,
-            Some(_) if standing == Some(value) => return Ok(Restored::Kept),
-            // A set gets what it lacks; the rest is taken out only if that is wanted.
+            Some(_) if existing == Some(value) => return Ok(Restored::Kept),
+            // Missing set elements are always added. Surplus ones are removed only with `--overwrite`.
             Some(_) if is_same_kind && *kind == Kind::Set && !self.overwrite => match missing.is_empty() {
                 true => return Ok(Restored::Kept),
                 false => Restored::Written,
@@ -372,7 +373,10 @@ impl Restorer {
             Some(_) if self.overwrite => Restored::Replaced,
             Some(_) if is_same_kind => return Ok(Restored::Kept),
             Some(entry) => {
-                bail!("it is a {} there, and a {kind} in the backup; --overwrite replaces it", entry.kind)
+                bail!(
+                    "the key is a {} in the cluster and a {kind} in the backup; use --overwrite to replace it",
+                    entry.kind
+                )
             }
         };
         if self.dry_run {
@@ -403,8 +407,8 @@ impl Restorer {
                 return Ok(restored);
             }
             Kind::Counter => {
-                let (wanted, standing) = (sum(value).unwrap_or(0), standing.and_then(sum).unwrap_or(0));
-                let body = CounterBody { by: wanted.wrapping_sub(standing) };
+                let (wanted, existing) = (sum(value).unwrap_or(0), existing.and_then(sum).unwrap_or(0));
+                let body = CounterBody { by: wanted.wrapping_sub(existing) };
                 let path = format!("counters/{name}");
                 self.client.send_with::<Value>(Method::POST, &path, &condition, Some(&body)).await?;
                 return Ok(restored);
@@ -427,7 +431,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_backup_is_read_however_its_json_is_laid_out() {
+    fn backup_is_parsed_in_any_json_layout() {
         let value: Json = serde_json::from_str("1").expect("JSON");
         let line = |key: &str| Line {
             key: key.into(),
@@ -447,19 +451,19 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_restored_is_named_by_its_line() {
+    fn invalid_entry_is_reported_with_its_line() {
         for (text, expected) in [
             (
                 "\n{\"key\":\"a\",\"kind\":\"counter\",\"value\":1.5}",
-                "line 2 is not one of a backup: 'a' is a counter, so",
+                "line 2 is not a valid backup entry: 'a' is a counter, so",
             ),
             ("{\"key\":\"a\",\"kind\":\"set\",\"value\":1}", "must be a list"),
-            ("{\"key\":\"a\",\"kind\":\"multi-value\",\"value\":[]}", "one value at least"),
+            ("{\"key\":\"a\",\"kind\":\"multi-value\",\"value\":[]}", "at least one value"),
             ("{\"key\":\"a\",\"kind\":\"register\"}", "missing field `value`"),
             ("{\"key\":\"\",\"kind\":\"register\",\"value\":1}", "line 1"),
-            ("{\"key\":\"rumormill:x\",\"kind\":\"register\",\"value\":1}", "a key of the nodes"),
-            ("{}\n{}\n{}", "line 1 is not one of a backup: missing field `key`; line 2"),
-            ("{\"key\":\"a\",\n\"kind\"", "what begins in line 1 is no JSON"),
+            ("{\"key\":\"rumormill:x\",\"kind\":\"register\",\"value\":1}", "a reserved key"),
+            ("{}\n{}\n{}", "line 1 is not a valid backup entry: missing field `key`; line 2"),
+            ("{\"key\":\"a\",\n\"kind\"", "the entry at line 1 is not valid JSON"),
         ] {
             let error = parsed(text).expect_err(text);
             assert!(error.contains(expected), "{text}: {error}");

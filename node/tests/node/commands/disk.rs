@@ -257,7 +257,7 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     }
     assert_eq!(new.ask(&["get", "late"])["value"], 1, "the rest is restored");
     std::fs::write(&file, "{}").expect("a writable directory");
-    fails(&["restore", &file, "--url", &new.url], 2, &["line 1 is not one of a backup"]);
+    fails(&["restore", &file, "--url", &new.url], 2, &["line 1 is not a valid backup entry"]);
 }
 
 #[test]

@@ -82,7 +82,7 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
     let probe = ask(&node, "GET", "/readyz", &[], "").await;
     check_problem(&probe, 503, "not-ready", &format!("of {} entries", KEYS + 3));
     assert_eq!(probe.json()["sync"]["state"], "syncing");
-    let requests: [(_, _, &[_], _); 8] = [
+    let requests: [(_, _, &[_], _); 7] = [
         ("DELETE", "/api/v1/keys/z-counter", &[], ""),
         ("PUT", "/api/v1/keys/k39", &[("if-none-match", "*")], r#"{"value":1}"#),
         ("POST", "/api/v1/counters/z-counter", &[("if-none-match", "*")], r#"{"by":100}"#),
@@ -90,7 +90,6 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
         ("GET", "/api/v1/watch", &[("last-event-id", "0")], ""),
         ("GET", "/api/v1/owners/k", &[], ""),
         ("GET", "/api/v1/watch/cluster", &[], ""),
-        ("POST", "/api/v1/sync/accept-loss", &[], ""),
     ];
     let answers = requests.map(|(method, path, headers, body)| ask(&node, method, path, headers, body));
     let (answers, call) =
@@ -103,6 +102,13 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
         );
     }
     assert!(matches!(call, Err(ChangeError::NotReady(_))), "{call:?}");
+
+    check_problem(
+        &ask(&node, "POST", "/api/v1/sync/accept-loss", &[], "").await,
+        409,
+        "syncing",
+        "retry once",
+    );
 
     for path in ["/healthz", "/api/v1/status", "/api/v1/keys/k00", "/api/v1/members"] {
         assert_eq!(ask(&node, "GET", path, &[], "").await.status, 200, "{path}");

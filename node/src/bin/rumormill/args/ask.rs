@@ -108,6 +108,10 @@ pub(crate) enum Ask {
     /// Restore missing keys and missing set elements from a backup, keeping existing values
     Restore(RestoreArgs),
     /// Mark an incomplete node as synced after its missing data has been permanently lost
+    #[command(
+        after_help = "Prefer reconnecting a node that has the data. Otherwise run this on each incomplete node, then \
+                      restore a backup and repeat any token revocations that may have been lost."
+    )]
     AcceptLoss(Target),
     /// Remove a permanently failed member from the member list of all nodes
     #[command(after_help = "Examples:\n  rumormill forget db-7")]
