@@ -72,7 +72,7 @@ async fn invalid_requests_return_specific_problems() {
         ("PUT", "/api/v1/keys/k", r#"{"valeu": 1}"#, 422, "invalid-body", "unknown field `valeu`"),
         ("PUT", "/api/v1/keys/k", "{}", 422, "invalid-body", "missing field `value`"),
         ("PUT", "/api/v1/keys/k", large.as_str(), 413, "value-too-large", "65536 bytes"),
-        ("PUT", "/api/v1/keys/k", huge.as_str(), 413, "value-too-large", "524288 bytes at most"),
+        ("PUT", "/api/v1/keys/k", huge.as_str(), 413, "value-too-large", "must not exceed 524288 bytes"),
         ("POST", "/api/v1/counters/text", "{}", 409, "wrong-kind", "'text' is a register"),
         ("POST", "/api/v1/counters/max", "{}", 409, "counter-overflow", "would overflow"),
         ("POST", "/api/v1/counters/c", r#"{"by": 1.5}"#, 422, "invalid-body", "expected i64"),
