@@ -13,6 +13,7 @@ use crate::id::{Incarnation, NodeId};
 use crate::membership::{Member, Status};
 use crate::state::State;
 use crate::time::Instant;
+use crate::transport::limiter::Purpose;
 use crate::transport::links::Target;
 use crate::wire::{Cause, MemberUpdate, Message};
 
@@ -53,7 +54,11 @@ impl<S: State> Engine<S> {
         is_purged
     }
 
+    /// Sends a query or a reply, unless the rate limiter denies it. The next attempt repeats the query.
     fn send_purged(&mut self, peer: &NodeId, member: Member, cause: Cause) {
+        if !self.pending.take_token(Purpose::Repair, self.now) {
+            return;
+        }
         let records = alloc::vec![Record(MemberUpdate { member, gone_s: PURGED })];
         self.send_control(peer, Message::Members { records, compare: None }, cause);
     }

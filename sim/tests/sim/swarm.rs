@@ -3,7 +3,7 @@ use rumormill_sim::{Scenario, Sim, check, check_until_settled, swarm};
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 35] = [
+const REGRESSIONS: [&str; 36] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -81,6 +81,8 @@ const REGRESSIONS: [&str; 35] = [
     include_str!("regressions/restarted-twice-before-it-met-anyone.json"),
     // With random gossip, a node was notified twice of a suspicion and did not reply with its refutation.
     include_str!("regressions/denied-without-telling-the-accuser.json"),
+    // A query about a purged member bypassed the rate limiter.
+    include_str!("regressions/redial-query-exceeded-rate-limit.json"),
 ];
 
 #[test]
