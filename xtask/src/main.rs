@@ -25,18 +25,12 @@ mod verify;
 mod web;
 
 use args::Command;
+use clap::Parser;
 use project::Project;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let command = match args::parse(std::env::args().skip(1)) {
-        Ok(command) => command,
-        Err(message) => {
-            eprintln!("error: {message}\n\n{}", args::USAGE);
-            return ExitCode::from(2);
-        }
-    };
-    match run(command) {
+    match run(Command::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("\nerror: {error:#}");
@@ -48,10 +42,6 @@ fn main() -> ExitCode {
 fn run(command: Command) -> anyhow::Result<()> {
     let project = Project::find;
     match command {
-        Command::Help => {
-            println!("{}", args::USAGE);
-            Ok(())
-        }
         Command::FinishPage => finish::run(),
         Command::Setup => tools::ensure(&project()?, &tools::Need::ALL).map(drop),
         Command::Bundle => demo::bundle(&project()?),
