@@ -108,7 +108,7 @@ pub struct Disk<M: Medium> {
     medium: M,
     owner: Owner,
     /// `true` once the file contains a commit.
-    is_begun: bool,
+    has_commit: bool,
     /// `true` if the last commit failed with [`CommitError::Refused`].
     is_failing: bool,
     /// Records that have not been committed yet.
@@ -123,7 +123,7 @@ impl<M: Medium> Disk<M> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
         let (pending, contacts) = Default::default();
         let mut disk =
-            Self { file: None, medium, owner, is_begun: false, is_failing: false, pending, contacts };
+            Self { file: None, medium, owner, has_commit: false, is_failing: false, pending, contacts };
         let mut set_aside = None;
         loop {
             match disk.read(writer.clone(), limits) {
@@ -149,7 +149,7 @@ impl<M: Medium> Disk<M> {
         self.is_failing = matches!(result, Err(Failure::Refused(_)));
         let why = match result {
             Ok(()) => {
-                self.is_begun = true;
+                self.has_commit = true;
                 self.pending.clear();
                 self.contacts = contacts.to_vec();
                 return Ok(());
@@ -170,7 +170,7 @@ impl<M: Medium> Disk<M> {
         let file = self.open_file()?;
         let store = file.load(writer, limits)?;
         self.contacts = file.contacts()?;
-        self.is_begun = file.owner()?.is_some();
+        self.has_commit = file.owner()?.is_some();
         self.file = Some(file);
         Ok(store)
     }
@@ -186,7 +186,7 @@ impl<M: Medium> Disk<M> {
         })?;
         match file.owner()? {
             Some(owner) if owner != self.owner => Err(Failure::Foreign(owner)),
-            None if self.is_begun => Err(Failure::Damaged("the file was replaced by an empty one".into())),
+            None if self.has_commit => Err(Failure::Damaged("the file was replaced by an empty one".into())),
             _ => Ok(file),
         }
     }
@@ -216,7 +216,7 @@ impl<M: Medium> Disk<M> {
     fn set_aside(&mut self, why: String) -> io::Result<SetAside> {
         self.file = None;
         let name = self.medium.set_aside()?;
-        self.is_begun = false;
+        self.has_commit = false;
         Ok(SetAside { name, why })
     }
 }

@@ -27,7 +27,7 @@ pub struct Folder {
 impl Folder {
     /// Locks a directory, creating it if necessary.
     pub fn take(path: &Path) -> Result<Self, OpenError> {
-        make_folder(path)?;
+        create_directory(path)?;
         let lock = open(&path.join(LOCK))?;
         is_ours(lock.try_lock())?;
         Ok(Self { path: path.to_owned(), opened: Cell::new(None), _lock: lock })
@@ -44,7 +44,7 @@ impl Medium for Folder {
 
     fn open(&self) -> io::Result<FileBackend> {
         // A cleanup job may have removed the directory while the node was running.
-        make_folder(&self.path)?;
+        create_directory(&self.path)?;
         let file = open(&self.path.join(FILE))?;
         self.flush()?;
         self.opened.set(identity(&file.metadata()?));
@@ -120,13 +120,13 @@ fn identity(_: &fs::Metadata) -> Option<(u64, u64)> {
 }
 
 #[cfg(unix)]
-fn make_folder(path: &Path) -> io::Result<()> {
+fn create_directory(path: &Path) -> io::Result<()> {
     use std::os::unix::fs::DirBuilderExt;
     fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 
 #[cfg(not(unix))]
-fn make_folder(path: &Path) -> io::Result<()> {
+fn create_directory(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 

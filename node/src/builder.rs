@@ -4,13 +4,13 @@
 use crate::address::{GOSSIP_PATH, InvalidAddress, OutOfReach, check_reach, is_link_local, join_address};
 use crate::capacity::Capacity;
 use crate::clock::{Clock, first_writer};
-use crate::discovery::{self, LookUp};
-use crate::disk::{Keeper, Pace};
+use crate::discovery::{self, Lookup};
+use crate::disk::{CommitTask, Pace};
 use crate::driver::Driver;
 use crate::events::Events;
 use crate::faults::Faults;
 use crate::handle::{Inner, NodeHandle};
-use crate::http::{self, Access, Door, HostName, InvalidOrigin, Lock, Origin, Page};
+use crate::http::{self, Access, Authenticator, HostName, InvalidOrigin, KeySource, Origin, Page};
 use crate::revocation::follow_revoked;
 use crate::trust::{Certificate, CertificateError, CertificateFiles, Keys, Proofs, recall_revoked};
 use rumormill_api::Protection;
@@ -72,7 +72,7 @@ pub struct NodeBuilder {
     data_dir: Option<PathBuf>,
     pub(crate) pace: Pace,
     /// Replaces the system's name resolution in tests.
-    pub(crate) look_up: Option<LookUp>,
+    pub(crate) look_up: Option<Lookup>,
     store_bytes_max: Option<u64>,
     store_memory_max: Option<u64>,
     sync_timeout: Option<std::time::Duration>,
@@ -458,7 +458,7 @@ impl NodeBuilder {
         if protection == Protection::None {
             warn!(node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
         }
-        let disk = disk.map(|disk| Keeper::new(id.clone(), disk, self.pace));
+        let disk = disk.map(|disk| CommitTask::new(id.clone(), disk, self.pace));
         driver.listener.disk = disk.as_ref().map(|(_, watch)| watch.clone());
         let (ending, watch) = (driver.ending.subscribe(), driver.listener.disk.clone());
         tokio::spawn(driver.run());
@@ -494,11 +494,11 @@ impl NodeBuilder {
         if let Some((certificate, proofs)) = certificate {
             tokio::spawn(certificate.follow(handle.id().clone(), proofs, stopping(handle.clone())));
         }
-        let door = Door::new(Some(handle.id().clone()), proofs.clone(), protection);
+        let authenticator = Authenticator::new(Some(handle.id().clone()), proofs.clone(), protection);
         let for_commands = self.commands_key.filter(|_| protection == Protection::Loopback);
-        let for_commands = for_commands.map(|file| Lock::Commands(file, cluster.to_owned()));
-        let lock = proofs.map(Lock::Cluster).or(for_commands);
-        let router = http::router(handle.clone(), acceptor, access, door, page);
+        let for_commands = for_commands.map(|file| KeySource::Commands(file, cluster.to_owned()));
+        let lock = proofs.map(KeySource::Cluster).or(for_commands);
+        let router = http::router(handle.clone(), acceptor, access, authenticator, page);
         let stopped = stopping(handle.clone());
         tokio::spawn(async move {
             http::serve(listener, router, lock, stopped).await;

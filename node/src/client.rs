@@ -36,10 +36,10 @@ pub const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
 
 /// Interval at which a node sends keep-alives on an idle event stream.
-pub(crate) const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
+pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Time limit for an event stream without any data. It tolerates two late or lost keep-alives.
-const SILENCE_MAX: Duration = Duration::from_secs(3 * SIGN_OF_LIFE.as_secs());
+const SILENCE_MAX: Duration = Duration::from_secs(3 * KEEP_ALIVE_INTERVAL.as_secs());
 
 /// An error from a request to a node.
 #[non_exhaustive]
@@ -342,7 +342,7 @@ impl Client {
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
             let no_tls = "does not use TLS, so it has no cluster key; start it with the cluster's key file, or \
                  connect with --insecure";
-            if trust::speaks_no_tls(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
+            if trust::is_plaintext_peer(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
         })?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
         // Connection errors are reported through the response.

@@ -63,12 +63,12 @@ impl Clock {
 pub(crate) use system::since_boot;
 
 /// Maximum delay of an expired timer after the machine resumes from suspend.
-const LOOK_EVERY: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Sleeps until `end`, measured from boot. It wakes periodically because tokio's clock stops during suspend.
 pub(crate) async fn sleep_until(end: Duration) {
     while since_boot() < end {
-        tokio::time::sleep(end.saturating_sub(since_boot()).min(LOOK_EVERY)).await;
+        tokio::time::sleep(end.saturating_sub(since_boot()).min(POLL_INTERVAL)).await;
     }
 }
 
@@ -146,7 +146,7 @@ pub(crate) fn first_writer(clock: &Clock) -> Generation {
 }
 
 /// Returns `true` if the writer number belongs to the generation `life`.
-pub(crate) fn is_of_life(writer: Generation, life: Generation) -> bool {
+pub(crate) fn is_of_generation(writer: Generation, life: Generation) -> bool {
     writer.0 >> DRAWN_BITS == life.0
 }
 

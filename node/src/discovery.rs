@@ -19,10 +19,10 @@ use tokio::time::sleep;
 use tracing::debug;
 
 /// Resolution interval while the node has no active peers. Service records typically have a TTL of 5 to 30 s.
-const LOOK_UP_INTERVAL: Duration = Duration::from_secs(5);
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Resolution interval while the node has active peers, as a multiple of [`LOOK_UP_INTERVAL`].
-const LOOK_UP_RARELY: u32 = 4;
+/// Resolution interval while the node has active peers, as a multiple of [`LOOKUP_INTERVAL`].
+const LOOKUP_INTERVAL_FACTOR: u32 = 4;
 
 /// Maximum number of addresses used per name. The lowest are kept, so that all nodes choose the same ones.
 /// One reachable seed is enough to learn the other members.
@@ -48,7 +48,7 @@ pub(crate) fn name(address: &Address) -> Option<Name> {
 }
 
 /// Resolves a name to all of its addresses. It is a function pointer so that tests can replace it.
-pub(crate) type LookUp = fn(Name) -> BoxFuture<'static, Result<Vec<Address>, String>>;
+pub(crate) type Lookup = fn(Name) -> BoxFuture<'static, Result<Vec<Address>, String>>;
 
 /// Resolves a name with the system resolver.
 pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, String>> {
@@ -60,7 +60,7 @@ pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, Str
 
 /// Resolves a name. On failure it logs a warning and returns no addresses, because the lookup is retried
 /// later.
-async fn look_up_now(name: &Name, look_up: LookUp) -> Vec<Address> {
+async fn look_up_now(name: &Name, look_up: Lookup) -> Vec<Address> {
     look_up(name.clone()).await.unwrap_or_else(|error| {
         let host = &name.host;
         warn_once!(
@@ -81,19 +81,19 @@ fn numbers(name: &Name, found: impl Iterator<Item = SocketAddr>) -> Vec<Address>
 
 /// A seed name and those of its addresses that have been passed to the engine.
 #[derive(Debug)]
-pub(crate) struct Sought {
+pub(crate) struct SeedName {
     name: Name,
     joined: Vec<Address>,
 }
 
 /// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to [`follow`]. A
 /// name that does not resolve yet is used as a seed itself.
-pub(crate) async fn begin(join: Vec<Address>, look_up: LookUp) -> (Vec<Address>, Vec<Sought>) {
+pub(crate) async fn begin(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<SeedName>) {
     let looked_up = join.into_iter().map(|address| async move {
         let Some(name) = name(&address) else { return (vec![address], None) };
         let found = look_up_now(&name, look_up).await;
         let found = if found.is_empty() { vec![address] } else { found };
-        (found.clone(), Some(Sought { name, joined: found }))
+        (found.clone(), Some(SeedName { name, joined: found }))
     });
     let (addresses, names): (Vec<_>, Vec<_>) =
         futures_util::future::join_all(looked_up).await.into_iter().unzip();
@@ -103,21 +103,21 @@ pub(crate) async fn begin(join: Vec<Address>, look_up: LookUp) -> (Vec<Address>,
 /// Resolves the names periodically until the node stops. New addresses are added as seeds, and addresses that
 /// have disappeared are removed.
 pub(crate) async fn follow<L: Listener<Store>>(
-    mut names: Vec<Sought>,
-    look_up: LookUp,
+    mut names: Vec<SeedName>,
+    look_up: Lookup,
     caller: Caller<Store, L>,
 ) {
     for turn in 1.. {
         tokio::select! {
-            () = sleep(LOOK_UP_INTERVAL) => {}
+            () = sleep(LOOKUP_INTERVAL) => {}
             () = caller.ended() => return,
         }
         match caller.call(|driver| is_alone(&driver.engine)).await {
-            Some(is_alone) if is_alone || turn % LOOK_UP_RARELY == 0 => {}
+            Some(is_alone) if is_alone || turn % LOOKUP_INTERVAL_FACTOR == 0 => {}
             Some(_) => continue,
             None => return,
         }
-        for Sought { name, joined } in &mut names {
+        for SeedName { name, joined } in &mut names {
             let found = look_up_now(name, look_up).await;
             if found.is_empty() {
                 continue;

@@ -146,7 +146,7 @@ impl DiskWatch {
 
 /// The commit task.
 #[derive(Debug)]
-pub(crate) struct Keeper {
+pub(crate) struct CommitTask {
     node: NodeId,
     disk: Disk<Folder>,
     every: Duration,
@@ -155,7 +155,7 @@ pub(crate) struct Keeper {
     progress: watch::Sender<Progress>,
 }
 
-impl Keeper {
+impl CommitTask {
     pub(crate) fn new(
         node: NodeId,
         disk: Disk<Folder>,

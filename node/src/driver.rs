@@ -8,7 +8,7 @@ use crate::clock::{self, Clock, PeerClocks};
 use crate::faults::Faults;
 use crate::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
 use crate::log;
-use crate::trust::{Bond, Proofs};
+use crate::trust::{Credential, Proofs};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use rumormill_api::Protection;
@@ -76,7 +76,7 @@ pub(crate) struct Accepted {
     pub(crate) codec: Codec,
     pub(crate) remote: SocketAddr,
     /// The key that authenticated the connection, if authentication is required.
-    pub(crate) bond: Option<Bond>,
+    pub(crate) credential: Option<Credential>,
     /// The name of a browser client, which may send only its own updates.
     pub(crate) guest: Option<NodeId>,
 }
@@ -193,10 +193,10 @@ pub(crate) struct Driver<S: State, L> {
     accepted: u64,
     tasks: JoinSet<()>,
     reports: mpsc::Sender<LinkEvent>,
-    mail: Option<Mail<S, L>>,
+    mailbox: Option<Mailbox<S, L>>,
 }
 
-struct Mail<S: State, L> {
+struct Mailbox<S: State, L> {
     reports: mpsc::Receiver<LinkEvent>,
     accepted: mpsc::Receiver<Accepted>,
     calls: mpsc::Receiver<Call<S, L>>,
@@ -206,7 +206,7 @@ struct Mail<S: State, L> {
 /// The driver's handle to the task of a link.
 #[derive(Debug)]
 struct LinkHandle {
-    orders: LinkCommands,
+    commands: LinkCommands,
     /// The remote address, for logging.
     remote: String,
 }
@@ -229,7 +229,8 @@ where
         let (calls, calls_end) = mpsc::channel(CALLS_MAX);
         let (accepted, accepted_end) = mpsc::channel(ACCEPTED_MAX);
         let (stop, stop_end) = watch::channel(false);
-        let mail = Mail { reports: reports_end, accepted: accepted_end, calls: calls_end, stop: stop_end };
+        let mailbox =
+            Mailbox { reports: reports_end, accepted: accepted_end, calls: calls_end, stop: stop_end };
         let driver = Self {
             engine,
             clock,
@@ -249,14 +250,14 @@ where
             accepted: 0,
             tasks: JoinSet::new(),
             reports,
-            mail: Some(mail),
+            mailbox: Some(mailbox),
         };
         (driver, Caller { calls, stop }, Acceptor(accepted))
     }
 
     /// Runs until a stop is requested.
     pub(crate) async fn run(mut self) {
-        let Some(mut mail) = self.mail.take() else { return };
+        let Some(mut mailbox) = self.mailbox.take() else { return };
         let mut batch = Vec::with_capacity(BATCH);
         loop {
             self.follow_clock();
@@ -278,20 +279,20 @@ where
                 }
             };
             tokio::select! {
-                _ = mail.reports.recv_many(&mut batch, BATCH) => {
+                _ = mailbox.reports.recv_many(&mut batch, BATCH) => {
                     batch.drain(..).for_each(|event| self.on_link_event(event));
                 }
-                Some(accepted) = mail.accepted.recv() => self.accept(accepted),
-                Some(call) = mail.calls.recv() => call(&mut self),
+                Some(accepted) = mailbox.accepted.recv() => self.accept(accepted),
+                Some(call) = mailbox.calls.recv() => call(&mut self),
                 () = sleep => {
                     // Handle queued messages first, so that a peer whose response has arrived does not time
                     // out.
-                    let waiting = mail.reports.len();
-                    batch.extend(std::iter::from_fn(|| mail.reports.try_recv().ok()).take(waiting));
+                    let waiting = mailbox.reports.len();
+                    batch.extend(std::iter::from_fn(|| mailbox.reports.try_recv().ok()).take(waiting));
                     batch.drain(..).for_each(|event| self.on_link_event(event));
                     self.tick();
                 }
-                _ = mail.stop.wait_for(|stop| *stop) => break,
+                _ = mailbox.stop.wait_for(|stop| *stop) => break,
             }
             while self.tasks.try_join_next().is_some() {}
         }
@@ -382,15 +383,15 @@ where
         }
     }
 
-    fn accept(&mut self, Accepted { socket, codec, remote, bond, guest }: Accepted) {
+    fn accept(&mut self, Accepted { socket, codec, remote, credential, guest }: Accepted) {
         self.accepted += 1;
         let link = LinkId::Accepted(self.accepted);
-        let (orders, inbox) = link::orders();
-        self.links.insert(link, LinkHandle { orders, remote: remote.to_string() });
+        let (commands, inbox) = link::commands();
+        self.links.insert(link, LinkHandle { commands, remote: remote.to_string() });
         let span = debug_span!("link", id = %label(link), remote = %remote);
         debug!(parent: &span, "accepted");
         let carried =
-            link::run_link(link, codec, socket, inbox, self.reports.clone(), Cuts { wire: None, bond });
+            link::run_link(link, codec, socket, inbox, self.reports.clone(), Cuts { wire: None, credential });
         self.tasks.spawn(carried.instrument(span));
         let now = self.now();
         let up = match guest {
@@ -401,8 +402,8 @@ where
     }
 
     fn dial(&mut self, link: LinkId, address: Address) {
-        let (orders, mut inbox) = link::orders();
-        self.links.insert(link, LinkHandle { orders, remote: address.to_string() });
+        let (commands, mut inbox) = link::commands();
+        self.links.insert(link, LinkHandle { commands, remote: address.to_string() });
         let wire = self.faults.as_ref().and_then(|faults| faults.wire(self.engine.id(), address.as_str()));
         let (reports, proofs, clock) = (self.reports.clone(), self.proofs.clone(), self.clock);
         let own = self.engine.members().member(self.engine.id()).and_then(|own| own.address.clone());
@@ -414,10 +415,10 @@ where
             };
             // Sending fails only if the driver has exited.
             match outcome {
-                Ok(Dialled { socket, codec, bond, ahead }) => {
+                Ok(Dialled { socket, codec, credential, ahead }) => {
                     debug!("connected");
                     if reports.send(LinkEvent::Up { link, codec, ahead }).await.is_ok() {
-                        link::run_link(link, codec, socket, inbox, reports, Cuts { wire, bond }).await;
+                        link::run_link(link, codec, socket, inbox, reports, Cuts { wire, credential }).await;
                     }
                 }
                 Err(Undialled { failure, reason, is_refused }) => {
@@ -476,7 +477,7 @@ where
 
     fn send(&mut self, link: LinkId, frame: Bytes) {
         if let Some(line) = self.links.get(&link)
-            && line.orders.frames.try_send(frame).is_err()
+            && line.commands.frames.try_send(frame).is_err()
         {
             // The link's task has exited, and its event is still queued for the engine.
             debug!(remote = %line.remote, "dropped a frame for a closed link");
@@ -487,14 +488,14 @@ where
         let Some(line) = self.links.remove(&link) else { return };
         log::closed(self.engine.id(), link, &line.remote, &refusal);
         // If the task has already exited, the link is already closed.
-        let _ = line.orders.close.send(refusal);
+        let _ = line.commands.close.send(refusal);
     }
 
     /// Closes the remaining links, waiting at most `link::CLOSE_TIMEOUT`.
     async fn close_all(mut self) {
         for (_, line) in self.links.drain() {
             let refusal = Refusal::new(CloseCode::GoingAway, "the node stops");
-            let _ = line.orders.close.send(refusal);
+            let _ = line.commands.close.send(refusal);
         }
         drop(self.reports);
         let ended = timeout(link::CLOSE_TIMEOUT, async { while self.tasks.join_next().await.is_some() {} });

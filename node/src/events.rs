@@ -36,7 +36,7 @@ const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long messages are traced after a request for the recent trace, so that a client that polls it sees
 /// them too. Several polling intervals.
-const ASKED_SPAN: Duration = Duration::from_secs(10);
+const TRACE_REQUEST_SPAN: Duration = Duration::from_secs(10);
 
 /// Number of members that receive a status request in each interval.
 const SURVEYED: u32 = 16;
@@ -136,7 +136,7 @@ pub(crate) enum Start {
 
 /// The start of a key watch.
 #[derive(Debug)]
-pub(crate) struct Begun {
+pub(crate) struct WatchStart {
     pub(crate) subscription: Arc<Subscription>,
     /// The changes that a resuming watcher has missed.
     pub(crate) missed: Vec<Change>,
@@ -165,7 +165,7 @@ pub(crate) struct Events {
     observed: Option<broadcast::Sender<TraceRecord>>,
     survey_at: Option<Instant>,
     /// Until when tracing stays enabled because a client requested the trace.
-    asked_until: Option<Instant>,
+    trace_until: Option<Instant>,
     subscriptions: Vec<Weak<Subscription>>,
     /// The hash and the length of the member list. Receivers are woken on every change of a member or a
     /// service.
@@ -193,7 +193,7 @@ impl Events {
             traces_always,
             observed: None,
             survey_at: None,
-            asked_until: None,
+            trace_until: None,
             subscriptions: Vec::new(),
             cluster: watch::Sender::default(),
             life: RandomState::new().hash_one(std::process::id()),
@@ -220,29 +220,31 @@ impl Events {
     /// Returns the recent trace, oldest first, including the number of discarded records. Also enables
     /// message tracing for a while.
     pub(crate) fn recent(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<TraceRecord> {
-        self.asked_until = Some(now + ASKED_SPAN);
+        self.trace_until = Some(now + TRACE_REQUEST_SPAN);
         engine.set_tracing(true);
         self.recent.records()
     }
 
     /// Subscribes to the keys that start with `prefix`.
-    pub(crate) fn watch(&mut self, prefix: &str, start: &Start, engine: &Engine<Store>) -> Begun {
+    pub(crate) fn watch(&mut self, prefix: &str, start: &Start, engine: &Engine<Store>) -> WatchStart {
         let subscription = self.subscribe(Interest::Keys(prefix.to_owned()));
         let place = self.id(self.changed);
         let missed = match start {
-            Start::Now => return Begun { subscription, missed: Vec::new(), told: Preamble::Place(place) },
+            Start::Now => {
+                return WatchStart { subscription, missed: Vec::new(), told: Preamble::Place(place) };
+            }
             Start::Current => None,
             Start::After(id) => self.since(id, prefix),
         };
         let Some(missed) = missed else {
             let is_empty = convert::page(engine, prefix, None, 1).0.is_empty();
-            return Begun {
+            return WatchStart {
                 subscription,
                 missed: Vec::new(),
                 told: Preamble::Everything { place, is_empty },
             };
         };
-        Begun { subscription, missed, told: Preamble::Nothing }
+        WatchStart { subscription, missed, told: Preamble::Nothing }
     }
 
     /// Converts changes to watch events with resumable IDs.
@@ -351,7 +353,7 @@ impl Events {
     }
 
     fn set_tracing(&self, engine: &mut Engine<Store>) {
-        engine.set_tracing(self.traces_always || self.observed.is_some() || self.asked_until.is_some());
+        engine.set_tracing(self.traces_always || self.observed.is_some() || self.trace_until.is_some());
     }
 }
 
@@ -397,7 +399,7 @@ impl Listener<Store> for Events {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        [self.survey_at, self.asked_until, Some(self.minutes.deadline())].into_iter().flatten().min()
+        [self.survey_at, self.trace_until, Some(self.minutes.deadline())].into_iter().flatten().min()
     }
 
     fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) {
@@ -411,7 +413,7 @@ impl Listener<Store> for Events {
                 self.observed = None;
             }
         }
-        self.asked_until.take_if(|until| *until <= now);
+        self.trace_until.take_if(|until| *until <= now);
         self.set_tracing(engine);
     }
 }

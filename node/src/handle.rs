@@ -253,7 +253,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the value cannot be deserialised as `T`, or if the node has stopped.
     pub async fn get_as<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, ReadError> {
-        let entry = self.entry_told(key).await?;
+        let entry = self.entry_view(key).await?;
         Ok(entry.map(|entry| serde_json::from_str(entry.value.0.get())).transpose()?)
     }
 
@@ -262,11 +262,11 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn entry(&self, key: &str) -> Result<Option<EntryView>, Stopped> {
-        Ok(self.entry_told(key).await?.map(plain))
+        Ok(self.entry_view(key).await?.map(plain))
     }
 
     /// Returns the entry for a key in the form that the HTTP API sends.
-    pub(crate) async fn entry_told(&self, key: &str) -> Result<Option<Entry>, Stopped> {
+    pub(crate) async fn entry_view(&self, key: &str) -> Result<Option<Entry>, Stopped> {
         let Ok(key) = Key::new(key) else { return Ok(None) };
         self.call(move |driver| convert::entry(&driver.engine, &key)).await
     }

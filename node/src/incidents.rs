@@ -35,7 +35,7 @@ pub(crate) struct Incidents {
     services: BTreeSet<(NodeId, String)>,
     /// The subject of the latest member event, if it became inactive. The events for its services follow
     /// immediately, although the member list may already show it as active again.
-    just_gone: Option<NodeId>,
+    last_inactive: Option<NodeId>,
     /// The latest link failures, oldest first.
     failed: VecDeque<(NodeId, Instant, String)>,
 }
@@ -45,7 +45,7 @@ impl Incidents {
     pub(crate) fn on_event(&mut self, event: &Event, members: &Members, now: Instant) {
         match event {
             Event::Member { id, status, was, .. } => {
-                self.just_gone = (!status.is_active()).then(|| id.clone());
+                self.last_inactive = (!status.is_active()).then(|| id.clone());
                 let status = if *status == Status::Leaving { Status::Left } else { *status };
                 let is_trouble = !matches!(status, Status::Alive | Status::Joining);
                 let run = members.member(id).map(|member| member.generation).unwrap_or_default();
@@ -77,7 +77,7 @@ impl Incidents {
                 let is_trouble = health.is_some_and(|health| health != Health::Up);
                 let service = (node.clone(), name.to_string());
                 let was_known = self.services.remove(&service);
-                if members.is_active(node) && self.just_gone.as_ref() != Some(node) {
+                if members.is_active(node) && self.last_inactive.as_ref() != Some(node) {
                     self.note((node, Some(name)), state, is_trouble, members, now);
                     if !was_known {
                         self.note_began_earlier((node, Some(name)));

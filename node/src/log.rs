@@ -33,20 +33,20 @@ pub trait LogControl: fmt::Debug + Send + Sync {
 const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
 
 /// Maximum number of remembered warnings. When it is reached, all are forgotten.
-const TROUBLES_MAX: usize = 1_024;
+const WARNINGS_MAX: usize = 1_024;
 
 /// How long a join address may be unreachable before a warning is logged. Nodes that start together, for
 /// example after a power failure, normally connect within seconds.
-const LASTS: Duration = Duration::from_secs(10);
+const UNREACHABLE_WARNING_AFTER: Duration = Duration::from_secs(10);
 
 /// When each recurring problem began and when it was last logged. This is global because a process has one
 /// log.
-static TROUBLES: LazyLock<Mutex<HashMap<String, Trouble>>> = LazyLock::new(Mutex::default);
+static WARNINGS: LazyLock<Mutex<HashMap<String, Warning>>> = LazyLock::new(Mutex::default);
 
 #[derive(Debug, Clone, Copy)]
-struct Trouble {
+struct Warning {
     since: Instant,
-    said: Option<Instant>,
+    logged_at: Option<Instant>,
 }
 
 /// Logs an engine notice.
@@ -70,30 +70,30 @@ pub(crate) fn notice(node: &NodeId, notice: &Notice) {
 
 /// Returns `true` if the problem has persisted for `lasts` and has not been logged recently.
 pub(crate) fn is_new(what: &str, of: impl fmt::Display, lasts: Duration) -> bool {
-    let mut troubles = TROUBLES.lock().unwrap_or_else(PoisonError::into_inner);
-    if troubles.len() >= TROUBLES_MAX {
+    let mut troubles = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    if troubles.len() >= WARNINGS_MAX {
         troubles.clear();
     }
-    let new = Trouble { since: Instant::now(), said: None };
+    let new = Warning { since: Instant::now(), logged_at: None };
     let trouble = troubles.entry(format!("{what}: {of}")).or_insert(new);
-    let was_said = trouble.said.is_some_and(|at| at.elapsed() < REPEAT_AFTER);
+    let was_said = trouble.logged_at.is_some_and(|at| at.elapsed() < REPEAT_AFTER);
     let is_new = !was_said && trouble.since.elapsed() >= lasts;
     if is_new {
-        trouble.said = Some(Instant::now());
+        trouble.logged_at = Some(Instant::now());
     }
     is_new
 }
 
 /// Logs a warning, or a debug message if the same warning was logged recently.
 macro_rules! warn_once {
-    ($what:literal, $of:expr, $($said:tt)*) => {
-        $crate::log::warn_once!(after std::time::Duration::ZERO, $what, $of, $($said)*)
+    ($what:literal, $of:expr, $($logged_at:tt)*) => {
+        $crate::log::warn_once!(after std::time::Duration::ZERO, $what, $of, $($logged_at)*)
     };
-    (after $lasts:expr, $what:literal, $of:expr, $($said:tt)*) => {
+    (after $lasts:expr, $what:literal, $of:expr, $($logged_at:tt)*) => {
         if $crate::log::is_new($what, $of, $lasts) {
-            tracing::warn!($($said)*);
+            tracing::warn!($($logged_at)*);
         } else {
-            tracing::debug!($($said)*);
+            tracing::debug!($($logged_at)*);
         }
     };
 }
@@ -157,7 +157,7 @@ pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_
     let node = engine.id();
     if remote.starts_with("ws") && !is_member(remote) {
         warn_once!(
-            after if is_refused { Duration::ZERO } else { LASTS },
+            after if is_refused { Duration::ZERO } else { UNREACHABLE_WARNING_AFTER },
             "cannot join",
             format_args!("{node} {remote}"),
             %node, address = remote, reason, "failed to join; retrying in the background"

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 const CLUSTER: &str = "manual";
 
 /// Capacity of the event queue. One exchange produces about ten events.
-const HEARD_MAX: usize = 1_024;
+const EVENTS_MAX: usize = 1_024;
 
 /// Time limit for one exchange.
 pub const EXCHANGE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
@@ -111,7 +111,7 @@ impl ManualCluster {
             Member::new(id.clone(), generation, Status::Alive, Some(address(local)))
         };
         let members: Members = bound.iter().map(record).collect();
-        let (sender, heard) = mpsc::channel(HEARD_MAX);
+        let (sender, heard) = mpsc::channel(EVENTS_MAX);
         let mut nodes = Vec::new();
         for (seed, (id, local, socket)) in bound.into_iter().enumerate() {
             let config = EngineConfig {

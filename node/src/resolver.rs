@@ -13,7 +13,7 @@ use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 /// Time limit for a lookup. With three unresponsive name servers, the C library takes 15 s.
-const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(16);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(16);
 
 /// How long to wait for a lookup before using a cached result. A healthy resolver responds within
 /// milliseconds.
@@ -44,7 +44,7 @@ pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>
         io::Result::Ok(found)
     });
     let before = known().get(host).cloned();
-    let limit = if before.is_some() { CACHED_TIMEOUT } else { LOOK_UP_TIMEOUT };
+    let limit = if before.is_some() { CACHED_TIMEOUT } else { LOOKUP_TIMEOUT };
     match (timeout(limit, looking).await, before) {
         (Ok(found), _) => found.map_err(io::Error::other)?.map(of),
         (Err(_), Some(before)) => Ok(of(before)),

@@ -4,7 +4,7 @@
 //! one. The subscriptions themselves are implemented in `events`.
 
 use crate::convert::plain;
-use crate::events::{Begun, Change, Preamble, Start, Subscription};
+use crate::events::{Change, Preamble, Start, Subscription, WatchStart};
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use futures_util::Stream;
 use futures_util::stream::poll_fn;
@@ -82,8 +82,8 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub(crate) fn start(begun: Begun, prefix: &str, node: NodeHandle) -> Self {
-        let Begun { subscription, missed, told } = begun;
+    pub(crate) fn start(begun: WatchStart, prefix: &str, node: NodeHandle) -> Self {
+        let WatchStart { subscription, missed, told } = begun;
         let (sender, events) = mpsc::channel(WATCH_QUEUE_MAX);
         let prefix = prefix.to_owned();
         tokio::spawn(async move {

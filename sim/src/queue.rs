@@ -7,7 +7,7 @@ use std::collections::BinaryHeap;
 
 /// A scheduled event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum What {
+pub(crate) enum Scheduled {
     /// A node's deadline passes. Ignored if a newer timer has superseded it.
     Timer { node: u32, generation: u64 },
     /// A connection request reaches the target host.
@@ -17,7 +17,7 @@ pub(crate) enum What {
     /// The dialling end learns that the connection attempt failed.
     Refused { link: u64, timed_out: bool },
     /// An end learns that its link is closed or broken.
-    Broken { link: u64, end: u8, why: Why },
+    Broken { link: u64, end: u8, why: CloseReason },
     /// A frame arrives, or would have arrived had it not been lost.
     Frame { flight: u64 },
     /// A frame sent from this end has been written to the network.
@@ -32,7 +32,7 @@ pub(crate) enum What {
 
 /// The reason that is reported to an end when its link terminates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Why {
+pub(crate) enum CloseReason {
     /// The other end closed the link.
     Closed,
     /// The other end's host crashed.
@@ -46,7 +46,7 @@ pub(crate) enum Why {
 const RANK_EVENT: u8 = 0;
 const RANK_ACT: u8 = 1;
 
-type Entry = Reverse<(Instant, u8, u64, What)>;
+type Entry = Reverse<(Instant, u8, u64, Scheduled)>;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Queue {
@@ -55,17 +55,17 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
-    pub(crate) fn push(&mut self, at: Instant, what: What) {
-        let rank = if matches!(what, What::Act { .. }) { RANK_ACT } else { RANK_EVENT };
+    pub(crate) fn push(&mut self, at: Instant, what: Scheduled) {
+        let rank = if matches!(what, Scheduled::Act { .. }) { RANK_ACT } else { RANK_EVENT };
         self.sequence += 1;
         self.heap.push(Reverse((at, rank, self.sequence, what)));
     }
 
-    pub(crate) fn peek(&self) -> Option<(Instant, What)> {
+    pub(crate) fn peek(&self) -> Option<(Instant, Scheduled)> {
         self.heap.peek().map(|Reverse((at, _, _, what))| (*at, *what))
     }
 
-    pub(crate) fn pop(&mut self) -> Option<(Instant, What)> {
+    pub(crate) fn pop(&mut self) -> Option<(Instant, Scheduled)> {
         self.heap.pop().map(|Reverse((at, _, _, what))| (at, what))
     }
 

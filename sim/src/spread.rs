@@ -138,7 +138,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     sim.run_until(sim.now() + config.until_change(&mut dice), u32::MAX);
 
     let node = dice.below(u64::from(config.nodes)) as u32;
-    let before = Spent::of(&sim);
+    let before = Traffic::of(&sim);
     let change = Act::Set { node, key: "rumor".into(), value: true.into() };
     sim.apply(change).expect("no node crashes in this experiment, and the value is valid");
     let changed_at = sim.now();
@@ -150,7 +150,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     let mut all_informed: Option<(Instant, u64)> = None;
     loop {
         if all_informed.is_none() && sim.informed() == config.nodes {
-            all_informed = Some((sim.now(), Spent::of(&sim).messages - before.messages));
+            all_informed = Some((sim.now(), Traffic::of(&sim).messages - before.messages));
         }
         if sim.now() >= check_at {
             if config.is_quiet(&sim, all_informed.map(|(at, _)| at)) {
@@ -164,7 +164,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
         sim.step();
     }
 
-    let spent = Spent::of(&sim);
+    let spent = Traffic::of(&sim);
     let took = all_informed.map(|(at, _)| at.since(changed_at).as_micros());
     let in_rounds = took.filter(|_| config.strategy == Strategy::Random);
     Ok(SpreadResult {
@@ -242,12 +242,12 @@ impl SpreadConfig {
 
 /// The traffic so far that counts towards the result.
 #[derive(Debug, Clone, Copy)]
-struct Spent {
+struct Traffic {
     messages: u64,
     bytes: u64,
 }
 
-impl Spent {
+impl Traffic {
     fn of(sim: &Sim) -> Self {
         let kinds = [MessageKind::Rumor, MessageKind::Delta, MessageKind::Digest];
         let caused: u64 = kinds.into_iter().map(|kind| sim.sent_of_kind(kind).bytes).sum();

@@ -109,10 +109,10 @@ pub fn run(config: &SteadyConfig) -> Result<SteadyResult, ScenarioError> {
     settle(&mut sim);
     let one = dice.below(config.nodes.into()) as u32;
     let mut measured = Vec::new();
-    let mut before = Spent::default();
+    let mut before = Traffic::default();
     for turn in 0..config.warm_up + config.broadcasts {
         if turn == config.warm_up {
-            before = Spent::of(&sim);
+            before = Traffic::of(&sim);
         }
         let node = match config.senders {
             Senders::One => one,
@@ -123,7 +123,7 @@ pub fn run(config: &SteadyConfig) -> Result<SteadyResult, ScenarioError> {
             measured.push(heard);
         }
     }
-    Ok(config.result(&measured, Spent::of(&sim).since(&before)))
+    Ok(config.result(&measured, Traffic::of(&sim).since(&before)))
 }
 
 /// Runs the simulation until all links are established and every node has had two rounds.
@@ -135,21 +135,21 @@ pub(crate) fn settle(sim: &mut Sim) {
 
 /// The reach of a write at the time of the next write.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Heard {
+pub(crate) struct Reach {
     pub(crate) nodes: u32,
     pub(crate) last_us: u64,
     pub(crate) hops_max: u32,
 }
 
 /// Writes at a running node, advances the simulation by `gap`, and returns the reach of the write.
-pub(crate) fn broadcast(sim: &mut Sim, node: u32, gap: Duration) -> Heard {
+pub(crate) fn broadcast(sim: &mut Sim, node: u32, gap: Duration) -> Reach {
     let value = sim.now().as_micros().into();
     let write = Act::Set { node, key: "rumor".into(), value };
     sim.apply(write).expect("the node is running and the value is valid");
     sim.run_until(sim.now() + gap, u32::MAX);
     let watch = sim.latest().expect("there was a write");
     let last = watch.iter().flatten().map(|learned| learned.at).max().unwrap_or(watch.at);
-    Heard { nodes: sim.informed(), last_us: last.since(watch.at).as_micros(), hops_max: watch.hops_max() }
+    Reach { nodes: sim.informed(), last_us: last.since(watch.at).as_micros(), hops_max: watch.hops_max() }
 }
 
 impl SteadyConfig {
@@ -164,9 +164,9 @@ impl SteadyConfig {
         }
     }
 
-    fn result(&self, measured: &[Heard], spent: Spent) -> SteadyResult {
+    fn result(&self, measured: &[Reach], spent: Traffic) -> SteadyResult {
         let per_broadcast = |sum: u64| sum as f64 / f64::from(self.broadcasts.max(1));
-        let sum = |value: fn(&Heard) -> u64| measured.iter().map(value).sum::<u64>();
+        let sum = |value: fn(&Reach) -> u64| measured.iter().map(value).sum::<u64>();
         let receivers = sum(|heard| u64::from(heard.nodes) - 1);
         let payload = spent.of_kinds(&[MessageKind::Rumor, MessageKind::Delta]).messages;
         let reached_min = measured.iter().map(|heard| heard.nodes).min().unwrap_or(0);
@@ -201,9 +201,9 @@ pub(crate) const CAUSED: [MessageKind; 6] = [
 
 /// Traffic counters, indexed by message kind.
 #[derive(Debug, Clone, Copy, Default)]
-struct Spent([Tally; MessageKind::ALL.len()]);
+struct Traffic([Tally; MessageKind::ALL.len()]);
 
-impl Spent {
+impl Traffic {
     fn of(sim: &Sim) -> Self {
         Self(MessageKind::ALL.map(|kind| sim.sent_of_kind(kind)))
     }

@@ -154,19 +154,19 @@ fn browser(project: &Project, tools: &Tools) -> Result<Command> {
 
 /// Passes the locations of the binary, the bundle and the tools to the browser tests.
 pub(crate) fn set_browser_environment(project: &Project, tools: &Tools, command: &mut Command) {
-    let mut tell = |name: &str, path: &Path| {
+    let mut set = |name: &str, path: &Path| {
         command.env(name, path);
     };
-    tell("E2E_BIN", &demo::node_program(project));
-    tell("E2E_DIST", &project.dist());
-    tell("E2E_SCREENSHOTS", &project.target().join("screenshots"));
+    set("E2E_BIN", &demo::node_program(project));
+    set("E2E_DIST", &project.dist());
+    set("E2E_SCREENSHOTS", &project.target().join("screenshots"));
     if let Some(axe) = &tools.axe {
-        tell("E2E_AXE", axe);
+        set("E2E_AXE", axe);
     }
     if let Some(browser) = &tools.browser {
-        tell("E2E_DRIVER", &browser.driver);
+        set("E2E_DRIVER", &browser.driver);
         if let Some(program) = &browser.program {
-            tell("E2E_BROWSER", program);
+            set("E2E_BROWSER", program);
         }
     }
 }

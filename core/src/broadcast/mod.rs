@@ -39,7 +39,7 @@ pub(crate) struct Broadcast<S: State> {
     pub(crate) throttle: Throttle,
     pub(crate) zones: Zones,
     /// Recently forwarded updates, oldest first. They are sent again if a forwarder becomes unreachable.
-    handed_on: VecDeque<HandedOn<S>>,
+    forwarded: VecDeque<Forwarded<S>>,
     /// Until this time the hybrid strategy uses the tree, because some member does not support range
     /// broadcast.
     tree_until: Option<Instant>,
@@ -47,7 +47,7 @@ pub(crate) struct Broadcast<S: State> {
 
 /// A forwarded update. `to` lists each receiver together with the end of its forwarding range.
 #[derive(Debug, Clone)]
-struct HandedOn<S: State> {
+struct Forwarded<S: State> {
     at: Instant,
     news: Part<S::Delta>,
     to: Vec<(NodeId, NodeId)>,
@@ -55,7 +55,7 @@ struct HandedOn<S: State> {
 
 /// How long a forwarded update is kept for resending. It should exceed the time needed to detect a broken
 /// link.
-const HANDED_ON_FOR: Duration = Duration::from_secs(1);
+const RESEND_WINDOW: Duration = Duration::from_secs(1);
 
 /// How long the tree fallback lasts after the last link to a node that does not support range broadcast.
 const TREE_FOR: Duration = Duration::from_secs(60);
@@ -67,35 +67,40 @@ impl<S: State> Broadcast<S> {
             recent: RecentWrites::default(),
             throttle: Throttle::new(now),
             zones: Zones::default(),
-            handed_on: VecDeque::new(),
+            forwarded: VecDeque::new(),
             tree_until: None,
         }
     }
 
     /// Records that `news` was forwarded. `to` lists each receiver together with the end of its range.
-    pub(crate) fn hand_on(&mut self, news: &Part<S::Delta>, to: Vec<(NodeId, NodeId)>, now: Instant) {
+    pub(crate) fn record_forwarded(
+        &mut self,
+        news: &Part<S::Delta>,
+        to: Vec<(NodeId, NodeId)>,
+        now: Instant,
+    ) {
         if !to.is_empty() {
-            if self.handed_on.len() >= NEWS_MAX {
-                self.handed_on.pop_front();
+            if self.forwarded.len() >= NEWS_MAX {
+                self.forwarded.pop_front();
             }
-            self.handed_on.push_back(HandedOn { at: now, news: news.clone(), to });
+            self.forwarded.push_back(Forwarded { at: now, news: news.clone(), to });
         }
     }
 
-    /// Discards forwarded updates that are older than `HANDED_ON_FOR`.
+    /// Discards forwarded updates that are older than `RESEND_WINDOW`.
     pub(crate) fn on_round(&mut self, now: Instant) {
-        self.handed_on.retain(|handed| now.since(handed.at) <= HANDED_ON_FOR);
+        self.forwarded.retain(|forward| now.since(forward.at) <= RESEND_WINDOW);
     }
 
     /// Reclaims the ranges recently assigned to `from`, which has become unreachable. Returns each update
     /// together with the end of the range that still has to be covered.
     pub(crate) fn take_back(&mut self, from: &NodeId, now: Instant) -> Vec<(Part<S::Delta>, NodeId)> {
         let mut taken = Vec::new();
-        for handed in self.handed_on.iter_mut().filter(|handed| now.since(handed.at) <= HANDED_ON_FOR) {
-            if let Some(at) = handed.to.iter().position(|(id, _)| id == from) {
-                let mut news = handed.news.clone();
-                S::join(&mut news.delta, now.since(handed.at), None);
-                taken.push((news, handed.to.swap_remove(at).1));
+        for forward in self.forwarded.iter_mut().filter(|forward| now.since(forward.at) <= RESEND_WINDOW) {
+            if let Some(at) = forward.to.iter().position(|(id, _)| id == from) {
+                let mut news = forward.news.clone();
+                S::join(&mut news.delta, now.since(forward.at), None);
+                taken.push((news, forward.to.swap_remove(at).1));
             }
         }
         taken

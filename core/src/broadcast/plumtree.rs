@@ -40,7 +40,7 @@ pub const ANNOUNCED_MAX: usize = 256;
 
 /// Maximum number of recent updates that are cached to serve graft requests. It should exceed the number of
 /// updates between an announcement and the resulting request.
-const NEWS_KEPT_MAX: usize = 1_024;
+const CACHED_UPDATES_MAX: usize = 1_024;
 
 /// Maximum number of members that are excluded from the overlay as unreachable. If four fifths of a cluster
 /// have failed, a node excludes about thirty members before all of its neighbours are reachable.
@@ -159,7 +159,7 @@ impl<S: State> Plumtree<S> {
     }
 
     /// Cancels pending announcements of `writes` to the neighbour `by`, which already has them.
-    pub(crate) fn on_told(&mut self, by: &NodeId, writes: &[WriteId]) {
+    pub(crate) fn cancel_announcements(&mut self, by: &NodeId, writes: &[WriteId]) {
         if let Some(unannounced) = self.unannounced.get_mut(by) {
             unannounced.retain(|write| !writes.contains(write));
         }
@@ -238,9 +238,9 @@ impl<S: State> Plumtree<S> {
     }
 
     /// Caches an update and schedules its announcement to all lazy neighbours except `from`.
-    pub(crate) fn on_news(&mut self, news: &Part<S::Delta>, from: Option<&NodeId>, now: Instant) {
+    pub(crate) fn on_update(&mut self, news: &Part<S::Delta>, from: Option<&NodeId>, now: Instant) {
         self.news.push_back((now, news.clone()));
-        if self.news.len() > NEWS_KEPT_MAX {
+        if self.news.len() > CACHED_UPDATES_MAX {
             self.news.pop_front();
         }
         for id in self.neighbours() {
@@ -294,7 +294,7 @@ impl<S: State> Plumtree<S> {
         timeout_max: Duration,
         now: Instant,
     ) -> Option<NodeId> {
-        self.on_told(from, writes);
+        self.cancel_announcements(from, writes);
         let is_full = self.announced.len() >= ANNOUNCED_MAX;
         let dropped = if is_full { self.announced.pop_front() } else { None };
         self.announced.push_back(Announced { by: from.clone(), writes: writes.to_vec(), at: now });
@@ -313,9 +313,9 @@ impl<S: State> Plumtree<S> {
         now: Instant,
     ) -> (Vec<Part<S::Delta>>, bool) {
         self.lazy.remove(from);
-        let is_asked =
+        let is_requested =
             |(_, news): &&(Instant, Part<S::Delta>)| news.writes.iter().any(|write| writes.contains(write));
-        let asked = self.news.iter().filter(is_asked).map(|(at, news)| {
+        let asked = self.news.iter().filter(is_requested).map(|(at, news)| {
             let mut news = news.clone();
             S::join(&mut news.delta, now.since(*at), None);
             news
@@ -354,9 +354,9 @@ impl<S: State> Plumtree<S> {
         }
         let by = first.by.clone();
         self.grafted = Some((first.at, by.clone()));
-        let is_asked = |announced: &Announced| announced.by == by;
+        let is_requested = |announced: &Announced| announced.by == by;
         let (asked, others): (VecDeque<_>, _) =
-            core::mem::take(&mut self.announced).into_iter().partition(is_asked);
+            core::mem::take(&mut self.announced).into_iter().partition(is_requested);
         self.announced = others;
         self.lazy.remove(&by);
         if !self.announced.is_empty() {

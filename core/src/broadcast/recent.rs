@@ -93,11 +93,11 @@ impl RecentWrites {
     /// and no loss was recorded recently.
     pub(crate) fn take_loss(&mut self, timeout: Duration, now: Instant) -> bool {
         let is_lost = self.late.take_if(|(_, since)| now.since(*since) >= timeout).is_some();
-        let is_news = is_lost && !self.has_lost_within(ANNOUNCE_ALL_FOR / 2, now);
-        if is_news {
+        let should_forward = is_lost && !self.has_lost_within(ANNOUNCE_ALL_FOR / 2, now);
+        if should_forward {
             self.on_loss(now);
         }
-        is_news
+        should_forward
     }
 
     /// Records writes delivered by repair and schedules their announcement. Returns `false` if there are too

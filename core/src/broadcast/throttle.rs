@@ -124,7 +124,7 @@ impl Throttle {
     }
 
     /// Schedules a dial, because member records could not be sent to a peer that has no link.
-    pub(crate) fn on_untold(&mut self) {
+    pub(crate) fn on_records_unsent(&mut self) {
         self.wanted = true;
     }
 
@@ -133,7 +133,7 @@ impl Throttle {
     /// The list is always sent to a newly joined peer, and whenever it has been stable for a round. While the
     /// list is changing, differences are expected and the broadcast is resolving them, so it is sent only
     /// periodically.
-    pub(crate) fn owes_list(&mut self, to: &NodeId, pace: Pace, now: Instant) -> bool {
+    pub(crate) fn should_send_list(&mut self, to: &NodeId, pace: Pace, now: Instant) -> bool {
         let is_due = self.newcomers.remove(to) || self.is_quiet(pace, now) || now >= self.list_due;
         if is_due {
             self.list_due = now + pace.pause().max(pace.interval) / COMPARISONS;
@@ -145,7 +145,7 @@ impl Throttle {
     ///
     /// Otherwise the peer is deferred until `take_gathered` returns it. Batches for all peers are sent at the
     /// same time.
-    pub(crate) fn may_tell(&mut self, peer: &NodeId, pace: Pace, now: Instant) -> bool {
+    pub(crate) fn may_send_records(&mut self, peer: &NodeId, pace: Pace, now: Instant) -> bool {
         let is_due = self.batch_sent_at.is_none_or(|at| now == at || now >= at + pace.batch_window());
         if is_due {
             self.batch_sent_at = Some(now);
@@ -156,14 +156,14 @@ impl Throttle {
     }
 
     /// Returns the time at which the batched member records may be sent.
-    pub(crate) fn tell_deadline(&self, pace: Pace) -> Option<Instant> {
+    pub(crate) fn batch_deadline(&self, pace: Pace) -> Option<Instant> {
         let batch_sent_at = self.batch_sent_at.filter(|_| !self.gathering.is_empty());
         batch_sent_at.map(|at| at + pace.batch_window())
     }
 
     /// Removes and returns the deferred peers if their batch is due.
     pub(crate) fn take_gathered(&mut self, pace: Pace, now: Instant) -> Set<NodeId> {
-        let is_due = self.tell_deadline(pace).is_some_and(|at| now >= at);
+        let is_due = self.batch_deadline(pace).is_some_and(|at| now >= at);
         if is_due { core::mem::take(&mut self.gathering) } else { Set::new() }
     }
 
@@ -207,15 +207,17 @@ mod tests {
         assert_eq!(throttle.dial_deadline(pace, at(5)), Some(at(5)), "the first dial is immediate");
         throttle.on_dial(Vec::new(), at(5));
         assert_eq!(throttle.dial_deadline(pace, at(6)), None);
-        throttle.on_untold();
+        throttle.on_records_unsent();
         assert_eq!(throttle.dial_deadline(pace, at(6)), Some(at(10_005)));
         throttle.on_change(at(100));
-        assert!(throttle.owes_list(&a, pace, at(100)), "a joining peer always gets the list");
-        assert!(!throttle.owes_list(&a, pace, at(200)));
-        assert!(throttle.owes_list(&b, pace, at(1_100)), "nothing has changed for a round");
-        assert!(throttle.may_tell(&a, pace, at(2_000)) && throttle.may_tell(&b, pace, at(2_000)));
-        assert!(!throttle.may_tell(&a, pace, at(2_010)), "later records are batched");
-        let due = throttle.tell_deadline(pace).expect("a batch is pending");
+        assert!(throttle.should_send_list(&a, pace, at(100)), "a joining peer always gets the list");
+        assert!(!throttle.should_send_list(&a, pace, at(200)));
+        assert!(throttle.should_send_list(&b, pace, at(1_100)), "nothing has changed for a round");
+        assert!(
+            throttle.may_send_records(&a, pace, at(2_000)) && throttle.may_send_records(&b, pace, at(2_000))
+        );
+        assert!(!throttle.may_send_records(&a, pace, at(2_010)), "later records are batched");
+        let due = throttle.batch_deadline(pace).expect("a batch is pending");
         assert_eq!((due, throttle.take_gathered(pace, at(2_049)).len()), (at(2_050), 0));
         assert_eq!(throttle.take_gathered(pace, due).len(), 1);
     }

@@ -65,7 +65,7 @@ impl Zones {
     ///
     /// A member that is already linked is preferred. Otherwise the gateway is the member at the same relative
     /// position in its zone as `of`, which spreads the load across gateways.
-    pub(crate) fn abroad(
+    pub(crate) fn gateways(
         &self,
         of: &NodeId,
         members: &Members,
@@ -110,9 +110,9 @@ mod tests {
         (0..ring.count()).filter_map(|at| ring.at(at)).map(NodeId::as_str).collect()
     }
 
-    fn abroad(zones: &Zones, of: &str, members: &Members, linked: &str) -> String {
+    fn gateways(zones: &Zones, of: &str, members: &Members, linked: &str) -> String {
         let is_linked = |id: &NodeId| linked.contains(id.as_str());
-        let partners = zones.abroad(&NodeId::new(of).expect("valid"), members, is_linked);
+        let partners = zones.gateways(&NodeId::new(of).expect("valid"), members, is_linked);
         partners.iter().map(NodeId::as_str).collect()
     }
 
@@ -124,12 +124,15 @@ mod tests {
         zones.set_tag("zone");
         zones.follow(&members);
         assert_eq!(["a", "b", "c", "d"].map(|of| ring(&zones, of, &members)), ["ae", "bd", "c", "bd"]);
-        assert_eq!(["a", "b", "c", "d"].map(|of| abroad(&zones, of, &members, "")), ["bc", "ac", "ba", "ec"]);
-        assert_eq!(abroad(&zones, "a", &members, "d"), "dc", "an existing link is preferred");
+        assert_eq!(
+            ["a", "b", "c", "d"].map(|of| gateways(&zones, of, &members, "")),
+            ["bc", "ac", "ba", "ec"]
+        );
+        assert_eq!(gateways(&zones, "a", &members, "d"), "dc", "an existing link is preferred");
         zones.set_tag("");
         zones.follow(&members);
         assert_eq!(
-            (ring(&zones, "a", &members).as_str(), abroad(&zones, "a", &members, "")),
+            (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),
             ("abcde", String::new())
         );
     }
@@ -142,7 +145,7 @@ mod tests {
             zones.set_tag("zone");
             zones.follow(&members);
             assert_eq!(
-                (ring(&zones, "a", &members).as_str(), abroad(&zones, "a", &members, "")),
+                (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),
                 ("abc", String::new())
             );
         }

@@ -15,7 +15,7 @@
 //! 3. `a` answers the `Summary` with a `Digest`, because the hashes differ. `c` sees that `k` is missing,
 //!    sends it in a `Delta`, and extends its deadline by [`HANDOVER_MAX`], up to the caller's limit.
 //!    [`Engine::left_behind`] is 1 at this point.
-//! 4. After `ASK_AGAIN`, `c` repeats both requests. The `Report` from `a` now has the same hash as the store
+//! 4. After `HANDOFF_RETRY`, `c` repeats both requests. The `Report` from `a` now has the same hash as the store
 //!    of `c`, so `c` announces `Left` and `left_behind` is 0.
 //!
 //! If `a` fails instead, `c` tries other members. If none is left or the deadline passes, `c` leaves anyway
@@ -41,15 +41,15 @@ pub const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
 /// Retry interval for handoff requests while no target makes progress. It should exceed the transfer time of
 /// one repair batch.
-const ASK_AGAIN: Duration = Duration::from_millis(250);
+const HANDOFF_RETRY: Duration = Duration::from_millis(250);
 
 /// Number of concurrent handoff targets up to which further members are dialled. If half of the cluster is
 /// gone, all of them are gone in one case out of 256.
-const TAKERS_AT_ONCE: usize = 8;
+const CONCURRENT_TARGETS: usize = 8;
 
 /// Maximum total number of handoff targets that are tried. More than normally leave in succession during an
 /// upgrade.
-const TAKERS_MAX: usize = 64;
+const TARGETS_MAX: usize = 64;
 
 /// The error returned when a node that is already leaving, or has stopped, is asked to leave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -58,12 +58,12 @@ pub struct LeaveError;
 
 /// The node's lifecycle state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Life {
+pub(super) enum Lifecycle {
     Running,
     /// No remaining member is known to have all of this node's data yet.
-    HandingOver(Handover),
+    HandingOff(Handoff),
     /// The node has announced `Left` and is waiting for the message to be written.
-    SayingGoodbye {
+    Announcing {
         until: Instant,
     },
     Stopped,
@@ -71,15 +71,15 @@ pub(super) enum Life {
 
 /// The progress of a handoff.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Handover {
+pub(super) struct Handoff {
     /// When the handoff ends regardless of progress.
     limit: Instant,
     /// When it ends unless there is further progress.
     until: Instant,
     /// When the requests are repeated.
-    ask_at: Instant,
+    retry_at: Instant,
     /// The current targets: members that were asked and have neither finished nor failed.
-    asked: Set<NodeId>,
+    targets: Set<NodeId>,
     /// All members that have been asked.
     tried: Set<NodeId>,
     /// The targets that have answered a status request. A message from any other target may be old, and its
@@ -87,13 +87,13 @@ pub(super) struct Handover {
     answered: Set<NodeId>,
 }
 
-impl Life {
+impl Lifecycle {
     /// Returns when the next step of the leave is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         match self {
             Self::Running | Self::Stopped => None,
-            Self::HandingOver(handover) => Some(handover.limit.min(handover.until).min(handover.ask_at)),
-            Self::SayingGoodbye { until } => Some(*until),
+            Self::HandingOff(handoff) => Some(handoff.limit.min(handoff.until).min(handoff.retry_at)),
+            Self::Announcing { until } => Some(*until),
         }
     }
 }
@@ -109,26 +109,26 @@ impl<S: State> Engine<S> {
     /// Like [`leave`](Self::leave), but the handoff may take up to `limit` while it makes progress. The node
     /// stops [`LEAVE_GRACE`] after that.
     pub fn leave_within(&mut self, limit: Duration, now: Instant) -> Result<(), LeaveError> {
-        if self.life != Life::Running {
+        if self.lifecycle != Lifecycle::Running {
             return Err(LeaveError);
         }
         self.tick(now);
         self.pending.unblock();
         // A peer that was unreachable a moment ago may have restarted.
-        self.links.forget_put_offs();
-        let told = self.say(Status::Leaving);
-        self.life = Life::HandingOver(Handover {
+        self.links.clear_backoffs();
+        let notified = self.announce_status(Status::Leaving);
+        self.lifecycle = Lifecycle::HandingOff(Handoff {
             limit: now + limit,
             until: now + HANDOVER_MAX,
-            ask_at: now + ASK_AGAIN,
-            ..Handover::default()
+            retry_at: now + HANDOFF_RETRY,
+            ..Handoff::default()
         });
-        for peer in &told {
-            if self.stays(peer) {
-                self.turn_to(peer);
+        for peer in &notified {
+            if self.can_accept_handoff(peer) {
+                self.add_handoff_target(peer);
             }
         }
-        self.seek_takers(now);
+        self.select_handoff_targets(now);
         Ok(())
     }
 
@@ -136,170 +136,173 @@ impl<S: State> Engine<S> {
     /// leaving or has left. A copy on another leaving member does not count.
     #[doc(alias = "unreplicated keys")]
     pub fn left_behind(&self) -> u64 {
-        match self.life {
-            Life::HandingOver(_) => {
+        match self.lifecycle {
+            Lifecycle::HandingOff(_) => {
                 let may_stay = |member: &Member| member.id != self.config.id && member.status != Status::Left;
                 let may_stay = self.membership.list().iter().any(may_stay);
-                self.state.lacking(self.taker.as_ref().map(|(_, theirs)| theirs), may_stay)
+                self.state.lacking(self.handoff_target.as_ref().map(|(_, theirs)| theirs), may_stay)
             }
             _ => self.left_behind,
         }
     }
 
     /// Announces the leave on a new link, because the peer may not know of it yet.
-    pub(super) fn tell_departure(&mut self, peer: &NodeId, now: Instant) {
-        if matches!(self.life, Life::Running | Life::Stopped) {
+    pub(super) fn announce_leave(&mut self, peer: &NodeId, now: Instant) {
+        if matches!(self.lifecycle, Lifecycle::Running | Lifecycle::Stopped) {
             return;
         }
         let own = self.config.id.clone();
         self.outbox(peer).members.insert(own, Cause::Leave);
-        if self.stays(peer) {
-            self.turn_to(peer);
+        if self.can_accept_handoff(peer) {
+            self.add_handoff_target(peer);
         } else {
-            self.on_taker_lost(peer, now);
+            self.on_handoff_target_lost(peer, now);
         }
     }
 
     /// Returns `true` if the member can be a handoff target. Client nodes cannot, because they do not pass
     /// data on.
-    fn stays(&self, peer: &NodeId) -> bool {
-        self.membership.list().member(peer).is_some_and(Member::is_in_tree) && !self.links.is_guest(peer)
+    fn can_accept_handoff(&self, peer: &NodeId) -> bool {
+        self.membership.list().member(peer).is_some_and(Member::is_in_tree)
+            && !self.links.is_browser_client(peer)
     }
 
     /// Makes a member a handoff target.
-    fn turn_to(&mut self, peer: &NodeId) {
-        if let Life::HandingOver(handover) = &mut self.life {
-            handover.asked.insert(peer.clone());
-            handover.tried.insert(peer.clone());
-            self.ask_to_take(peer);
+    fn add_handoff_target(&mut self, peer: &NodeId) {
+        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle {
+            handoff.targets.insert(peer.clone());
+            handoff.tried.insert(peer.clone());
+            self.request_handoff(peer);
         }
     }
 
     /// Sends a summary, whose response shows what the peer is missing, and a status request, whose response
     /// shows whether the stores are equal. `InSync` would not prove that, because it may answer an earlier
     /// summary.
-    fn ask_to_take(&mut self, peer: &NodeId) {
+    fn request_handoff(&mut self, peer: &NodeId) {
         let outbox = self.outbox(peer);
         outbox.survey = true;
-        outbox.ask(PendingSummary { store: true, cause: Cause::Leave });
+        outbox.queue_summary(PendingSummary { store: true, cause: Cause::Leave });
     }
 
     /// Adds handoff targets up to the limits, and ends the handoff if none is left.
     ///
     /// Active members are tried first. Then come members that are down or have left, the most recent first,
     /// because they may have restarted without knowing any peer.
-    fn seek_takers(&mut self, now: Instant) {
-        while let Life::HandingOver(Handover { asked, tried, .. }) = &self.life
-            && asked.len() < TAKERS_AT_ONCE
-            && tried.len() < TAKERS_MAX
+    fn select_handoff_targets(&mut self, now: Instant) {
+        while let Lifecycle::HandingOff(Handoff { targets, tried, .. }) = &self.lifecycle
+            && targets.len() < CONCURRENT_TARGETS
+            && tried.len() < TARGETS_MAX
         {
             let others = self.membership.list().iter().filter(|member| {
                 member.address.is_some()
                     && member.status != Status::Leaving
                     && member.id != self.config.id
                     && !tried.contains(&member.id)
-                    && !self.links.is_taken(&member.id, &member.address)
+                    && !self.links.is_address_reused(&member.id, &member.address)
             });
             let (here, gone): (Vec<&Member>, Vec<&Member>) =
                 others.partition(|member| member.status.is_active());
             let next = match here.len() as u64 {
-                0 => gone.into_iter().min_by_key(|member| self.membership.gone_for(&member.id, now)),
+                0 => gone.into_iter().min_by_key(|member| self.membership.inactive_for(&member.id, now)),
                 count => Some(here[self.rng.below(count) as usize]),
             };
             let Some(next) = next.map(|member| member.id.clone()) else { break };
             let own = self.config.id.clone();
             self.outbox(&next).members.insert(own, Cause::Leave);
-            self.turn_to(&next);
+            self.add_handoff_target(&next);
         }
-        if let Life::HandingOver(handover) = &self.life
-            && handover.asked.is_empty()
+        if let Lifecycle::HandingOff(handoff) = &self.lifecycle
+            && handoff.targets.is_empty()
         {
-            self.part(false, now);
+            self.finish_handoff(false, now);
         }
     }
 
     /// Replaces a handoff target that has rejected the link, has failed or is leaving too.
-    pub(super) fn on_taker_lost(&mut self, peer: &NodeId, now: Instant) {
-        if let Life::HandingOver(handover) = &mut self.life
-            && handover.asked.remove(peer)
+    pub(super) fn on_handoff_target_lost(&mut self, peer: &NodeId, now: Instant) {
+        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+            && handoff.targets.remove(peer)
         {
-            handover.answered.remove(peer);
-            self.taker.take_if(|(taker, _)| taker == peer);
-            self.seek_takers(now);
+            handoff.answered.remove(peer);
+            self.handoff_target.take_if(|(handoff_target, _)| handoff_target == peer);
+            self.select_handoff_targets(now);
         }
     }
 
     /// Records that a peer has answered a status request.
-    pub(super) fn on_answered(&mut self, by: &NodeId) {
-        if let Life::HandingOver(handover) = &mut self.life
-            && handover.asked.contains(by)
+    pub(super) fn on_status_response(&mut self, by: &NodeId) {
+        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+            && handoff.targets.contains(by)
         {
-            handover.answered.insert(by.clone());
+            handoff.answered.insert(by.clone());
         }
     }
 
     /// Records that a peer has all of this node's data. Completes the handoff if the peer is a live target.
-    pub(super) fn on_taken(&mut self, by: &NodeId, now: Instant) {
-        if let Life::HandingOver(handover) = &self.life
-            && handover.answered.contains(by)
-            && self.stays(by)
+    pub(super) fn on_handoff_complete(&mut self, by: &NodeId, now: Instant) {
+        if let Lifecycle::HandingOff(handoff) = &self.lifecycle
+            && handoff.answered.contains(by)
+            && self.can_accept_handoff(by)
         {
-            self.part(true, now);
+            self.finish_handoff(true, now);
         }
     }
 
     /// Records that a peer is about to receive data that it is missing, which extends the handoff.
-    pub(super) fn on_taking(&mut self, by: &NodeId, theirs: &S::Digest, now: Instant) {
-        let stays = self.stays(by);
-        if let Life::HandingOver(handover) = &mut self.life
-            && handover.answered.contains(by)
-            && stays
+    pub(super) fn on_handoff_progress(&mut self, by: &NodeId, theirs: &S::Digest, now: Instant) {
+        let can_accept_handoff = self.can_accept_handoff(by);
+        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+            && handoff.answered.contains(by)
+            && can_accept_handoff
         {
-            (handover.until, handover.ask_at) = (now + HANDOVER_MAX, now + ASK_AGAIN);
-            self.taker = Some((by.clone(), theirs.clone()));
+            (handoff.until, handoff.retry_at) = (now + HANDOVER_MAX, now + HANDOFF_RETRY);
+            self.handoff_target = Some((by.clone(), theirs.clone()));
         }
     }
 
     /// Hands off a write that was made during the leave, since there are no more gossip rounds.
-    pub(super) fn hand_over_late(&mut self) {
-        if self.life == Life::Running {
+    pub(super) fn hand_off_late_write(&mut self) {
+        if self.lifecycle == Lifecycle::Running {
             return;
         }
         for peer in self.links.peers() {
-            self.ask_to_take(&peer);
+            self.request_handoff(&peer);
         }
     }
 
     /// Performs the step of the leave that is due.
     pub(super) fn on_departure_due(&mut self, now: Instant) {
-        match &mut self.life {
-            Life::HandingOver(handover) if now >= handover.limit.min(handover.until) => self.part(false, now),
-            Life::HandingOver(handover) => {
-                handover.ask_at = now + ASK_AGAIN;
-                let asked = handover.asked.clone();
-                asked.iter().for_each(|peer| self.ask_to_take(peer));
+        match &mut self.lifecycle {
+            Lifecycle::HandingOff(handoff) if now >= handoff.limit.min(handoff.until) => {
+                self.finish_handoff(false, now)
             }
-            Life::SayingGoodbye { .. } => self.stop(CloseCode::GoingAway, "the node has left the cluster"),
-            Life::Running | Life::Stopped => {}
+            Lifecycle::HandingOff(handoff) => {
+                handoff.retry_at = now + HANDOFF_RETRY;
+                let targets = handoff.targets.clone();
+                targets.iter().for_each(|peer| self.request_handoff(peer));
+            }
+            Lifecycle::Announcing { .. } => self.stop(CloseCode::GoingAway, "the node has left the cluster"),
+            Lifecycle::Running | Lifecycle::Stopped => {}
         }
     }
 
-    fn part(&mut self, is_taken: bool, now: Instant) {
-        self.left_behind = if is_taken { 0 } else { self.left_behind() };
-        self.life = Life::SayingGoodbye { until: now + LEAVE_GRACE };
-        self.say(Status::Left);
+    fn finish_handoff(&mut self, is_complete: bool, now: Instant) {
+        self.left_behind = if is_complete { 0 } else { self.left_behind() };
+        self.lifecycle = Lifecycle::Announcing { until: now + LEAVE_GRACE };
+        self.announce_status(Status::Left);
     }
 
     /// Announces this node's new status to all connected peers and its nearest neighbours, and returns them.
-    fn say(&mut self, status: Status) -> Set<NodeId> {
-        let mut told = self.links.peers();
-        told.extend(self.nearest());
+    fn announce_status(&mut self, status: Status) -> Set<NodeId> {
+        let mut notified = self.links.peers();
+        notified.extend(self.nearest());
         let record = Member { status, accusers: Default::default(), ..self.membership.own().clone() };
         let id = record.id.clone();
         self.merge_member(record);
-        for peer in &told {
+        for peer in &notified {
             self.outbox(peer).members.insert(id.clone(), Cause::Leave);
         }
-        told
+        notified
     }
 }

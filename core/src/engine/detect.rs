@@ -2,7 +2,7 @@
 //! timeouts into suspicions and `Down` records. `membership::partners` selects the members to probe in each
 //! round.
 
-use super::{Engine, Life};
+use super::{Engine, Lifecycle};
 use crate::id::{Incarnation, NodeId};
 use crate::membership::TRY_EVERY;
 use crate::membership::detector::Step;
@@ -28,19 +28,23 @@ impl<S: State> Engine<S> {
                 // The probe itself may have been lost, so send the same request again.
                 Step::Ask(id) => {
                     let store = self.config.tuning.strategy.repairs();
-                    self.outbox(&id).ask(PendingSummary { store, cause: Cause::Silence });
+                    self.outbox(&id).queue_summary(PendingSummary { store, cause: Cause::Silence });
                 }
-                Step::Help(id) => self.ask_for_help(&id),
+                Step::Help(id) => self.request_indirect_probes(&id),
                 Step::Suspect(id) => {
                     self.stats.probes_failed += 1;
                     match self.membership.take_death(&id) {
-                        Some(told) => self.hold_down(told),
-                        None => self.accuse(&id),
+                        Some(update) => self.mark_down(update),
+                        None => self.suspect_member(&id),
                     }
                 }
                 Step::Down(id) => self.declare_down(&id),
-                Step::Nack { target, asker } => {
-                    self.send_control(&asker, Message::ProbeReply { target, heard: false }, Cause::Answer);
+                Step::Nack { target, requester } => {
+                    self.send_control(
+                        &requester,
+                        Message::ProbeReply { target, heard: false },
+                        Cause::Answer,
+                    );
                 }
             }
         }
@@ -56,12 +60,15 @@ impl<S: State> Engine<S> {
     /// Handles a refused connection to a member, which suggests that its process has exited.
     pub(super) fn on_refused_dial(&mut self, id: &NodeId, now: Instant) {
         let is_linked = self.links.preferred(id).is_some();
-        if is_linked || self.life != Life::Running || !self.membership.may_be_gone(id, &self.config.tuning) {
+        if is_linked
+            || self.lifecycle != Lifecycle::Running
+            || !self.membership.trusts_refusal(id, &self.config.tuning)
+        {
             return;
         }
         let own = &self.config.id;
         if self.membership.list().member(id).is_some_and(|member| !member.accusers.contains(own)) {
-            self.accuse(id);
+            self.suspect_member(id);
             // Other nodes must confirm the refusal. Broadcasts use only existing links, so dial the nearest
             // members explicitly.
             for other in self.nearest() {
@@ -70,11 +77,11 @@ impl<S: State> Engine<S> {
                 }
             }
         }
-        self.links.put_off(id, now + TRY_EVERY);
+        self.links.back_off(id, now + TRY_EVERY);
         if self.membership.on_refused(id, now)
             && let Some(record) = self.membership.list().member(id).cloned()
         {
-            self.hold_down(record);
+            self.mark_down(record);
         }
     }
 
@@ -83,20 +90,20 @@ impl<S: State> Engine<S> {
     ///
     /// A leaving node does not send the record, because two leaving nodes would exchange their records
     /// forever.
-    pub(super) fn heard_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
+    pub(super) fn on_message_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
         self.membership.on_answer(peer);
         if self.membership.detector.is_out_of_touch(&self.config.tuning, self.now) {
             self.membership.doubt_deaths();
         }
-        for asker in &self.membership.detector.heard(peer, &self.config.tuning, self.now) {
+        for requester in &self.membership.detector.on_message(peer, &self.config.tuning, self.now) {
             let reply = Message::ProbeReply { target: peer.clone(), heard: true };
-            self.send_control(asker, reply, Cause::Answer);
+            self.send_control(requester, reply, Cause::Answer);
         }
-        let wronged = self.membership.list().member(peer).is_some_and(|record| {
+        let was_suspected = self.membership.list().member(peer).is_some_and(|record| {
             matches!(record.status, Status::Suspect | Status::Down | Status::Left)
                 && record.incarnation >= incarnation
         });
-        if wronged && self.life == Life::Running {
+        if was_suspected && self.lifecycle == Lifecycle::Running {
             self.outbox(peer).members.insert(peer.clone(), Cause::Correction);
         }
     }
@@ -109,7 +116,7 @@ impl<S: State> Engine<S> {
             && !self.membership.detector.gave_up(&target)
             && self.membership.detector.relay(&target, from, &self.config.tuning, now);
         if relayed {
-            self.outbox(&target).ask(PendingSummary { store: false, cause: Cause::Relay });
+            self.outbox(&target).queue_summary(PendingSummary { store: false, cause: Cause::Relay });
         } else {
             self.send_control(from, Message::ProbeReply { target, heard: is_self }, Cause::Answer);
         }
@@ -133,13 +140,13 @@ impl<S: State> Engine<S> {
     pub(super) fn on_suspected(&mut self, id: &NodeId) {
         if self.links.preferred(id).is_some() {
             self.outbox(id).members.insert(id.clone(), Cause::Correction);
-            self.outbox(id).ask(PendingSummary { store: false, cause: Cause::Silence });
+            self.outbox(id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
         }
     }
 
     /// Suspects a member, or confirms an existing suspicion. A client node never does so, because it reaches
     /// the cluster only through its relay.
-    pub(super) fn accuse(&mut self, id: &NodeId) {
+    pub(super) fn suspect_member(&mut self, id: &NodeId) {
         if self.is_client() {
             return;
         }
@@ -173,24 +180,24 @@ impl<S: State> Engine<S> {
         if can_ask && !has_asked {
             self.check_death(record);
         } else {
-            self.hold_down(record);
+            self.mark_down(record);
         }
     }
 
     /// Probes a member to verify a report that it is down.
-    pub(super) fn check_death(&mut self, told: Member) {
-        self.outbox(&told.id).ask(PendingSummary { store: false, cause: Cause::Silence });
-        self.membership.check_death(told, self.now);
+    pub(super) fn check_death(&mut self, update: Member) {
+        self.outbox(&update.id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
+        self.membership.check_death(update, self.now);
     }
 
-    fn hold_down(&mut self, record: Member) {
+    fn mark_down(&mut self, record: Member) {
         let id = record.id.clone();
         self.on_member(Member { status: Status::Down, accusers: Vec::new(), ..record }, None);
         self.close_silent_links(&id);
     }
 
     /// Requests indirect probes from random connected peers, and from the relay that last reached the target.
-    fn ask_for_help(&mut self, target: &NodeId) {
+    fn request_indirect_probes(&mut self, target: &NodeId) {
         let detector = &self.membership.detector;
         let mut linked = self.linked_partners();
         linked.retain(|id| id != target && !detector.gave_up(id));

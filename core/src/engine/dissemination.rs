@@ -4,7 +4,7 @@
 //! to the strategy's neighbours open. The topologies and timers are defined in
 //! [`broadcast`](crate::broadcast).
 
-use super::{Engine, Life};
+use super::{Engine, Lifecycle};
 use crate::broadcast;
 use crate::broadcast::plumtree::Plumtree;
 use crate::broadcast::ranges::{self, Ring, Role};
@@ -49,11 +49,11 @@ impl<S: State> Engine<S> {
     pub(super) fn neighbours(&self) -> Vec<NodeId> {
         match self.config.tuning.strategy {
             Strategy::Random => Vec::new(),
-            Strategy::Hybrid if self.tells_ranges() => {
+            Strategy::Hybrid if self.uses_ranges() => {
                 let linked: Vec<NodeId> = self.links.peers().into_iter().collect();
                 let mut targets = self.attached(None);
                 targets.extend(ranges::kept(&self.config.id, self.ring(), &linked, &self.distances()));
-                targets.extend(self.abroad());
+                targets.extend(self.gateways());
                 targets
             }
             Strategy::Tree | Strategy::Hybrid => self.children(None),
@@ -62,13 +62,13 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if range-based broadcast is in use instead of the tree.
-    pub(super) fn tells_ranges(&self) -> bool {
+    pub(super) fn uses_ranges(&self) -> bool {
         self.config.tuning.strategy == Strategy::Hybrid && self.broadcast.tree_s(self.now) == 0
     }
 
     /// Keeps the cluster on tree broadcast while this node is connected to a peer that does not support
     /// ranges.
-    pub(super) fn look_for_old_peers(&mut self, now: Instant) {
+    pub(super) fn check_for_old_peers(&mut self, now: Instant) {
         let members = self.membership.list();
         let is_old = |id: &NodeId| {
             members.member(id).is_some_and(Member::is_in_tree) && !self.links.can(id, wire::RANGES)
@@ -84,9 +84,9 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns this node's gateway in each other zone.
-    fn abroad(&self) -> Vec<NodeId> {
+    fn gateways(&self) -> Vec<NodeId> {
         let is_linked = |id: &NodeId| self.links.preferred(id).is_some();
-        self.broadcast.zones.abroad(&self.config.id, self.membership.list(), is_linked)
+        self.broadcast.zones.gateways(&self.config.id, self.membership.list(), is_linked)
     }
 
     /// Returns this node's finger offsets. They use at most half of `links_max`, which leaves room for the
@@ -101,32 +101,34 @@ impl<S: State> Engine<S> {
     /// The broadcast covers the ring up to `until`, or the whole cluster if that is `None`, and skips the
     /// sender `from`. The members that the update is `about` do not forward it, because they have newer
     /// information about themselves.
-    pub(super) fn audience(
+    pub(super) fn broadcast_targets(
         &self,
         until: Option<&NodeId>,
         from: Option<&NodeId>,
         about: &[NodeId],
         most: u32,
     ) -> Vec<(NodeId, Option<NodeId>)> {
-        let follows_tree = !self.tells_ranges() && until.is_none();
+        let follows_tree = !self.uses_ranges() && until.is_none();
         if follows_tree || self.is_client() {
             return self.children(from).into_iter().map(|id| (id, None)).collect();
         }
         let own = &self.config.id;
         let attached = self.attached(from).into_iter().map(|id| (id, None));
-        let mut told = match self.speaker() {
-            Some(speaker) if from.is_none() => alloc::vec![(speaker.clone(), speaker)],
+        let mut told = match self.broadcast_proxy() {
+            Some(broadcast_proxy) if from.is_none() => {
+                alloc::vec![(broadcast_proxy.clone(), broadcast_proxy)]
+            }
             _ => self.divide((own, until.unwrap_or(own)), from, about, most),
         };
         if until.is_none() {
-            told.extend(self.abroad().into_iter().map(|id| (id.clone(), id)));
+            told.extend(self.gateways().into_iter().map(|id| (id.clone(), id)));
         }
         attached.chain(told.into_iter().map(|(id, until)| (id, Some(until)))).collect()
     }
 
     /// Returns a peer that broadcasts on this node's behalf while this node has no link to its nearest
     /// successors.
-    fn speaker(&self) -> Option<NodeId> {
+    fn broadcast_proxy(&self) -> Option<NodeId> {
         let ring = self.ring();
         let at = ring.position(&self.config.id)?;
         let mut next = (1..=NEAREST as u32).filter_map(|distance| ring.at((at + distance) % ring.count()));
@@ -168,7 +170,7 @@ impl<S: State> Engine<S> {
     /// Returns `true` if broadcasts are waiting for rate limiter tokens. Anti-entropy then overtakes rumors
     /// that are merely delayed, and announcing those writes would use the tokens that the rumors need.
     pub(super) fn is_congested(&self) -> bool {
-        self.tells_ranges() && self.pending.deadline().is_some()
+        self.uses_ranges() && self.pending.deadline().is_some()
     }
 
     /// Returns `true` if the strategy needs a link between this node and `id` in either direction, or if one
@@ -183,10 +185,10 @@ impl<S: State> Engine<S> {
         }
         match self.config.tuning.strategy {
             Strategy::Random => false,
-            Strategy::Hybrid if self.tells_ranges() => {
+            Strategy::Hybrid if self.uses_ranges() => {
                 let zones = &self.broadcast.zones;
                 ranges::is_kept(id, &self.config.id, self.ring(), &self.distances())
-                    || zones.abroad(id, members, |_| false).contains(&self.config.id)
+                    || zones.gateways(id, members, |_| false).contains(&self.config.id)
                     || neighbours.contains(id)
             }
             Strategy::Tree | Strategy::Hybrid => {
@@ -198,7 +200,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the members that must receive an important update, whether or not they are connected.
     pub(super) fn nearest(&self) -> Vec<NodeId> {
-        if !self.tells_ranges() {
+        if !self.uses_ranges() {
             return self.children(None);
         }
         let mut nearest = self.neighbours();
@@ -231,7 +233,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Broadcasts new writes up to the member `until`, or to all members if that is `None`.
-    pub(super) fn on_news(
+    pub(super) fn on_update(
         &mut self,
         news: Option<Part<S::Delta>>,
         until: Option<&NodeId>,
@@ -241,38 +243,38 @@ impl<S: State> Engine<S> {
         let Some(news) = news else { return };
         self.broadcast.zones.follow(self.membership.list());
         self.broadcast.recent.on_rumor(&news.writes);
-        if self.tells_ranges() && self.broadcast.recent.is_lossy(now) {
+        if self.uses_ranges() && self.broadcast.recent.is_lossy(now) {
             // If there are too many writes to announce, anti-entropy covers them: such a busy node differs
             // from every peer anyway.
             self.broadcast.recent.announce(&news.writes, now);
         }
         let targets = match self.config.tuning.strategy {
             Strategy::Random => return,
-            Strategy::Tree | Strategy::Hybrid => self.audience(until, from, &[], u32::MAX),
+            Strategy::Tree | Strategy::Hybrid => self.broadcast_targets(until, from, &[], u32::MAX),
             Strategy::Plumtree => {
-                self.broadcast.plumtree.on_news(&news, from, now);
+                self.broadcast.plumtree.on_update(&news, from, now);
                 let mut targets = self.attached(from);
                 targets.extend(self.broadcast.plumtree.eager_neighbours(from));
                 targets.into_iter().map(|id| (id, None)).collect()
             }
         };
-        self.send_news(&news, targets, now);
+        self.send_update(&news, targets, now);
     }
 
-    fn send_news(&mut self, news: &Part<S::Delta>, targets: Vec<(NodeId, Option<NodeId>)>, now: Instant) {
-        let mut handed_on = Vec::new();
+    fn send_update(&mut self, news: &Part<S::Delta>, targets: Vec<(NodeId, Option<NodeId>)>, now: Instant) {
+        let mut forwarded = Vec::new();
         for (target, until) in targets {
             self.outbox(&target).push(news, until.as_ref().map(|until| (&target, until)), now);
-            handed_on.extend(until.map(|until| (target, until)));
+            forwarded.extend(until.map(|until| (target, until)));
         }
-        self.broadcast.hand_on(news, handed_on, now);
+        self.broadcast.record_forwarded(news, forwarded, now);
     }
 
     /// Reassigns the forwarding ranges of an unreachable member to its successors.
     pub(super) fn take_over(&mut self, from: &NodeId, now: Instant) {
         for (news, until) in self.broadcast.take_back(from, now) {
             let told = self.divide((from, &until), None, &[], u32::MAX);
-            self.send_news(&news, told.into_iter().map(|(id, until)| (id, Some(until))).collect(), now);
+            self.send_update(&news, told.into_iter().map(|(id, until)| (id, Some(until))).collect(), now);
         }
     }
 
@@ -296,7 +298,7 @@ impl<S: State> Engine<S> {
             self.offer(Some(from));
         }
         // A node that has just started was never sent these rumors, so they do not count as lost.
-        if self.tells_ranges() && self.is_up_to_date() {
+        if self.uses_ranges() && self.is_up_to_date() {
             self.broadcast.recent.expect_rumor(writes[0], now);
         }
     }
@@ -317,7 +319,7 @@ impl<S: State> Engine<S> {
             return broadcast.recent.on_loss(now);
         }
         let differs_from = if broadcast.recent.contains(writes) {
-            broadcast.plumtree.on_told(from, writes);
+            broadcast.plumtree.cancel_announcements(from, writes);
             None
         } else if config.tuning.strategy == Strategy::Plumtree {
             broadcast.plumtree.on_announce(from, writes, config.tuning.interval_us, now)
@@ -327,10 +329,12 @@ impl<S: State> Engine<S> {
         match differs_from {
             // Announcements name few writes, so receiving them twice is cheaper than waiting for a response
             // that may be lost.
-            Some(peer) if self.tells_ranges() && self.is_up_to_date() => {
+            Some(peer) if self.uses_ranges() && self.is_up_to_date() => {
                 self.outbox(&peer).digest.get_or_insert(Mode::Push);
             }
-            Some(peer) => self.outbox(&peer).ask(PendingSummary { store: true, cause: Cause::Missed }),
+            Some(peer) => {
+                self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed })
+            }
             None => {}
         }
     }
@@ -343,7 +347,7 @@ impl<S: State> Engine<S> {
             outbox.push(news, None, now);
         }
         if !is_all {
-            outbox.ask(PendingSummary { store: true, cause: Cause::Missed });
+            outbox.queue_summary(PendingSummary { store: true, cause: Cause::Missed });
         }
     }
 
@@ -351,7 +355,7 @@ impl<S: State> Engine<S> {
     pub(super) fn spread_due(&mut self, now: Instant) {
         let writes = self.broadcast.recent.due(now);
         if !writes.is_empty() && !self.is_congested() {
-            let targets = if !self.tells_ranges() {
+            let targets = if !self.uses_ranges() {
                 [self.neighbours(), self.attached(None)].concat()
             } else if self.broadcast.recent.is_lossy(now) {
                 let distances = ranges::distances(self.ring().count(), ANNOUNCED_TO);
@@ -393,7 +397,7 @@ impl<S: State> Engine<S> {
     pub(super) fn offer(&mut self, from: Option<&NodeId>) {
         for target in self.neighbours() {
             if Some(&target) != from {
-                self.outbox(&target).ask(PendingSummary { store: true, cause: Cause::Tree });
+                self.outbox(&target).queue_summary(PendingSummary { store: true, cause: Cause::Tree });
             }
         }
     }
@@ -408,7 +412,7 @@ impl<S: State> Engine<S> {
         }
         self.broadcast.zones.follow(self.membership.list());
         let many = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
-        let targets = if until.is_some() || self.tells_ranges() {
+        let targets = if until.is_some() || self.uses_ranges() {
             // Other nodes make the same observations and receive the same handshakes, so few recipients
             // suffice. The exception is a forming cluster, in which joining nodes have no links to forward on
             // yet.
@@ -416,7 +420,7 @@ impl<S: State> Engine<S> {
                 && matches!(ids, [id] if Some(id) == from)
                 && !self.broadcast.throttle.is_forming(self.pace());
             let is_seen = is_greeting || (from.is_none() && !ids.contains(&self.config.id));
-            self.audience(until, from, ids, if many || is_seen { FEW } else { u32::MAX })
+            self.broadcast_targets(until, from, ids, if many || is_seen { FEW } else { u32::MAX })
         } else {
             let mut targets = self.attached(from);
             targets.extend(self.neighbours().into_iter().filter(|id| Some(id) != from));
@@ -430,9 +434,9 @@ impl<S: State> Engine<S> {
         };
         for (target, until) in targets {
             if !many {
-                self.outbox(&target).tell(ids, until.as_ref().map(|until| (&target, until)));
+                self.outbox(&target).queue_members(ids, until.as_ref().map(|until| (&target, until)));
             } else if self.links.preferred(&target).is_some() {
-                self.outbox(&target).ask(PendingSummary { store: false, cause: Cause::Tree });
+                self.outbox(&target).queue_summary(PendingSummary { store: false, cause: Cause::Tree });
             }
         }
     }
@@ -445,12 +449,12 @@ impl<S: State> Engine<S> {
     /// Dials the neighbours that are not connected. While the membership is changing, only one end of a
     /// mutual link dials.
     pub(super) fn dial_neighbours(&mut self, now: Instant) {
-        if self.life != Life::Running {
+        if self.lifecycle != Lifecycle::Running {
             return;
         }
         self.broadcast.zones.follow(self.membership.list());
         let (ring, distances) = (self.ring(), self.distances());
-        let waits = self.tells_ranges() && !self.broadcast.throttle.is_quiet(self.pace(), now);
+        let waits = self.uses_ranges() && !self.broadcast.throttle.is_quiet(self.pace(), now);
         let mut wanted = self.neighbours();
         wanted.retain(|id| !waits || ranges::dials(&self.config.id, id, ring, &distances));
         for id in wanted {
@@ -461,7 +465,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Dials the current neighbours and records the current children.
-    pub(super) fn meet_neighbours(&mut self, now: Instant) {
+    pub(super) fn connect_neighbours(&mut self, now: Instant) {
         let children = self.children(None);
         self.broadcast.throttle.on_dial(children, now);
         self.dial_neighbours(now);
@@ -475,7 +479,7 @@ impl<S: State> Engine<S> {
         let members = self.membership.list();
         let Some(added) = self.broadcast.plumtree.pass_over(&self.config.id, members, id) else { return };
         for id in added {
-            self.outbox(&id).ask(PendingSummary { store: true, cause: Cause::Reconnect });
+            self.outbox(&id).queue_summary(PendingSummary { store: true, cause: Cause::Reconnect });
         }
         self.dial_neighbours(now);
     }

@@ -1,7 +1,7 @@
 //! The engine's next deadline and its cause. The cause lets a driver diagnose a timer that keeps firing
 //! without progress.
 
-use super::{Engine, Life};
+use super::{Engine, Lifecycle};
 use crate::state::State;
 use crate::time::Instant;
 
@@ -60,7 +60,7 @@ impl Watchdog {
 impl<S: State> Engine<S> {
     /// Returns the next deadline and its cause, or `None` if the engine has stopped.
     pub fn due(&self) -> Option<(Instant, Due)> {
-        if self.must_flush && self.life != Life::Stopped {
+        if self.must_flush && self.lifecycle != Lifecycle::Stopped {
             Some((self.now, Due::Output))
         } else {
             self.next_due()
@@ -70,25 +70,25 @@ impl<S: State> Engine<S> {
     /// Returns the next timer, ignoring pending output.
     pub(super) fn next_due(&self) -> Option<(Instant, Due)> {
         let expiry = (self.state.deadline(), Due::Expiry);
-        let due = match &self.life {
-            Life::Stopped => return None,
-            Life::HandingOver(_) | Life::SayingGoodbye { .. } => {
-                [expiry, (self.life.deadline(), Due::Departure)].into_iter().min_by_key(earliest)
+        let due = match &self.lifecycle {
+            Lifecycle::Stopped => return None,
+            Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
+                [expiry, (self.lifecycle.deadline(), Due::Departure)].into_iter().min_by_key(earliest)
             }
-            Life::Running => {
+            Lifecycle::Running => {
                 let (broadcast, pace) = (&self.broadcast, self.pace());
                 let all = [
                     expiry,
                     (self.pending.deadline(), Due::Token),
                     (self.detection_deadline(), Due::Answer),
                     (self.newcomers_deadline(), Due::Answer),
-                    ((!self.unheard.is_empty()).then_some(self.waking_until), Due::Answer),
+                    ((!self.discarded_from.is_empty()).then_some(self.waking_until), Due::Answer),
                     (broadcast.recent.deadline(), Due::Announcement),
                     (broadcast.plumtree.deadline(), Due::Graft),
                     (broadcast.throttle.dial_deadline(pace, self.now), Due::Neighbours),
-                    (broadcast.throttle.tell_deadline(pace), Due::Neighbours),
+                    (broadcast.throttle.batch_deadline(pace), Due::Neighbours),
                     (self.membership.metadata.deadline(), Due::Service),
-                    (self.membership.look_at(), Due::Absent),
+                    (self.membership.dial_at(), Due::Absent),
                     (Some(self.next_round), Due::Round),
                     (self.first_sync.deadline(), Due::Sync),
                 ];

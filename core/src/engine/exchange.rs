@@ -3,7 +3,7 @@
 //!
 //! Most responses are queued in the peer's outbox, and `send` transmits them.
 
-use super::{Engine, Life, MessageOf};
+use super::{Engine, Lifecycle, MessageOf};
 use crate::base::record::Record;
 use crate::broadcast::NEWS_MAX;
 use crate::config::Mode;
@@ -29,14 +29,14 @@ impl<S: State> Engine<S> {
     ///
     /// If this is the first frame since the old links broke, this node may have been restored from a
     /// snapshot. Its recent writes are then reconciled by anti-entropy instead of being broadcast.
-    pub(super) fn on_spoken(&mut self, link: LinkId, peer: &NodeId, now: Instant) {
-        if self.links.is_guest(peer) {
+    pub(super) fn on_peer_activity(&mut self, link: LinkId, peer: &NodeId, now: Instant) {
+        if self.links.is_browser_client(peer) {
             return;
         }
-        let anew = self.links.is_heard_anew(link);
+        let anew = self.links.is_first_message_since_break(link);
         if self.state.on_heard(anew, now) {
             self.pending.compare_instead();
-            self.outbox(peer).ask(PendingSummary { store: true, cause: Cause::Missed });
+            self.outbox(peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
         }
     }
 
@@ -51,10 +51,10 @@ impl<S: State> Engine<S> {
         let (number, kind) = (frame.number, frame.message.kind());
         // Member records do not admit this node, because a peer also sends them before it rejects a name
         // conflict.
-        self.is_let_in |= kind != MessageKind::Members;
+        self.is_admitted |= kind != MessageKind::Members;
         self.stats.count_received(kind, bytes);
         if let Some(incarnation) = self.links.incarnation(from) {
-            self.heard_from(from, incarnation);
+            self.on_message_from(from, incarnation);
         }
         let before = self.outputs.len();
         self.broadcast.on_tree(extensions.tree_s, now);
@@ -87,13 +87,13 @@ impl<S: State> Engine<S> {
             // TTLs are sent as remaining time, and this message may have been queued during a suspension of
             // unknown length.
             Message::Rumor { .. } | Message::Delta { .. } if now < self.waking_until => {
-                self.unheard.insert(from.clone());
+                self.discarded_from.insert(from.clone());
             }
             Message::Summary { store, members, mode } => {
                 let ours = self.state.version().hash;
-                if store == Some(ours) && !self.links.is_guest(from) {
+                if store == Some(ours) && !self.links.is_browser_client(from) {
                     self.on_in_sync(from, flag);
-                    self.on_taken(from, now);
+                    self.on_handoff_complete(from, now);
                 }
                 match store {
                     // The sender did not ask for a comparison of the state, so only acknowledge the probe.
@@ -102,13 +102,13 @@ impl<S: State> Engine<S> {
                     Some(hash) => self.on_difference(from, hash, mode, now),
                 }
                 if members != self.membership.list().hash()
-                    && self.broadcast.throttle.owes_list(from, self.pace(), now)
+                    && self.broadcast.throttle.should_send_list(from, self.pace(), now)
                 {
                     self.outbox(from).list = Some(List::Parts);
                 }
             }
             // A browser client cannot forward other nodes' writes, so matching it proves nothing.
-            Message::InSync if self.links.is_guest(from) => {}
+            Message::InSync if self.links.is_browser_client(from) => {}
             Message::InSync => {
                 self.repairs.on_nothing(from);
                 self.on_in_sync(from, flag);
@@ -121,18 +121,20 @@ impl<S: State> Engine<S> {
             Message::Rumor { delta } => {
                 let merged = self.merge(delta, from, now)?;
                 let is_new = merged.news.is_some();
-                self.on_news(merged.news, until, Some(from), now);
+                self.on_update(merged.news, until, Some(from), now);
                 self.on_rumored(from, is_new, now);
-                self.tell_changes(merged.changes, Some(from));
+                self.emit_changes(merged.changes, Some(from));
                 return Ok(is_new);
             }
             Message::Members { mut records, compare } => {
-                if self.links.is_guest(from) {
+                if self.links.is_browser_client(from) {
                     // A browser client is trusted only with its own record.
-                    records.retain(|Record(told)| told.member.id == *from && told.member.address.is_none());
+                    records.retain(|Record(update)| {
+                        update.member.id == *from && update.member.address.is_none()
+                    });
                 }
                 let is_impossible =
-                    |Record(told): &Record<MemberUpdate>| told.member.ahead(now) > 2 * AHEAD_MAX;
+                    |Record(update): &Record<MemberUpdate>| update.member.ahead(now) > 2 * AHEAD_MAX;
                 let is_comparable = match &compare {
                     None => true,
                     Some(Compare::Parts(hashes)) => is_division(hashes.len()),
@@ -144,17 +146,17 @@ impl<S: State> Engine<S> {
                 if !is_comparable || records.len() > RECORDS_MAX || records.iter().any(is_impossible) {
                     return Err(refuse(TOO_MUCH));
                 }
-                let is_news = self.on_members(from, &records, until);
+                let should_forward = self.on_members(from, &records, until);
                 if let Some(compare) = compare {
                     self.on_compare(from, compare);
                 }
-                return Ok(is_news);
+                return Ok(should_forward);
             }
             Message::ProbeRequest { target } => self.on_probe_request(from, target, now),
-            Message::ProbeReply { .. } if self.links.is_guest(from) => {}
+            Message::ProbeReply { .. } if self.links.is_browser_client(from) => {}
             Message::ProbeReply { target, heard } => self.on_probe_reply(from, &target, heard),
             // The sender may be leaving too, and would treat a response as accepting its handoff.
-            Message::Survey if self.life != Life::Running => {}
+            Message::Survey if self.lifecycle != Lifecycle::Running => {}
             Message::Survey => {
                 let report = self.report(now);
                 self.send_control(from, Message::Report(report), Cause::Answer);
@@ -166,9 +168,9 @@ impl<S: State> Engine<S> {
             Message::Graft { writes } => self.on_graft(from, &writes, now),
             Message::Prune => self.broadcast.plumtree.on_prune(from),
             Message::Report(report) => {
-                self.on_answered(from);
+                self.on_status_response(from);
                 if report.store == self.state.version().hash {
-                    self.on_taken(from, now);
+                    self.on_handoff_complete(from, now);
                 }
                 if self.membership.list().is_active(from) {
                     self.reports.insert(from.clone(), (now, report));
@@ -180,10 +182,10 @@ impl<S: State> Engine<S> {
 
     /// Requests the data that was discarded after a suspension. An earlier request would be useless, because
     /// its response would be discarded too.
-    pub(super) fn ask_the_unheard(&mut self, now: Instant) {
+    pub(super) fn request_discarded(&mut self, now: Instant) {
         if now >= self.waking_until {
-            for peer in core::mem::take(&mut self.unheard) {
-                self.outbox(&peer).ask(PendingSummary { store: true, cause: Cause::Missed });
+            for peer in core::mem::take(&mut self.discarded_from) {
+                self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
             }
         }
     }
@@ -198,7 +200,7 @@ impl<S: State> Engine<S> {
     fn on_difference(&mut self, from: &NodeId, hash: StateHash, mode: Mode, now: Instant) {
         let is_leaving = self.membership.list().status(from) == Some(Status::Leaving);
         if !is_leaving && (!self.repairs.may_begin(from, now) || self.repairs.awaits_batch(from, now)) {
-            self.repairs.put_off(from, Some(hash));
+            self.repairs.defer(from, Some(hash));
             return self.send_control(from, Message::Deferred, Cause::Answer);
         }
         if mode.pushes() {
@@ -221,7 +223,7 @@ impl<S: State> Engine<S> {
     }
 
     fn on_digest(&mut self, from: &NodeId, flag: SyncFlag, theirs: S::Digest, mode: Mode, now: Instant) {
-        if !self.links.is_guest(from) {
+        if !self.links.is_browser_client(from) {
             self.state.on_compared(Some(&theirs));
         }
         let (newer, older) = match self.state.compare(&theirs) {
@@ -231,9 +233,9 @@ impl<S: State> Engine<S> {
             Comparison::Conflict => (true, true),
         };
         if newer {
-            self.on_taking(from, &theirs, now);
+            self.on_handoff_progress(from, &theirs, now);
         } else {
-            self.on_taken(from, now);
+            self.on_handoff_complete(from, now);
         }
         let push = mode.pushes() && newer;
         if !older {
@@ -242,12 +244,15 @@ impl<S: State> Engine<S> {
         }
         // A leaving node does not pull, and a peer that already has this node's digest is about to respond to
         // it.
-        let lacks = mode.pulls() && older && self.life == Life::Running && !self.repairs.is_asked(from, now);
+        let lacks = mode.pulls()
+            && older
+            && self.lifecycle == Lifecycle::Running
+            && !self.repairs.is_requested(from, now);
         let pull = lacks && self.may_repair(from, now);
         if pull {
             self.repairs.begin(from, now);
         } else if lacks {
-            self.repairs.put_off(from, None);
+            self.repairs.defer(from, None);
         }
         if push || pull {
             self.outbox(from).delta = Some(PendingDelta { theirs, push, pull });
@@ -275,13 +280,13 @@ impl<S: State> Engine<S> {
         // A peer that could not compute a delta has sent its own digest instead, so this node must ask again.
         let pulls = asks_more || !is_page;
         if is_outdated {
-            self.repairs.put_off(from, None);
+            self.repairs.defer(from, None);
         } else {
             self.repairs.on_page(from, merged.more, now);
         }
         let is_new = merged.news.is_some() || !merged.repaired.is_empty();
-        self.on_news(merged.news, None, Some(from), now);
-        self.tell_changes(merged.changes, Some(from));
+        self.on_update(merged.news, None, Some(from), now);
+        self.emit_changes(merged.changes, Some(from));
         match theirs {
             Some(theirs) => self.on_digest(
                 from,
@@ -316,7 +321,7 @@ impl<S: State> Engine<S> {
         self.first_sync.on_batch(peer, (batch, merged.more), self.state.version().writes, now);
         if adopt.is_some() && !batch.is_first && merged.more.is_none() {
             // The pass began with another peer, so this one has not supplied the earlier keys.
-            self.repairs.put_off(from, None);
+            self.repairs.defer(from, None);
         }
         self.report_clock_skew(&merged, from);
         Ok(merged)
@@ -328,7 +333,7 @@ impl<S: State> Engine<S> {
             let generation = self.membership.list().member(from).map(|member| member.generation);
             Writer { node: from.clone(), generation: generation.unwrap_or_default() }
         };
-        let only = self.links.is_guest(from).then(writer);
+        let only = self.links.is_browser_client(from).then(writer);
         let merged = self.state.merge(delta, only.as_ref(), now).map_err(refuse)?;
         self.report_clock_skew(&merged, from);
         Ok(merged)
@@ -336,7 +341,7 @@ impl<S: State> Engine<S> {
 
     fn report_clock_skew(&mut self, merged: &Merged<S::Delta>, from: &NodeId) {
         if merged.ahead > 0 {
-            self.tell(Event::ClockAhead { from: from.clone(), writes: merged.ahead });
+            self.emit(Event::ClockAhead { from: from.clone(), writes: merged.ahead });
         }
     }
 
@@ -349,15 +354,18 @@ impl<S: State> Engine<S> {
         // A record that the sender only just accepted may still be too far ahead of this node's clock. It is
         // skipped for now.
         let now = self.now;
-        let told = records.iter().map(|Record(told)| told).filter(|told| told.member.ahead(now) <= AHEAD_MAX);
+        let update = records
+            .iter()
+            .map(|Record(update)| update)
+            .filter(|update| update.member.ahead(now) <= AHEAD_MAX);
         let mut denied = false;
         let mut fresh: Vec<NodeId> = Vec::new();
-        for told in told {
-            if told.member.id == self.config.id {
-                denied |= self.on_own_record(told.member.clone());
-                self.answer_accusation(&told.member, from);
+        for update in update {
+            if update.member.id == self.config.id {
+                denied |= self.on_own_record(update.member.clone());
+                self.refute_suspicion(&update.member, from);
             } else {
-                fresh.extend(self.on_told(told, from));
+                fresh.extend(self.on_member_update(update, from));
             }
         }
         // Forward only after merging all records, because each of them can change this node's position on the

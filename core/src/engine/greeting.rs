@@ -2,14 +2,14 @@
 //!
 //! Name conflicts are resolved in `newcomers` and `membership::refutation`.
 
-use super::{Engine, Life};
+use super::{Engine, Lifecycle};
 use crate::base::record::Record;
 use crate::engine::event::Event;
 use crate::id::{Incarnation, LinkId, NodeId};
 use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::state::State;
 use crate::sync::PendingSummary;
-use crate::transport::links::{Stage, Target};
+use crate::transport::links::{LinkState, Target};
 use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal, SyncFlag};
 
 /// Number of members introduced to a joining node that is rejected at the link limit. Their records take a
@@ -18,8 +18,8 @@ const INTRODUCED: u32 = 32;
 
 impl<S: State> Engine<S> {
     /// Sends this node's `Hello` on a link, unless it has been sent already.
-    pub(super) fn greet(&mut self, id: LinkId) {
-        if !self.links.may_greet(id) {
+    pub(super) fn send_hello(&mut self, id: LinkId) {
+        if !self.links.begin_hello(id) {
             return;
         }
         let Some(link) = self.links.get(id) else { return };
@@ -36,7 +36,7 @@ impl<S: State> Engine<S> {
                 | wire::RANGES
                 | wire::ORIGINS
                 | self.sync_flag().to_features()
-                | if self.is_let_in { 0 } else { wire::JOINS },
+                | if self.is_admitted { 0 } else { wire::JOINS },
             node: record.id,
             incarnation: record.incarnation,
             generation: record.generation,
@@ -76,7 +76,7 @@ impl<S: State> Engine<S> {
             if let Some(Target::Seed(address)) = &target {
                 self.seeds.on_self(address);
             }
-            return Err(self.on_own_name_met(greeting, features));
+            return Err(self.on_own_name_hello(greeting, features));
         }
         let is_replaced =
             self.membership.list().member(&peer).is_some_and(|known| known.generation > generation)
@@ -85,13 +85,13 @@ impl<S: State> Engine<S> {
             return Err(Refusal::new(CloseCode::NameTaken, "a node that started later has this name"));
         }
         // A leaving node has waited for the peer's `Hello` before sending its own.
-        self.greet(id);
+        self.send_hello(id);
         self.stats.count_received(MessageKind::Hello, bytes);
         if self.config.tracing {
             let (from, kind, bytes) = (peer.clone(), MessageKind::Hello, bytes as u32);
-            self.tell(Event::Received { from, number: 0, kind, bytes, news: false });
+            self.emit(Event::Received { from, number: 0, kind, bytes, news: false });
         }
-        self.drop_earlier_lives(&peer, incarnation);
+        self.drop_earlier_generations(&peer, incarnation);
         let dialed = matches!(id, LinkId::Dialed(_));
         let was = self.membership.list().status(&peer);
         self.links.establish(id, &own.id, &peer, incarnation);
@@ -100,11 +100,11 @@ impl<S: State> Engine<S> {
         if features & wire::RANGES == 0 && greeting.address.is_some() {
             self.broadcast.on_old_peer(self.now);
         }
-        self.on_spoken(id, &peer, self.now);
+        self.on_peer_activity(id, &peer, self.now);
         if let Some(peer) = self.sync_peer(&peer, SyncFlag::from_features(features)) {
             self.first_sync.on_contact(peer, self.now);
         }
-        self.tell(Event::LinkUp { peer: peer.clone(), dialed });
+        self.emit(Event::LinkUp { peer: peer.clone(), dialed });
         self.broadcast.plumtree.on_reached(&own.id, self.membership.list(), &peer);
 
         if own.status == Status::Joining {
@@ -119,7 +119,7 @@ impl<S: State> Engine<S> {
             self.outbox(&peer).members.insert(peer.clone(), Cause::Correction);
         }
         self.on_member(greeting, Some(&peer));
-        self.heard_from(&peer, incarnation);
+        self.on_message_from(&peer, incarnation);
         self.keep_name(&peer);
         self.take_relay(&peer);
         if let Some(Target::Seed(address)) = target {
@@ -128,11 +128,11 @@ impl<S: State> Engine<S> {
         // The dialler starts anti-entropy. The other end does so too if it had marked the peer as gone.
         let is_new = !was.is_some_and(Status::is_active);
         if dialed || (is_new && was.is_some()) {
-            self.outbox(&peer).ask(PendingSummary { store: true, cause: Cause::Join });
+            self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Join });
         }
-        self.tell_departure(&peer, self.now);
+        self.announce_leave(&peer, self.now);
         self.broadcast.throttle.on_link(&peer, is_new);
-        if !dialed && !self.links.is_guest(&peer) && self.links.to_nodes() > self.links_welcome() {
+        if !dialed && !self.links.is_browser_client(&peer) && self.links.to_nodes() > self.total_links_max() {
             self.introduce(&peer);
             return Err(Refusal::new(CloseCode::Busy, "too many links; connect to other members"));
         }
@@ -143,7 +143,8 @@ impl<S: State> Engine<S> {
     /// Sends a random sample of members to a joining node, so that it can connect to them instead.
     fn introduce(&mut self, peer: &NodeId) {
         let drawn = self.rng.sample(self.membership.list().tree_count(), INTRODUCED).into_iter();
-        let others = drawn.filter_map(|at| Some(Record(self.told(self.membership.list().tree_at(at)?))));
+        let others =
+            drawn.filter_map(|at| Some(Record(self.member_update(self.membership.list().tree_at(at)?))));
         let records = others.collect();
         self.send_control(peer, Message::Members { records, compare: None }, Cause::Greeting);
     }
@@ -160,7 +161,7 @@ impl<S: State> Engine<S> {
         if let Some(Target::Peer(peer)) = target
             && let Some(member) = self.membership.list().member(peer)
         {
-            self.links.on_taken(peer, member.address.clone());
+            self.links.on_address_reused(peer, member.address.clone());
         }
         Err(Refusal::new(CloseCode::Misdirected, reason))
     }
@@ -169,18 +170,19 @@ impl<S: State> Engine<S> {
     pub(super) fn take_relay(&mut self, peer: &NodeId) {
         let own = self.membership.own().clone();
         let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
-        let takes_part = self.life == Life::Running && self.is_client();
-        if !takes_part || has_relay || self.membership.list().member(peer).is_none_or(Member::is_client) {
+        let is_active_client = self.lifecycle == Lifecycle::Running && self.is_client();
+        if !is_active_client || has_relay || self.membership.list().member(peer).is_none_or(Member::is_client)
+        {
             return;
         }
         let incarnation = Incarnation(own.incarnation.0 + u64::from(own.relay.is_some()));
         self.on_member(Member { relay: Some(peer.clone()), ..self.membership.refreshed(incarnation) }, None);
     }
 
-    fn drop_earlier_lives(&mut self, peer: &NodeId, incarnation: Incarnation) {
+    fn drop_earlier_generations(&mut self, peer: &NodeId, incarnation: Incarnation) {
         for link in self.links.with(peer).to_vec() {
-            let stage = self.links.get(link).map(|link| &link.stage);
-            if matches!(stage, Some(Stage::Established { incarnation: old, .. }) if *old < incarnation) {
+            let state = self.links.get(link).map(|link| &link.state);
+            if matches!(state, Some(LinkState::Established { incarnation: old, .. }) if *old < incarnation) {
                 self.close(link, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
             }
         }

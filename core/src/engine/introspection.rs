@@ -48,8 +48,13 @@ impl<S: State> Engine<S> {
 
     /// Returns the pending probes, sorted by member name.
     pub fn pending_probes(&self) -> impl Iterator<Item = PendingProbe<'_>> {
-        let owing = self.membership.detector.owing(&self.config.tuning);
-        owing.map(|(id, since, suspected_at, helpers)| PendingProbe { id, since, suspected_at, helpers })
+        let pending_probes = self.membership.detector.pending_probes(&self.config.tuning);
+        pending_probes.map(|(id, since, suspected_at, helpers)| PendingProbe {
+            id,
+            since,
+            suspected_at,
+            helpers,
+        })
     }
 
     /// Returns the peers to which this node sends a local write immediately. The list is empty for the
@@ -58,8 +63,8 @@ impl<S: State> Engine<S> {
         match self.config.tuning.strategy {
             Strategy::Random => Vec::new(),
             Strategy::Tree | Strategy::Hybrid => {
-                let told = self.audience(None, None, &[], u32::MAX);
-                told.into_iter().map(|(id, _)| id).collect()
+                let targets = self.broadcast_targets(None, None, &[], u32::MAX);
+                targets.into_iter().map(|(id, _)| id).collect()
             }
             Strategy::Plumtree => {
                 let mut neighbours = self.broadcast.plumtree.eager_neighbours(None);
@@ -74,7 +79,7 @@ impl<S: State> Engine<S> {
         let outbox = self.pending.get(peer)?;
         let blocked = outbox.blocked();
         (!outbox.is_empty()).then(|| Backlog {
-            payload: outbox.owes_payload(),
+            payload: outbox.has_payload(),
             denied: blocked.is_some(),
             token_at: blocked.and_then(|purpose: Purpose| self.pending.limiter().ready_at(purpose)),
         })

@@ -3,15 +3,15 @@
 //! The [link table](crate::transport::links) decides which link to use or close. The handshake is in
 //! `greeting`, and all later messages are handled in `exchange`.
 
-use super::{Engine, Life, Output};
+use super::{Engine, Lifecycle, Output};
 use crate::engine::event::Event;
 use crate::id::{LinkId, NodeId};
-use crate::membership::LOOK_EVERY;
+use crate::membership::DIAL_INTERVAL;
 use crate::membership::member::Member;
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
-use crate::transport::links::{Stage, Target};
+use crate::transport::links::{LinkState, Target};
 use crate::wire::{self, Cause, CloseCode, Codec, MessageKind, Refusal};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -24,7 +24,7 @@ pub const PASSING_LINKS: u32 = 8;
 
 /// Number of peers probed after a link breaks, to detect whether this node was restored from a snapshot.
 /// There are several in case some have failed too.
-const ASKED_IF_BROKEN: usize = 3;
+const PROBES_AFTER_BREAK: usize = 3;
 
 /// Backoff, in rounds, after a peer rejects a link for a persistent reason. Most such reasons need an
 /// operator to fix them.
@@ -39,10 +39,13 @@ impl<S: State> Engine<S> {
             Target::Peer(id) => self.membership.address(id),
         };
         let Some(address) = address else { return true };
-        if self.life == Life::Stopped || self.links.is_dialing(&target) || self.is_put_off(&target, now) {
+        if self.lifecycle == Lifecycle::Stopped
+            || self.links.is_dialing(&target)
+            || self.is_in_backoff(&target, now)
+        {
             return true;
         }
-        if !self.make_room(self.config.tuning.links_max, now) {
+        if !self.evict_if_full(self.config.tuning.links_max, now) {
             return false;
         }
         self.stats.dials += 1;
@@ -53,14 +56,14 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if dialling this peer is in backoff, or if another node has taken over its address.
     /// Without the backoff, every write queued for a dead peer would cause another dial.
-    fn is_put_off(&self, target: &Target, now: Instant) -> bool {
+    fn is_in_backoff(&self, target: &Target, now: Instant) -> bool {
         let Target::Peer(id) = target else { return false };
-        self.links.is_put_off(id, now)
+        self.links.is_in_backoff(id, now)
             || self
                 .membership
                 .list()
                 .member(id)
-                .is_some_and(|member| self.links.is_taken(id, &member.address))
+                .is_some_and(|member| self.links.is_address_reused(id, &member.address))
     }
 
     /// Dials the seeds that are not in backoff: all of them while this node is alone, and otherwise those
@@ -73,7 +76,7 @@ impl<S: State> Engine<S> {
         } else {
             self.membership.list().tree_count() <= 1
         };
-        if self.life != Life::Running || (self.is_client() && !alone) {
+        if self.lifecycle != Lifecycle::Running || (self.is_client() && !alone) {
             return;
         }
         let members = self.membership.list();
@@ -92,31 +95,32 @@ impl<S: State> Engine<S> {
         if let LinkId::Accepted(_) = id {
             // Beyond the limit, a link is still accepted for long enough to introduce the peer to other
             // members.
-            let most = self.links_welcome();
-            if !self.make_room(most, now) && self.links.to_nodes() >= most.saturating_mul(PASSING_LINKS) {
-                return self.turn_away(id, "too many links; try again later");
+            let most = self.total_links_max();
+            if !self.evict_if_full(most, now) && self.links.to_nodes() >= most.saturating_mul(PASSING_LINKS) {
+                return self.reject_link(id, "too many links; try again later");
             }
             self.links.accept(id, now);
         }
         // A leaving node waits for the dialler's `Hello`, because the dialler may be its successor with the
         // same name.
-        if self.links.on_up(id, codec, now) && (matches!(id, LinkId::Dialed(_)) || self.life == Life::Running)
+        if self.links.on_up(id, codec, now)
+            && (matches!(id, LinkId::Dialed(_)) || self.lifecycle == Lifecycle::Running)
         {
-            self.greet(id);
+            self.send_hello(id);
         }
     }
 
     /// Accepts a link from a browser client.
-    pub(super) fn on_guest_up(&mut self, id: LinkId, codec: Codec, name: NodeId, now: Instant) {
-        if self.links.to_guests() >= self.links_welcome() {
-            return self.turn_away(id, "too many browser clients; connect to another node");
+    pub(super) fn on_browser_client_up(&mut self, id: LinkId, codec: Codec, name: NodeId, now: Instant) {
+        if self.links.to_browser_clients() >= self.total_links_max() {
+            return self.reject_link(id, "too many browser clients; connect to another node");
         }
         self.on_link_up(id, codec, now);
-        self.links.on_guest(id, name);
+        self.links.on_browser_client(id, name);
     }
 
     /// Closes an incoming link without adding it to the table.
-    fn turn_away(&mut self, link: LinkId, reason: &'static str) {
+    fn reject_link(&mut self, link: LinkId, reason: &'static str) {
         let refusal = Refusal::new(CloseCode::Busy, reason);
         self.stats.count_closed(refusal.code);
         self.outputs.push_back(Output::Close { link, refusal });
@@ -124,7 +128,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the limit on all links, including incoming ones. It is twice the limit for dialling, which
     /// leaves room for this node's broadcast parents and for peers that chose it at random.
-    pub(super) fn links_welcome(&self) -> u32 {
+    pub(super) fn total_links_max(&self) -> u32 {
         self.config.tuning.links_max.saturating_mul(2)
     }
 
@@ -139,26 +143,26 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.remove(id) else { return };
         let is_replaced = code == Some(CloseCode::NameTaken)
             && link.guest.is_none()
-            && self.life == Life::Running
-            && (!self.is_let_in || self.membership.detector.may_be_replaced(&self.config.tuning, now));
+            && self.lifecycle == Lifecycle::Running
+            && (!self.is_admitted || self.membership.detector.may_be_replaced(&self.config.tuning, now));
         if is_replaced {
-            return self.give_up_name(self.membership.own().incarnation, self.namesake.clone());
+            return self.give_up_name(self.membership.own().incarnation, self.name_conflict.clone());
         }
         let expected = matches!(code, Some(CloseCode::Idle | CloseCode::Superseded | CloseCode::Busy));
         let is_lasting = code.is_some_and(CloseCode::is_lasting);
-        self.put_off_seed(link.target.as_ref(), now);
-        let peer = link.whom().cloned();
+        self.back_off_seed(link.target.as_ref(), now);
+        let peer = link.peer_or_target().cloned();
         // Dials to absent and purged members are expected to fail, so they are not counted or reported.
-        let is_absent = link.stage == Stage::Dialing
+        let is_absent = link.state == LinkState::Dialing
             && peer.as_ref().is_some_and(|peer| {
                 self.membership.is_absent(peer) || self.membership.redials.get(peer).is_some()
             });
         self.stats.broken_links += u64::from(!expected && !is_absent);
         if let (Some(peer), true) = (&peer, is_lasting) {
-            self.links.put_off(peer, now + self.config.tuning.interval_us * REFUSED_ROUNDS);
+            self.links.back_off(peer, now + self.config.tuning.interval_us * REFUSED_ROUNDS);
         }
-        match (&peer, &link.stage) {
-            (Some(peer), Stage::Established { .. }) => {
+        match (&peer, &link.state) {
+            (Some(peer), LinkState::Established { .. }) => {
                 if !expected {
                     if link.guest.is_none() {
                         self.on_broken();
@@ -175,11 +179,11 @@ impl<S: State> Engine<S> {
                     self.on_refused(peer, now);
                 }
             }
-            (Some(peer), stage) => {
-                if *stage == Stage::Dialing && !is_lasting {
+            (Some(peer), state) => {
+                if *state == LinkState::Dialing && !is_lasting {
                     let pause = self.membership.detector.pause(peer, &self.config.tuning);
-                    let pause = if is_absent { pause.min(LOOK_EVERY) } else { pause };
-                    self.links.put_off(peer, link.used_at + pause);
+                    let pause = if is_absent { pause.min(DIAL_INTERVAL) } else { pause };
+                    self.links.back_off(peer, link.used_at + pause);
                 }
                 self.on_undialled(peer, now.since(link.used_at));
                 self.on_refused(peer, now);
@@ -200,7 +204,7 @@ impl<S: State> Engine<S> {
                 }
                 _ => reason,
             };
-            self.tell(Event::LinkDown { peer, code, reason });
+            self.emit(Event::LinkDown { peer, code, reason });
         }
     }
 
@@ -212,8 +216,8 @@ impl<S: State> Engine<S> {
         if self.links.on_broken() {
             let peers = self.links.peers();
             let (after, before): (Vec<_>, Vec<_>) = peers.iter().partition(|peer| **peer > self.config.id);
-            for peer in after.into_iter().chain(before).take(ASKED_IF_BROKEN) {
-                self.outbox(peer).ask(PendingSummary { store: false, cause: Cause::Reconnect });
+            for peer in after.into_iter().chain(before).take(PROBES_AFTER_BREAK) {
+                self.outbox(peer).queue_summary(PendingSummary { store: false, cause: Cause::Reconnect });
             }
         }
     }
@@ -221,7 +225,7 @@ impl<S: State> Engine<S> {
     /// Stops using a peer as a handoff target after either end has rejected its only link.
     fn on_refused(&mut self, peer: &NodeId, now: Instant) {
         if self.links.preferred(peer).is_none() {
-            self.on_taker_lost(peer, now);
+            self.on_handoff_target_lost(peer, now);
         }
     }
 
@@ -230,7 +234,7 @@ impl<S: State> Engine<S> {
     fn on_peer_lost(&mut self, peer: &NodeId, expected: bool) {
         // This applies even if another link remains, because a request may have been lost with this one.
         self.repairs.on_peer_lost(peer);
-        if !self.membership.list().is_active(peer) || self.life != Life::Running {
+        if !self.membership.list().is_active(peer) || self.lifecycle != Lifecycle::Running {
             return;
         }
         for other in self.links.peers() {
@@ -238,9 +242,9 @@ impl<S: State> Engine<S> {
         }
         let can_dial = self.membership.list().member(peer).is_some_and(|member| !member.is_client());
         if !can_dial && self.links.preferred(peer).is_none() {
-            self.accuse(peer);
+            self.suspect_member(peer);
         } else if !expected {
-            self.outbox(peer).ask(PendingSummary { store: true, cause: Cause::Reconnect });
+            self.outbox(peer).queue_summary(PendingSummary { store: true, cause: Cause::Reconnect });
         }
     }
 
@@ -268,17 +272,17 @@ impl<S: State> Engine<S> {
         }
         let Some(link) = self.links.get(id) else { return };
         let codec = link.codec;
-        let outcome = match &link.stage {
-            Stage::Dialing => {
+        let outcome = match &link.state {
+            LinkState::Dialing => {
                 Err(Refusal::new(CloseCode::Malformed, "received a frame before the link was up"))
             }
-            Stage::Greeting => match wire::decode_hello(frame, codec, &self.config.cluster) {
+            LinkState::Greeting => match wire::decode_hello(frame, codec, &self.config.cluster) {
                 Ok(hello) => self.on_hello(id, hello, frame.len()),
                 Err(refusal) => Err(refusal),
             },
-            Stage::Established { peer, .. } => {
+            LinkState::Established { peer, .. } => {
                 let peer = peer.clone();
-                self.on_spoken(id, &peer, now);
+                self.on_peer_activity(id, &peer, now);
                 wire::decode_with(frame, codec).and_then(|decoded| match decoded {
                     Some(decoded) => {
                         self.on_merge_extensions(id, &peer, &decoded.1);
@@ -290,7 +294,7 @@ impl<S: State> Engine<S> {
         };
         if let Err(refusal) = outcome {
             let target = self.links.get(id).and_then(|link| link.target.clone());
-            self.put_off_seed(target.as_ref(), now);
+            self.back_off_seed(target.as_ref(), now);
             if let (Some(Target::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) =
                 (&target, refusal.code)
             {
@@ -302,7 +306,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Starts the backoff of a seed whose link failed.
-    fn put_off_seed(&mut self, target: Option<&Target>, now: Instant) {
+    fn back_off_seed(&mut self, target: Option<&Target>, now: Instant) {
         if let Some(Target::Seed(address)) = target {
             self.seeds.on_failed(address, &self.config.tuning, &mut self.rng, now);
         }
@@ -331,10 +335,10 @@ impl<S: State> Engine<S> {
             return self.close(id, Refusal::new(CloseCode::Stalled, "the peer is not reading from the link"));
         }
         let bytes = frame.len() as u32;
-        self.links.on_handed(id, bytes);
+        self.links.on_queued(id, bytes);
         self.stats.count_sent(kind, frame.len());
         if self.config.tracing {
-            self.tell(Event::Sent { to: to.cloned(), number, kind, bytes, writes, cause });
+            self.emit(Event::Sent { to: to.cloned(), number, kind, bytes, writes, cause });
         }
         self.outputs.push_back(Output::Send { link: id, frame });
     }
@@ -342,9 +346,9 @@ impl<S: State> Engine<S> {
     /// Closes a link, and reports the reason to the peer and in an event.
     pub(super) fn close(&mut self, id: LinkId, refusal: Refusal) {
         let Some(link) = self.links.remove(id) else { return };
-        let peer = link.whom().cloned();
+        let peer = link.peer_or_target().cloned();
         self.stats.count_closed(refusal.code);
-        self.tell(Event::LinkDown {
+        self.emit(Event::LinkDown {
             peer: peer.clone(),
             code: Some(refusal.code),
             reason: refusal.reason.clone(),
@@ -365,7 +369,7 @@ impl<S: State> Engine<S> {
 
     /// Closes idle links that are not needed, and links whose handshake has timed out.
     pub(super) fn close_unused_links(&mut self, now: Instant) {
-        self.links.end_put_offs(now);
+        self.links.expire_backoffs(now);
         let link_idle = self.config.tuning.link_idle_us;
         let neighbours = self.neighbours();
         let unneeded = self.links.unneeded(link_idle, |peer| self.is_neighbour(peer, &neighbours), now);
@@ -375,7 +379,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Evicts a link if there are `links_max` or more. Returns `false` if none can be evicted.
-    fn make_room(&mut self, links_max: u32, now: Instant) -> bool {
+    fn evict_if_full(&mut self, links_max: u32, now: Instant) -> bool {
         if self.links.to_nodes() < links_max {
             return true;
         }

@@ -1,7 +1,7 @@
 //! Applies member records and their consequences for links, outboxes and the broadcast topology, including
 //! records about this node. The merge rules are in [`membership`](crate::membership).
 
-use super::{Engine, Life};
+use super::{Engine, Lifecycle};
 use crate::engine::event::Event;
 use crate::id::{Address, Incarnation, NodeId};
 use crate::membership::list::News;
@@ -45,8 +45,8 @@ impl<S: State> Engine<S> {
         };
         let record = Member { status: Status::Left, incarnation, ..member.clone() };
         let remembered = self.config.tuning.forget_us.as_micros();
-        let gone_for = Duration::from_micros(remembered.saturating_sub(FORGET_AFTER.as_micros()));
-        self.membership.is_past(&record, gone_for, &self.config.tuning, now);
+        let inactive_for = Duration::from_micros(remembered.saturating_sub(FORGET_AFTER.as_micros()));
+        self.membership.is_past(&record, inactive_for, &self.config.tuning, now);
         self.on_member(record, None);
         Ok(())
     }
@@ -63,7 +63,7 @@ impl<S: State> Engine<S> {
 
     /// Merges a member record without broadcasting it. Returns `true` if it should be forwarded.
     pub(super) fn merge_member(&mut self, record: Member) -> bool {
-        if let Some(gone) = self.membership.in_the_way_of(&record) {
+        if let Some(gone) = self.membership.eviction_candidate(&record) {
             self.purge(&gone);
         }
         let Some(news) = self.membership.merge(record, &self.config.tuning, self.now) else { return false };
@@ -80,12 +80,12 @@ impl<S: State> Engine<S> {
         let (incarnation, status) = (after.incarnation, after.status);
         let was = before.map(|before| before.status);
         if was != Some(status) || before.is_some_and(|before| before.incarnation != incarnation) {
-            self.tell(Event::Member { id: id.clone(), incarnation, status, was });
+            self.emit(Event::Member { id: id.clone(), incarnation, status, was });
             if *id != self.config.id {
                 self.on_status(id, status);
             }
         }
-        self.tell_services(before, &after);
+        self.emit_service_events(before, &after);
         // A change of the accusers alone is not forwarded. Only the accusers need it, and they are notified
         // directly.
         before.is_none_or(|before| before.standing() != after.standing() || before.metadata != after.metadata)
@@ -98,16 +98,16 @@ impl<S: State> Engine<S> {
         if !status.is_active() {
             self.reports.remove(id);
             self.pending.clear(id);
-            self.on_taker_lost(id, self.now);
+            self.on_handoff_target_lost(id, self.now);
         }
     }
 
     /// Returns a member's record in the form in which it is sent.
-    pub(super) fn told(&self, member: &Member) -> MemberUpdate {
-        let gone_for = self.membership.gone_for(&member.id, self.now);
+    pub(super) fn member_update(&self, member: &Member) -> MemberUpdate {
+        let inactive_for = self.membership.inactive_for(&member.id, self.now);
         MemberUpdate {
             member: member.clone(),
-            gone_s: (gone_for.as_micros() / 1_000_000).min(u64::from(u32::MAX)) as u32,
+            gone_s: (inactive_for.as_micros() / 1_000_000).min(u64::from(u32::MAX)) as u32,
         }
     }
 
@@ -116,16 +116,16 @@ impl<S: State> Engine<S> {
     /// List comparison ignores members that are gone. If this node has a newer `Left` record than the
     /// sender's `Down` or `Left` record, it therefore replies with a correction. It does not reply to an
     /// equal record, which would cause an endless exchange.
-    pub(super) fn on_told(&mut self, told: &MemberUpdate, from: &NodeId) -> Option<NodeId> {
-        if self.on_purged_record(told, from) {
+    pub(super) fn on_member_update(&mut self, update: &MemberUpdate, from: &NodeId) -> Option<NodeId> {
+        if self.on_purged_record(update, from) {
             return None;
         }
-        let member = &told.member;
+        let member = &update.member;
         let (id, is_gone) = (member.id.clone(), member.status.is_gone());
         if is_gone {
-            match self.membership.weigh(member, from, self.now) {
+            match self.membership.assess_report(member, from, self.now) {
                 Verdict::Believe => {}
-                Verdict::Check => return self.doubt(member, from).then_some(id),
+                Verdict::Check => return self.verify_death(member, from).then_some(id),
                 Verdict::Ignore => return None,
             }
         }
@@ -133,21 +133,21 @@ impl<S: State> Engine<S> {
             |ours: &Member| is_gone && ours.status == Status::Left && ours.standing() > member.standing();
         let ours = self.membership.list().member(&id);
         let corrects = ours.is_some_and(knows_better);
-        let gone_for = Duration::from_secs(u64::from(told.gone_s));
+        let inactive_for = Duration::from_secs(u64::from(update.gone_s));
         // Most records of active members are already known.
         if (!is_gone && ours == Some(member))
-            || self.membership.is_past(member, gone_for, &self.config.tuning, self.now)
+            || self.membership.is_past(member, inactive_for, &self.config.tuning, self.now)
         {
             return None;
         }
-        let is_news = self.merge_member(member.clone());
+        let should_forward = self.merge_member(member.clone());
         if member.status == Status::Alive && self.membership.list().status(&id) == Some(Status::Down) {
             self.on_disputed_death(&id);
         }
         if corrects {
             self.outbox(from).members.entry(id.clone()).or_insert(Cause::Correction);
         }
-        is_news.then_some(id)
+        should_forward.then_some(id)
     }
 
     /// Handles a report that a member is alive although this node has marked it as down.
@@ -155,7 +155,7 @@ impl<S: State> Engine<S> {
     /// Only the member can resolve this, by refuting the record, so this node sends it the record or dials
     /// it. Nothing is done while the list is changing, because the refutation is then probably in transit.
     fn on_disputed_death(&mut self, id: &NodeId) {
-        if self.life != Life::Running || !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
+        if self.lifecycle != Lifecycle::Running || !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
             return;
         }
         if self.links.preferred(id).is_some() {
@@ -167,16 +167,16 @@ impl<S: State> Engine<S> {
 
     /// Verifies a report that a member is down by probing it. A browser client that is connected elsewhere
     /// cannot be probed, so it is suspected instead, which it can refute.
-    fn doubt(&mut self, told: &Member, from: &NodeId) -> bool {
+    fn verify_death(&mut self, update: &Member, from: &NodeId) -> bool {
         // The report at least proves that the member was alive in this incarnation.
-        let known = Member { status: Status::Alive, ..told.clone() };
-        if told.is_client() && self.links.preferred(&told.id).is_none() {
+        let known = Member { status: Status::Alive, ..update.clone() };
+        if update.is_client() && self.links.preferred(&update.id).is_none() {
             let accusers = alloc::vec![from.clone()];
             return self.merge_member(Member { status: Status::Suspect, accusers, ..known });
         }
-        let is_news = self.merge_member(known);
-        self.check_death(told.clone());
-        is_news
+        let should_forward = self.merge_member(known);
+        self.check_death(update.clone());
+        should_forward
     }
 
     /// Completes overdue departures, and purges members that have been gone for `forget_us`.
@@ -204,15 +204,15 @@ impl<S: State> Engine<S> {
     /// Handles a received record about this node. Returns `true` if it was refuted.
     pub(super) fn on_own_record(&mut self, record: Member) -> bool {
         let own = self.membership.own();
-        if !self.is_let_in && record.address != own.address {
-            self.namesake.clone_from(&record.address);
+        if !self.is_admitted && record.address != own.address {
+            self.name_conflict.clone_from(&record.address);
         }
-        if self.life != Life::Running || !record.adds_to(own) {
+        if self.lifecycle != Lifecycle::Running || !record.adds_to(own) {
             return false;
         }
         if record.metadata.version >= own.metadata.version && record.metadata != own.metadata {
-            self.membership.metadata.outdo(record.metadata.version);
-            self.tell_metadata();
+            self.membership.metadata.advance_past(record.metadata.version);
+            self.broadcast_metadata();
         }
         match self.membership.on_claim(&record, &self.config.tuning, self.now) {
             Claim::Known => false,
@@ -232,17 +232,17 @@ impl<S: State> Engine<S> {
 
     /// Replies to a suspicion of this node with its refutation. Strategies without eager broadcast need this,
     /// because the refutation could otherwise reach the peer after its timer has expired.
-    pub(super) fn answer_accusation(&mut self, record: &Member, from: &NodeId) {
-        let is_denied =
+    pub(super) fn refute_suspicion(&mut self, record: &Member, from: &NodeId) {
+        let is_refuted =
             record.status == Status::Suspect && self.membership.own().incarnation > record.incarnation;
-        if is_denied && self.life == Life::Running && !self.config.tuning.strategy.is_eager() {
+        if is_refuted && self.lifecycle == Lifecycle::Running && !self.config.tuning.strategy.is_eager() {
             self.outbox(from).members.insert(record.id.clone(), Cause::Correction);
         }
     }
 
     /// Handles a handshake with this node's own name, from this node itself or from another live node.
     /// Returns the reason for closing the link.
-    pub(super) fn on_own_name_met(&mut self, greeting: Member, features: u64) -> Refusal {
+    pub(super) fn on_own_name_hello(&mut self, greeting: Member, features: u64) -> Refusal {
         let own = self.membership.own().clone();
         if greeting.generation == own.generation && greeting.address == own.address {
             if own.status == Status::Joining && self.seeds.are_all_self() {
@@ -250,13 +250,13 @@ impl<S: State> Engine<S> {
             }
             return Refusal::new(CloseCode::Myself, "a node dialled itself");
         }
-        if self.life != Life::Running {
+        if self.lifecycle != Lifecycle::Running {
             return Refusal::new(CloseCode::GoingAway, "this node is leaving; its name will be free soon");
         }
         let Member { incarnation, generation, address, .. } = greeting;
         // An admitted member keeps its name against a joining node. Version 0.1.0 does not report whether it
         // is joining, so the earlier generation wins.
-        let gives_up = match (self.is_let_in, features & JOINS != 0) {
+        let gives_up = match (self.is_admitted, features & JOINS != 0) {
             (true, true) => false,
             (false, false) if features != 0 => true,
             _ => (generation, &address) < (own.generation, &own.address),
@@ -264,14 +264,14 @@ impl<S: State> Engine<S> {
         if gives_up {
             self.give_up_name(incarnation, address);
         } else {
-            self.tell(Event::NameTaken { incarnation, address, kept: true });
+            self.emit(Event::NameTaken { incarnation, address, kept: true });
         }
         let reason = alloc::format!("the name '{}' is taken; start this node with another --name", own.id);
         Refusal::new(CloseCode::NameTaken, reason)
     }
 
     pub(super) fn give_up_name(&mut self, incarnation: Incarnation, address: Option<Address>) {
-        self.tell(Event::NameTaken { incarnation, address, kept: false });
+        self.emit(Event::NameTaken { incarnation, address, kept: false });
         self.stop(CloseCode::NameTaken, "another node has this name");
     }
 }

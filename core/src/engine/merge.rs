@@ -126,7 +126,7 @@ impl<S: State> Engine<S> {
             self.on_origin(theirs, from);
         }
         if let Some(report) = &extensions.merge
-            && !self.links.is_guest(from)
+            && !self.links.is_browser_client(from)
         {
             self.report_merge(report);
         }
@@ -155,7 +155,7 @@ impl<S: State> Engine<S> {
         for peer in self.links.peers() {
             if let Some(link) = self.links.preferred(&peer)
                 && self.links.can(&peer, wire::ORIGINS)
-                && !self.links.is_guest(&peer)
+                && !self.links.is_browser_client(&peer)
             {
                 let merge = Some(report.clone());
                 self.send_extensions(link, &peer, Extensions { merge, ..Extensions::default() });

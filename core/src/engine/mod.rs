@@ -63,7 +63,7 @@ use alloc::borrow::Cow;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use bytes::Bytes;
-use departure::Life;
+use departure::Lifecycle;
 use merge::Merges;
 use newcomers::Newcomer;
 
@@ -234,9 +234,9 @@ pub struct Engine<S: State> {
     next_round: Instant,
     /// Whether a peer has admitted this node, by sending more than a handshake and member records. A node
     /// without seeds is admitted from the start.
-    is_let_in: bool,
+    is_admitted: bool,
     /// The address of another node with this node's name, as reported before this node was admitted.
-    namesake: Option<Address>,
+    name_conflict: Option<Address>,
     /// Joining nodes that wait while the member with the same name is probed.
     newcomers: Map<NodeId, Newcomer>,
     /// When the engine last handled a timeout or detected a suspension.
@@ -244,13 +244,13 @@ pub struct Engine<S: State> {
     /// Until when received frames may have been queued during a suspension.
     waking_until: Instant,
     /// Peers whose data was discarded in that period and must be requested again.
-    unheard: Set<NodeId>,
+    discarded_from: Set<NodeId>,
     /// The contacts of the previous generation, until this node knows another member.
     saved_contacts: Vec<Address>,
     last_number: u64,
-    life: Life,
+    lifecycle: Lifecycle,
     /// The current handoff target and its latest digest.
-    taker: Option<(NodeId, S::Digest)>,
+    handoff_target: Option<(NodeId, S::Digest)>,
     left_behind: u64,
     /// Whether the outboxes may have changed since they were last flushed.
     must_flush: bool,
@@ -300,16 +300,16 @@ impl<S: State> Engine<S> {
             reports: BTreeMap::new(),
             now,
             next_round: now + first,
-            is_let_in: config.join.is_empty(),
-            namesake: None,
+            is_admitted: config.join.is_empty(),
+            name_conflict: None,
             newcomers: Map::default(),
             timed_out_at: now,
             waking_until: now,
-            unheard: Set::default(),
+            discarded_from: Set::default(),
             saved_contacts: Vec::new(),
             last_number: 0,
-            life: Life::Running,
-            taker: None,
+            lifecycle: Lifecycle::Running,
+            handoff_target: None,
             left_behind: 0,
             must_flush: false,
             outputs: VecDeque::new(),
@@ -334,19 +334,19 @@ impl<S: State> Engine<S> {
     /// Call [`poll`](Self::poll) afterwards. Handling several inputs first lets the engine send fewer
     /// messages.
     pub fn handle(&mut self, input: Input, now: Instant) {
-        if self.life == Life::Stopped {
+        if self.lifecycle == Lifecycle::Stopped {
             return;
         }
         self.tick(now);
         let late = now.since(self.next_round.max(self.timed_out_at));
-        if self.life == Life::Running && late >= SLEPT_MIN {
+        if self.lifecycle == Lifecycle::Running && late >= SLEPT_MIN {
             (self.timed_out_at, self.waking_until) = (now, now + WAKING);
             // The suspension must not count towards the peers' response times.
             self.membership.detector.on_late(late, &self.config.tuning, now);
         }
         match input {
             Input::LinkUp { link, codec } => self.on_link_up(link, codec, now),
-            Input::GuestUp { link, codec, name } => self.on_guest_up(link, codec, name, now),
+            Input::GuestUp { link, codec, name } => self.on_browser_client_up(link, codec, name, now),
             Input::LinkDown { link, reason } => self.on_link_down(link, None, reason, now),
             Input::LinkFailed { link, failure, reason } => {
                 let refused = (failure == LinkFailure::Refused).then(|| self.links.dialled(link)).flatten();
@@ -368,7 +368,10 @@ impl<S: State> Engine<S> {
 
     /// Returns the next action for the driver, or `None` if there is none at present.
     pub fn poll(&mut self) -> Option<Output> {
-        if self.outputs.is_empty() && core::mem::take(&mut self.must_flush) && self.life != Life::Stopped {
+        if self.outputs.is_empty()
+            && core::mem::take(&mut self.must_flush)
+            && self.lifecycle != Lifecycle::Stopped
+        {
             self.flush(self.now);
         }
         self.outputs.pop_front()
@@ -386,11 +389,11 @@ impl<S: State> Engine<S> {
     pub fn join(&mut self, address: Address, now: Instant) {
         self.tick(now);
         // A node that is alone counts as joining in a name conflict, regardless of when it started.
-        self.is_let_in &= self.membership.list().active_count() > 1;
+        self.is_admitted &= self.membership.list().active_count() > 1;
         // The new seed makes this node count as joining, so record its existing data first.
         self.update_origin();
         self.seeds.add(address.clone());
-        if self.life == Life::Running {
+        if self.lifecycle == Lifecycle::Running {
             self.dial(Target::Seed(address), now);
         }
     }
@@ -410,7 +413,7 @@ impl<S: State> Engine<S> {
     /// there is no other active member.
     pub fn gossip_once(&mut self, now: Instant) -> Option<NodeId> {
         self.tick(now);
-        self.ask_at_random(1).pop()
+        self.sync_random_partners(1).pop()
     }
 
     /// Applies `write` to the state and broadcasts the result.
@@ -424,12 +427,12 @@ impl<S: State> Engine<S> {
         let (result, merged) = write(&mut self.state)?;
         self.first_sync.own_writes += self.state.version().writes.saturating_sub(writes);
         if self.state.may_tell() {
-            self.on_news(merged.news, None, None, now);
+            self.on_update(merged.news, None, None, now);
         } else if merged.news.is_some() {
             self.offer(None);
         }
-        self.tell_changes(merged.changes, None);
-        self.hand_over_late();
+        self.emit_changes(merged.changes, None);
+        self.hand_off_late_write();
         Ok(result)
     }
 
@@ -534,12 +537,12 @@ impl<S: State> Engine<S> {
     /// Returns `true` if a rumor or a delta is pending for any peer.
     #[doc(alias = "has pending data")]
     pub fn owes_payload(&self) -> bool {
-        self.pending.owes_payload()
+        self.pending.has_payload()
     }
 
     /// Returns `true` if the node has left or has lost its name.
     pub fn is_stopped(&self) -> bool {
-        self.life == Life::Stopped
+        self.lifecycle == Lifecycle::Stopped
     }
 
     /// Returns the number of rate limiter tokens left, or `None` if there is no limit.
@@ -572,29 +575,29 @@ impl<S: State> Engine<S> {
         // twice.
         let timed_out_at = core::mem::replace(&mut self.timed_out_at, now);
         let late = self.next_due().map_or(Duration::ZERO, |(at, _)| now.since(at.max(timed_out_at)));
-        if self.life != Life::Stopped && self.state.deadline().is_some_and(|at| now >= at) {
+        if self.lifecycle != Lifecycle::Stopped && self.state.deadline().is_some_and(|at| now >= at) {
             let ended = self.state.expire(now);
-            self.tell_changes(ended, None);
+            self.emit_changes(ended, None);
         }
-        match &self.life {
-            Life::HandingOver(_) | Life::SayingGoodbye { .. } => {
-                if self.life.deadline().is_some_and(|at| now >= at) {
+        match &self.lifecycle {
+            Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
+                if self.lifecycle.deadline().is_some_and(|at| now >= at) {
                     self.on_departure_due(now);
                 }
             }
-            Life::Running => {
+            Lifecycle::Running => {
                 self.membership.detector.on_late(late, &self.config.tuning, now);
                 self.detect(now);
                 self.free_names(now);
-                self.ask_the_unheard(now);
+                self.request_discarded(now);
                 self.spread_due(now);
                 self.expire_services(now);
-                self.look_for_absent(now);
+                self.dial_absent(now);
                 if now >= self.next_round {
                     self.on_round(now);
                 }
             }
-            Life::Stopped => {}
+            Lifecycle::Stopped => {}
         }
     }
 
@@ -610,8 +613,8 @@ impl<S: State> Engine<S> {
         }
         self.pending.clear_all();
         self.broadcast = Broadcast::new(self.now);
-        self.life = Life::Stopped;
-        self.tell(Event::Stopped);
+        self.lifecycle = Lifecycle::Stopped;
+        self.emit(Event::Stopped);
     }
 
     /// Returns `true` if this node has no address and cannot be dialled.
@@ -619,13 +622,13 @@ impl<S: State> Engine<S> {
         self.config.address.is_none()
     }
 
-    fn tell_changes(&mut self, changes: Vec<Change>, from: Option<&NodeId>) {
+    fn emit_changes(&mut self, changes: Vec<Change>, from: Option<&NodeId>) {
         for Change { key, kind } in changes {
-            self.tell(Event::Changed { key, kind, from: from.cloned() });
+            self.emit(Event::Changed { key, kind, from: from.cloned() });
         }
     }
 
-    fn tell(&mut self, event: Event) {
+    fn emit(&mut self, event: Event) {
         self.outputs.push_back(Output::Event(event));
     }
 }

@@ -42,14 +42,14 @@ impl<S: State> Engine<S> {
                 && member.generation != hello.generation
         });
         let name = hello.node.clone();
-        let is_guest = self.links.get(link).is_some_and(|link| link.guest.is_some());
-        if hello.features & wire::JOINS == 0 || !has_name || is_guest || name == self.config.id {
+        let is_browser_client = self.links.get(link).is_some_and(|link| link.guest.is_some());
+        if hello.features & wire::JOINS == 0 || !has_name || is_browser_client || name == self.config.id {
             return false;
         }
         if self.links.preferred(&name).is_some() {
             self.send_control(&name, Message::ProbeRequest { target: name.clone() }, Cause::Greeting);
         } else {
-            self.outbox(&name).ask(PendingSummary { store: false, cause: Cause::Greeting });
+            self.outbox(&name).queue_summary(PendingSummary { store: false, cause: Cause::Greeting });
         }
         let until = self.now + self.config.tuning.probe_us;
         self.newcomers
@@ -67,7 +67,8 @@ impl<S: State> Engine<S> {
     /// Rejects any node that is waiting for this name, because the member has responded.
     pub(super) fn keep_name(&mut self, name: &NodeId) {
         if let Some(newcomer) = self.newcomers.remove(name) {
-            let records = self.membership.list().member(name).map(|member| Record(self.told(member)));
+            let records =
+                self.membership.list().member(name).map(|member| Record(self.member_update(member)));
             let holder = Message::Members { records: records.into_iter().collect(), compare: None };
             self.send_message(newcomer.link, name, Outgoing::new(holder, Cause::Greeting));
             let reason = alloc::format!("the name '{name}' is taken; start this node with another --name");

@@ -64,7 +64,7 @@ impl<S: State> Engine<S> {
     /// forward only its own writes.
     pub(super) fn sync_peer<'a>(&self, id: &'a NodeId, flag: SyncFlag) -> Option<Peer<'a>> {
         let is_leaving = matches!(self.members().status(id), Some(Status::Leaving | Status::Left));
-        (!self.links.is_guest(id)).then_some(Peer { id, flag, is_leaving })
+        (!self.links.is_browser_client(id)).then_some(Peer { id, flag, is_leaving })
     }
 
     /// Records that the store contains everything that the peer has.

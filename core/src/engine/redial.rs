@@ -34,7 +34,7 @@ impl<S: State> Engine<S> {
         let Some(member) = due else { return };
         self.dial(Target::Peer(member.id.clone()), now);
         let mut peers = self.linked_partners();
-        peers.retain(|peer| !self.links.is_guest(peer));
+        peers.retain(|peer| !self.links.is_browser_client(peer));
         if let Some(peer) = peers.get(self.rng.below(peers.len() as u64) as usize) {
             // Incarnation 0 cannot supersede a record that the peer has.
             self.send_purged(peer, Member { incarnation: Incarnation(0), ..member }, Cause::Return);

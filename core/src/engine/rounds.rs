@@ -18,18 +18,18 @@ impl<S: State> Engine<S> {
     pub(super) fn on_round(&mut self, now: Instant) {
         let tuning = self.config.tuning;
         self.stats.rounds += 1;
-        self.tell(Event::Round { number: self.stats.rounds });
+        self.emit(Event::Round { number: self.stats.rounds });
         self.next_round = now + self.rng.jitter(tuning.interval_us, tuning.jitter_percent);
         let members = self.membership.list();
         self.broadcast.plumtree.on_round(&self.config.id, members, self.stats.rounds);
         self.repairs.on_round(now);
         self.broadcast.on_round(now);
-        self.look_for_old_peers(now);
+        self.check_for_old_peers(now);
         self.report_loss(now);
 
-        self.ask_at_random(tuning.fanout);
-        self.ask_suspects();
-        self.try_one_lost();
+        self.sync_random_partners(tuning.fanout);
+        self.probe_suspects();
+        self.probe_one_lost();
         self.membership.share_absent(now);
         self.dial_seeds(now);
         self.redial(now);
@@ -37,14 +37,14 @@ impl<S: State> Engine<S> {
         if self.broadcast.throttle.is_quiet(pace, now)
             || now >= self.broadcast.throttle.next_dial(pace, self.now)
         {
-            self.meet_neighbours(now);
+            self.connect_neighbours(now);
         }
         self.broadcast.throttle.on_round(pace);
         self.close_unused_links(now);
         self.purge_the_dead(now);
         self.suspect_orphans();
-        self.retry_owed();
-        self.say_something_new();
+        self.retry_pending();
+        self.send_unknown_message();
     }
 
     /// Suspects client nodes whose relay is gone, so that they find another relay or are marked as down.
@@ -69,13 +69,13 @@ impl<S: State> Engine<S> {
         let orphans: Vec<NodeId> =
             self.membership.list().iter().filter(orphaned).map(|member| member.id.clone()).collect();
         for id in orphans {
-            self.accuse(&id);
+            self.suspect_member(&id);
         }
     }
 
     /// Sends a message of an unknown type to one peer, to test forward compatibility. See
     /// [`EngineConfig::preview`](crate::EngineConfig::preview).
-    fn say_something_new(&mut self) {
+    fn send_unknown_message(&mut self) {
         let peers = if self.config.preview { self.links.peers() } else { Default::default() };
         let Some(peer) = peers.iter().nth(self.rng.below(peers.len() as u64) as usize) else { return };
         if let Some(link) = self.links.preferred(peer)
@@ -87,12 +87,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Retries the outboxes of the peers that have no link.
-    fn retry_owed(&mut self) {
+    fn retry_pending(&mut self) {
         self.pending.retry(|id| self.links.is_linked(id));
         self.broadcast.throttle.retain_newcomers(|id| self.links.is_linked(id));
     }
 
-    pub(super) fn ask_at_random(&mut self, count: u32) -> Vec<NodeId> {
+    pub(super) fn sync_random_partners(&mut self, count: u32) -> Vec<NodeId> {
         let strategy = self.config.tuning.strategy;
         let (mut linked, keeps_links) = (self.linked_partners(), strategy != Strategy::Random);
         // During a partition, links appear to be open for a while.
@@ -101,7 +101,7 @@ impl<S: State> Engine<S> {
         // The first sync must be resumed even under a strategy without anti-entropy.
         let store = strategy.repairs() || self.first_sync.is_overdue(self.now);
         for id in &ids {
-            self.outbox(id).ask(PendingSummary { store, cause: Cause::Round });
+            self.outbox(id).queue_summary(PendingSummary { store, cause: Cause::Round });
         }
         ids
     }
@@ -111,15 +111,15 @@ impl<S: State> Engine<S> {
         self.links.peers().into_iter().filter(|id| self.membership.list().is_active(id)).collect()
     }
 
-    pub(super) fn ask_suspects(&mut self) {
-        for id in self.membership.suspects_to_ask(&mut self.rng) {
-            self.outbox(&id).ask(PendingSummary { store: false, cause: Cause::Silence });
+    pub(super) fn probe_suspects(&mut self) {
+        for id in self.membership.suspects_to_probe(&mut self.rng) {
+            self.outbox(&id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
         }
     }
 
     /// Dials members that have recently disappeared and may have restarted.
-    pub(super) fn look_for_absent(&mut self, now: Instant) {
-        if self.membership.look_at().is_none_or(|at| now < at) {
+    pub(super) fn dial_absent(&mut self, now: Instant) {
+        if self.membership.dial_at().is_none_or(|at| now < at) {
             return;
         }
         for id in self.membership.take_absent(now) {
@@ -132,7 +132,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Gives up on the lost member of the previous round, and selects the next one to try.
-    pub(super) fn try_one_lost(&mut self) {
+    pub(super) fn probe_one_lost(&mut self) {
         if let Some(last) = self.lost_tried.take()
             && !self.membership.list().is_active(&last)
             && self.links.preferred(&last).is_none()
@@ -141,7 +141,7 @@ impl<S: State> Engine<S> {
         }
         self.lost_tried = self.membership.one_lost(self.stats.rounds, &mut self.rng);
         if let Some(id) = self.lost_tried.clone() {
-            self.outbox(&id).ask(PendingSummary { store: true, cause: Cause::Return });
+            self.outbox(&id).queue_summary(PendingSummary { store: true, cause: Cause::Return });
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Builds messages from the outboxes and sends them, as far as the links and the rate limiter allow. The
 //! outboxes are defined in [`sync`](crate::sync).
 
-use super::{Engine, Life, MessageOf};
+use super::{Engine, Lifecycle, MessageOf};
 use crate::base::record::Record;
 use crate::config::{Mode, Strategy, Tuning};
 use crate::engine::event::Event;
@@ -39,9 +39,9 @@ impl<S: State> Engine<S> {
     /// Flushes the outboxes: first those that were waiting for a token, and then those that have changed.
     pub(super) fn flush(&mut self, now: Instant) {
         let same = self.has_caught_up().then(|| self.state.version().hash);
-        for id in self.repairs.take_put_off(same, now) {
+        for id in self.repairs.take_deferred(same, now) {
             if self.links.preferred(&id).is_some() && !self.is_congested() {
-                self.outbox(&id).ask(PendingSummary { store: true, cause: Cause::Missed });
+                self.outbox(&id).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
             }
         }
         while let Some(id) = self.pending.take_waiting(now) {
@@ -54,7 +54,7 @@ impl<S: State> Engine<S> {
             self.flush_peer(&id, now);
         }
         if self.broadcast.throttle.dial_deadline(self.pace(), self.now).is_some_and(|at| now >= at) {
-            self.meet_neighbours(now);
+            self.connect_neighbours(now);
         }
     }
 
@@ -70,7 +70,7 @@ impl<S: State> Engine<S> {
         let pace = self.pace();
         let Some(outbox) = self.pending.get_mut(id) else { return };
         if outbox.overflows() {
-            outbox.ask(PendingSummary { store: true, cause: Cause::Tree });
+            outbox.queue_summary(PendingSummary { store: true, cause: Cause::Tree });
             self.stats.overflows += 1;
         }
         if outbox.is_empty() || outbox.blocked() == Some(Purpose::Repair) {
@@ -78,18 +78,18 @@ impl<S: State> Engine<S> {
         }
         let Some(link) = self.links.preferred(id) else {
             let is_linked = self.links.is_linked(id);
-            if !is_linked && outbox.only_tells() {
+            if !is_linked && outbox.has_only_member_updates() {
                 // Do not dial only to forward records. They may be outdated once the link is up, and list
                 // comparison covers them.
                 outbox.members.clear();
-                return self.broadcast.throttle.on_untold();
+                return self.broadcast.throttle.on_records_unsent();
             }
             let possible = is_linked || self.dial(Target::Peer(id.clone()), now);
             return self.note_probe(id, possible, now);
         };
-        if outbox.only_tells()
-            && self.life == Life::Running
-            && !self.broadcast.throttle.may_tell(id, pace, now)
+        if outbox.has_only_member_updates()
+            && self.lifecycle == Lifecycle::Running
+            && !self.broadcast.throttle.may_send_records(id, pace, now)
         {
             return;
         }
@@ -98,7 +98,7 @@ impl<S: State> Engine<S> {
         }
         loop {
             let Some(outbox) = self.pending.get(id) else { return };
-            let purpose = match (outbox.owes_repair(), outbox.owes_eager()) {
+            let purpose = match (outbox.has_repair(), outbox.has_eager()) {
                 (true, _) => Purpose::Repair,
                 (false, true) if outbox.blocked().is_none() => Purpose::Eager,
                 _ => return,
@@ -106,12 +106,12 @@ impl<S: State> Engine<S> {
             if self.links.get(link).is_none_or(|link| link.is_busy()) {
                 return self.note_probe(id, true, now);
             }
-            let leaving = self.life != Life::Running;
+            let leaving = self.lifecycle != Lifecycle::Running;
             if !leaving && !self.pending.take_token(purpose, now) {
                 self.note_probe(id, false, now);
                 if self.pending.block(id, purpose) {
                     self.stats.throttled += 1;
-                    self.tell(Event::Throttled { to: id.clone(), purpose });
+                    self.emit(Event::Throttled { to: id.clone(), purpose });
                 }
                 return;
             }
@@ -128,19 +128,19 @@ impl<S: State> Engine<S> {
     fn note_probe(&mut self, id: &NodeId, possible: bool, now: Instant) {
         let is_probe = self.pending.get(id).is_some_and(Outbox::is_probe);
         if is_probe && !possible {
-            self.membership.detector.held(id, now);
+            self.membership.detector.on_probe_blocked(id, now);
         } else if is_probe && self.membership.list().is_active(id) {
-            self.membership.detector.asked(id, &self.config.tuning, now);
+            self.membership.detector.on_probe_sent(id, &self.config.tuning, now);
         }
     }
 
     /// Removes the next item from the outbox and builds its message.
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<Outgoing<S>> {
-        let ask: fn(&mut S, Option<&S::Digest>) -> S::Digest =
+        let summary: fn(&mut S, Option<&S::Digest>) -> S::Digest =
             if self.links.can(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
         let outbox = self.pending.get_mut(id)?;
         if purpose == Purpose::Eager {
-            if let Some((news, until)) = outbox.take_news(now) {
+            if let Some((news, until)) = outbox.take_updates(now) {
                 let rumor = Outgoing::new(Message::Rumor { delta: news.delta }, Cause::Tree);
                 return Some(Outgoing { writes: news.writes.len(), until, ..rumor });
             }
@@ -160,46 +160,46 @@ impl<S: State> Engine<S> {
                 return Some(Outgoing::new(Message::Graft { writes }, Cause::Missed));
             }
             if let Some(mode) = outbox.digest.take() {
-                let digest = ask(&mut self.state, None);
+                let digest = summary(&mut self.state, None);
                 return Some(Outgoing::new(Message::Digest { digest, mode }, Cause::Answer));
             }
         }
         if let Some(PendingDelta { theirs, push, pull }) = outbox.delta.take() {
             if !push {
-                let digest = ask(&mut self.state, Some(&theirs));
+                let digest = summary(&mut self.state, Some(&theirs));
                 return Some(Outgoing::new(Message::Digest { digest, mode: Mode::PushPull }, Cause::Answer));
             }
             let part = self.state.delta(&theirs, now);
-            let digest = (pull || part.is_none()).then(|| Record(ask(&mut self.state, Some(&theirs))));
+            let digest = (pull || part.is_none()).then(|| Record(summary(&mut self.state, Some(&theirs))));
             let (delta, writes) = part.map_or((None, 0), |part| (Some(part.delta), part.writes.len()));
             return Some(Outgoing {
                 writes,
                 ..Outgoing::new(Message::Delta { delta, digest }, Cause::Answer)
             });
         }
-        let ask = outbox.take_ask()?;
+        let summary = outbox.take_summary()?;
         let Tuning { strategy, mode, .. } = self.config.tuning;
-        let chosen = strategy == Strategy::Random && matches!(ask.cause, Cause::Round | Cause::Silence);
+        let chosen = strategy == Strategy::Random && matches!(summary.cause, Cause::Round | Cause::Silence);
         let mode = if chosen { mode } else { Mode::PushPull };
-        let store = ask.store.then(|| self.state.version().hash);
+        let store = summary.store.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
-        Some(Outgoing::new(Message::Summary { store, members, mode }, ask.cause))
+        Some(Outgoing::new(Message::Summary { store, members, mode }, summary.cause))
     }
 
     /// Builds a message with the pending member records and the next step of the list comparison.
     fn next_members(&mut self, id: &NodeId) -> Option<Outgoing<S>> {
         let outbox = self.pending.get_mut(id)?;
-        let (mut owed, list) = (core::mem::take(&mut outbox.members), outbox.list.take());
+        let (mut pending, list) = (core::mem::take(&mut outbox.members), outbox.list.take());
         let until = outbox.members_until.take();
-        let cause = owed.values().next().copied().unwrap_or(Cause::Answer);
+        let cause = pending.values().next().copied().unwrap_or(Cause::Answer);
         // A doubtful `Down` record is sent only to the member itself, so that it can refute it.
-        owed.retain(|member, _| member == id || !self.membership.is_doubted(member));
+        pending.retain(|member, _| member == id || !self.membership.is_doubted(member));
         let members = self.membership.list();
-        let records = take_records(&mut owed, members, |member| self.told(member));
-        let compare = list.map(|list| list.told(members));
+        let records = take_records(&mut pending, members, |member| self.member_update(member));
+        let compare = list.map(|list| list.to_message(members));
         let outbox = self.pending.get_mut(id)?;
-        outbox.members_until = until.clone().filter(|_| !owed.is_empty());
-        outbox.members = owed;
+        outbox.members_until = until.clone().filter(|_| !pending.is_empty());
+        outbox.members = pending;
         Some(Outgoing { until, ..Outgoing::new(Message::Members { records, compare }, cause) })
     }
 
@@ -230,7 +230,9 @@ impl<S: State> Engine<S> {
         if frame.len() > wire::FRAME_BYTES_MAX {
             return match kind {
                 // Anti-entropy transfers these writes in batches instead.
-                MessageKind::Rumor => self.outbox(to).ask(PendingSummary { store: true, cause: Cause::Tree }),
+                MessageKind::Rumor => {
+                    self.outbox(to).queue_summary(PendingSummary { store: true, cause: Cause::Tree })
+                }
                 // Starting anti-entropy now would produce the same oversized message in an endless loop.
                 _ => self.send_control(to, Message::Deferred, Cause::Answer),
             };

@@ -17,7 +17,7 @@ impl<S: State> Engine<S> {
     pub fn publish(&mut self, service: Service, now: Instant) -> Result<(), InvalidMetadata> {
         self.tick(now);
         if self.membership.metadata.publish(service, now)? {
-            self.tell_metadata();
+            self.broadcast_metadata();
         }
         Ok(())
     }
@@ -27,7 +27,7 @@ impl<S: State> Engine<S> {
         self.tick(now);
         let was_there = self.membership.metadata.withdraw(name);
         if was_there {
-            self.tell_metadata();
+            self.broadcast_metadata();
         }
         was_there
     }
@@ -36,7 +36,7 @@ impl<S: State> Engine<S> {
     pub fn set_tags(&mut self, tags: Tags, now: Instant) -> Result<(), InvalidMetadata> {
         self.tick(now);
         if self.membership.metadata.set_tags(tags)? {
-            self.tell_metadata();
+            self.broadcast_metadata();
         }
         Ok(())
     }
@@ -52,19 +52,19 @@ impl<S: State> Engine<S> {
     /// Marks the services whose TTL has expired as down.
     pub(super) fn expire_services(&mut self, now: Instant) {
         if self.membership.metadata.expire(now) {
-            self.tell_metadata();
+            self.broadcast_metadata();
         }
     }
 
     /// Stores a new version of this node's metadata in its record and broadcasts it.
-    pub(super) fn tell_metadata(&mut self) {
+    pub(super) fn broadcast_metadata(&mut self) {
         let own = self.membership.own().clone();
         let metadata = self.membership.metadata.next(own.generation);
         self.on_member(Member { metadata, ..own }, None);
     }
 
     /// Emits an event for each service that changed with a member's record.
-    pub(super) fn tell_services(&mut self, before: Option<&Member>, after: &Member) {
+    pub(super) fn emit_service_events(&mut self, before: Option<&Member>, after: &Member) {
         let old = before.map_or(&[][..], Member::services);
         let new = after.services();
         if old.is_empty() && new.is_empty() {
@@ -76,12 +76,12 @@ impl<S: State> Engine<S> {
             let is = as_seen(after, service);
             if was.as_ref() != Some(&is) {
                 let (name, health, reason) = (is.name.into(), Some(is.health), is.reason.into());
-                self.tell(Event::Service { node: after.id.clone(), name, health, reason });
+                self.emit(Event::Service { node: after.id.clone(), name, health, reason });
             }
         }
         for service in old.iter().filter(|old| new.iter().all(|new| new.name != old.name)) {
             let name = service.name.as_str().into();
-            self.tell(Event::Service { node: after.id.clone(), name, health: None, reason: "".into() });
+            self.emit(Event::Service { node: after.id.clone(), name, health: None, reason: "".into() });
         }
     }
 }

@@ -11,20 +11,20 @@ use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
 /// How long an absent member is dialled. Long enough for an upgrade that includes rebooting a large machine.
-const LOOK_FOR: Duration = Duration::from_secs(600);
+const DIAL_PERIOD: Duration = Duration::from_secs(600);
 
 /// Interval between dials. Several of them fit into the time that a starting node waits for peers before it
 /// becomes ready.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(250);
+pub(crate) const DIAL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Number of members that dial each absent member. One remains even if two of them are restarted next.
-const LOOKERS: u32 = 3;
+const DIALLERS: u32 = 3;
 
 /// When each absent member was first missed, and when this node next dials them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Absent {
     since: Map<NodeId, Instant>,
-    look_at: Option<Instant>,
+    dial_at: Option<Instant>,
 }
 
 impl Membership {
@@ -35,40 +35,41 @@ impl Membership {
             return;
         }
         if !self.absent.since.contains_key(&member.id) {
-            self.absent.since.insert(member.id.clone(), now - self.gone_for(&member.id, now));
+            self.absent.since.insert(member.id.clone(), now - self.inactive_for(&member.id, now));
         }
-        if self.looks_for(&member.id) {
+        if self.is_dialler_of(&member.id) {
             // Wait a little longer at first, because a leaving member still accepts connections for a moment.
-            self.absent.look_at.get_or_insert(now + LOOK_EVERY * 2);
+            self.absent.dial_at.get_or_insert(now + DIAL_INTERVAL * 2);
         }
     }
 
     /// Returns `true` if this node is one of the successors of `id` on the ring, which are responsible for
     /// dialling it.
-    fn looks_for(&self, id: &NodeId) -> bool {
+    fn is_dialler_of(&self, id: &NodeId) -> bool {
         let (count, own) = (self.list.tree_count(), self.list.tree_position(&self.id));
         let (before, is_there) = self.list.tree_place(id);
-        own.is_some_and(|own| (own + count - before - u32::from(is_there)) % count < LOOKERS)
+        own.is_some_and(|own| (own + count - before - u32::from(is_there)) % count < DIALLERS)
     }
 
     /// Returns when this node next dials absent members, or `None` if it is responsible for none.
-    pub(crate) fn look_at(&self) -> Option<Instant> {
-        self.absent.look_at
+    pub(crate) fn dial_at(&self) -> Option<Instant> {
+        self.absent.dial_at
     }
 
     /// Returns the absent members to dial now, and schedules the next attempt.
     pub(crate) fn take_absent(&mut self, now: Instant) -> Vec<NodeId> {
-        self.absent.since.retain(|_, since| now.since(*since) < LOOK_FOR);
-        let wanted = self.absent.since.keys().filter(|id| self.looks_for(id)).cloned().collect::<Vec<_>>();
-        self.absent.look_at = (!wanted.is_empty()).then_some(now + LOOK_EVERY);
+        self.absent.since.retain(|_, since| now.since(*since) < DIAL_PERIOD);
+        let wanted =
+            self.absent.since.keys().filter(|id| self.is_dialler_of(id)).cloned().collect::<Vec<_>>();
+        self.absent.dial_at = (!wanted.is_empty()).then_some(now + DIAL_INTERVAL);
         wanted
     }
 
     /// Schedules a check of which absent members this node is responsible for, since the ring may have
     /// changed.
     pub(crate) fn share_absent(&mut self, now: Instant) {
-        if self.absent.look_at.is_none() && !self.absent.since.is_empty() {
-            self.absent.look_at = Some(now);
+        if self.absent.dial_at.is_none() && !self.absent.since.is_empty() {
+            self.absent.dial_at = Some(now);
         }
     }
 

@@ -40,18 +40,18 @@ impl DeadNodes {
     }
 
     /// Returns how long the member has been inactive, or zero if it is active.
-    pub(crate) fn gone_for(&self, id: &NodeId, now: Instant) -> Duration {
+    pub(crate) fn inactive_for(&self, id: &NodeId, now: Instant) -> Duration {
         self.since.get(id).map_or(Duration::ZERO, |since| now.since(*since))
     }
 
     /// Returns `true` if a received record must be ignored, because the member has been purged or is unknown
     /// and has been gone for at least `forget`.
     ///
-    /// Otherwise adopts the sender's `gone_for`, if that is longer than the local value.
+    /// Otherwise adopts the sender's `inactive_for`, if that is longer than the local value.
     pub(super) fn is_past(
         &mut self,
         told: &Member,
-        gone_for: Duration,
+        inactive_for: Duration,
         members: &Members,
         forget: Duration,
         now: Instant,
@@ -64,13 +64,13 @@ impl DeadNodes {
         if !told.status.is_gone() {
             return false;
         }
-        if known.is_none() && gone_for >= forget {
+        if known.is_none() && inactive_for >= forget {
             return true;
         }
         // An outdated record can still carry newer metadata, but its age does not apply to the current
         // incarnation.
         if known.is_none_or(|ours| told.standing() > ours.standing()) {
-            let since = now - gone_for;
+            let since = now - inactive_for;
             let at = self.since.or_insert_with(told.id.clone(), || since);
             *at = since.min(*at);
         }
@@ -80,11 +80,11 @@ impl DeadNodes {
     /// Returns the actions that are due, sorted by member name.
     pub(super) fn due(&self, members: &Members, forget: Duration, now: Instant) -> Vec<Due> {
         let due = self.since.iter().map(|(id, since)| (id, now.since(*since)));
-        let due = due.filter(|(_, gone_for)| *gone_for >= LEAVING_MAX.min(forget));
-        let steps = due.filter_map(|(id, gone_for)| {
+        let due = due.filter(|(_, inactive_for)| *inactive_for >= LEAVING_MAX.min(forget));
+        let steps = due.filter_map(|(id, inactive_for)| {
             let record = members.member(id)?;
             match record.status {
-                Status::Down | Status::Left if gone_for >= forget => Some(Due::Purge(id.clone())),
+                Status::Down | Status::Left if inactive_for >= forget => Some(Due::Purge(id.clone())),
                 Status::Leaving => Some(Due::Left(left(record))),
                 // A browser client cannot be dialled, so there is no reason to keep it as down.
                 Status::Down if record.address.is_none() => Some(Due::Left(left(record))),

@@ -24,7 +24,7 @@ const SUSPECTED_MIN: Duration = Duration::from_millis(500);
 ///
 /// When a partition heals, every response can carry such reports. Without this limit, each report would cause
 /// a probe, and each probe another response.
-const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
+const VERIFY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How to handle a report that a member is down or has left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub(super) struct Deaths {
 
 impl Membership {
     /// Decides how to handle a report from `from` that a member is down or has left.
-    pub(crate) fn weigh(&mut self, told: &Member, from: &NodeId, now: Instant) -> Verdict {
+    pub(crate) fn assess_report(&mut self, told: &Member, from: &NodeId, now: Instant) -> Verdict {
         let ours = self.list.member(&told.id).filter(|ours| told.standing() > ours.standing());
         // A member's report of its own departure is always trusted.
         let is_trusted = told.id == *from
@@ -71,7 +71,7 @@ impl Membership {
             || self.detector.has_failed(&told.id)
         {
             Verdict::Believe
-        } else if asked_at.is_some_and(|at| now.since(at) < ASKED_AGAIN_AFTER) {
+        } else if asked_at.is_some_and(|at| now.since(at) < VERIFY_INTERVAL) {
             Verdict::Ignore
         } else {
             Verdict::Check
@@ -80,7 +80,7 @@ impl Membership {
 
     /// Records that the member is being probed to verify the report `told`.
     pub(crate) fn check_death(&mut self, told: Member, now: Instant) {
-        self.deaths.checked.retain(|_, (at, told)| told.is_some() || now.since(*at) < ASKED_AGAIN_AFTER);
+        self.deaths.checked.retain(|_, (at, told)| told.is_some() || now.since(*at) < VERIFY_INTERVAL);
         self.deaths.checked.insert(told.id.clone(), (now, Some(told)));
     }
 

@@ -22,11 +22,11 @@ use alloc::vec::Vec;
 pub use super::suspicion::Suspicion;
 
 /// Number of times a probe is sent within its timeout, so that random packet loss does not cause a suspicion.
-const ASKS: u64 = 4;
+const PROBE_ATTEMPTS: u64 = 4;
 
 /// Maximum per-member probe timeout, as a multiple of `probe_us`. With the defaults, a member that only a few
 /// nodes can reach is suspected about once a minute.
-const PATIENCE_MAX: u64 = 64;
+const TIMEOUT_FACTOR_MAX: u64 = 64;
 
 /// Ratio of the probe timeout to the measured response time.
 const SPARE: u64 = 3;
@@ -51,7 +51,7 @@ pub(crate) enum Step {
     /// The suspicion has timed out without a refutation.
     Down(NodeId),
     /// Notify the requester of an indirect probe that the target has not responded.
-    Nack { target: NodeId, asker: NodeId },
+    Nack { target: NodeId, requester: NodeId },
 }
 
 /// A probe that is waiting for a response.
@@ -79,7 +79,7 @@ impl Probe {
 /// An indirect probe that this node performs for other nodes.
 #[derive(Debug, Clone)]
 struct Relay {
-    askers: Set<NodeId>,
+    requesters: Set<NodeId>,
     /// When to send a negative acknowledgement, or `None` once it has been sent.
     nack_at: Option<Instant>,
     until: Instant,
@@ -88,13 +88,13 @@ struct Relay {
 /// The state of the failure detector.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Detector {
-    owing: Map<NodeId, Probe>,
+    pending_probes: Map<NodeId, Probe>,
     /// Moving average of recent response times.
     round_trip: Duration,
     /// Recent lateness of this node's timer. Responses are processed just as late.
     lag: Duration,
     /// Probe timeouts of the members that have a longer one than the default.
-    patience: Map<NodeId, Duration>,
+    probe_timeouts: Map<NodeId, Duration>,
     relays: Map<NodeId, Relay>,
     /// Members that are alive but did not respond to this node's last direct probe, each with the relay that
     /// reached it, if any.
@@ -106,14 +106,14 @@ pub(crate) struct Detector {
     returned_at: Option<Instant>,
     /// When this node last received any message, and whether it has since attributed failed probes to its own
     /// health.
-    heard_at: Instant,
-    doubts_itself: bool,
+    received_at: Instant,
+    suspects_own_network: bool,
 }
 
 impl Detector {
     /// Records that the member is being probed. Resumes the timeout if it was paused.
-    pub(crate) fn asked(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) {
-        if let Some(probe) = self.owing.get_mut(id) {
+    pub(crate) fn on_probe_sent(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) {
+        if let Some(probe) = self.pending_probes.get_mut(id) {
             if let Some(at) = probe.held_at.take() {
                 probe.since = probe.since + now.since(at);
             }
@@ -121,36 +121,37 @@ impl Detector {
         }
         let again_at = now + self.pause(id, tuning);
         let probe = Probe { since: now, again_at, held_at: None, helpers: None, nacks: 0, failed: false };
-        self.owing.insert(id.clone(), probe);
+        self.pending_probes.insert(id.clone(), probe);
     }
 
     /// Pauses the probe's timeout because this node is currently unable to send it.
-    pub(crate) fn held(&mut self, id: &NodeId, now: Instant) {
-        if let Some(probe) = self.owing.get_mut(id) {
+    pub(crate) fn on_probe_blocked(&mut self, id: &NodeId, now: Instant) {
+        if let Some(probe) = self.pending_probes.get_mut(id) {
             probe.held_at.get_or_insert(now);
         }
     }
 
     /// Records a message from the member, which resolves its probe. Returns the nodes that requested an
     /// indirect probe of it.
-    pub(crate) fn heard(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) -> Set<NodeId> {
+    pub(crate) fn on_message(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) -> Set<NodeId> {
         if self.is_out_of_touch(tuning, now) {
             self.returned_at = Some(now);
         }
-        (self.heard_at, self.doubts_itself) = (now, false);
+        (self.received_at, self.suspects_own_network) = (now, false);
         self.out_of_reach.remove(id);
-        if let Some(probe) = self.owing.remove(id) {
+        if let Some(probe) = self.pending_probes.remove(id) {
             self.health = self.health.saturating_sub(u8::from(probe.helpers.is_none()));
             let took = probe.waited(now);
             self.round_trip = (self.round_trip * 7 + took) / 8;
             // The timeout shrinks slowly, because one fast response proves little.
-            let before = self.patience.remove(id).unwrap_or_default().as_micros();
-            let patience = (took * SPARE).max(Duration::from_micros(before / 8 * 7));
-            if patience > tuning.probe_us {
-                self.patience.insert(id.clone(), patience.min(tuning.probe_us * PATIENCE_MAX));
+            let before = self.probe_timeouts.remove(id).unwrap_or_default().as_micros();
+            let probe_timeouts = (took * SPARE).max(Duration::from_micros(before / 8 * 7));
+            if probe_timeouts > tuning.probe_us {
+                self.probe_timeouts
+                    .insert(id.clone(), probe_timeouts.min(tuning.probe_us * TIMEOUT_FACTOR_MAX));
             }
         }
-        self.relays.remove(id).map(|relay| relay.askers).unwrap_or_default()
+        self.relays.remove(id).map(|relay| relay.requesters).unwrap_or_default()
     }
 
     /// Returns `true` if this node is isolated or was until recently. Another node may then have replaced it.
@@ -163,12 +164,12 @@ impl Detector {
     /// down.
     pub(crate) fn is_out_of_touch(&self, tuning: &Tuning, now: Instant) -> bool {
         // This is the shortest duration of a suspicion.
-        self.heard_at > Instant::ZERO && now.since(self.heard_at) >= tuning.probe_us * 4
+        self.received_at > Instant::ZERO && now.since(self.received_at) >= tuning.probe_us * 4
     }
 
     /// Records that an indirect probe through `helper` succeeded.
     pub(crate) fn on_ack(&mut self, id: &NodeId, helper: &NodeId) {
-        if self.owing.remove(id).is_some() {
+        if self.pending_probes.remove(id).is_some() {
             self.out_of_reach.insert(id.clone(), Some(helper.clone()));
         }
     }
@@ -181,12 +182,12 @@ impl Detector {
 
     /// Returns `true` if the member's probe timed out and no response has arrived since.
     pub(crate) fn has_failed(&self, id: &NodeId) -> bool {
-        self.owing.get(id).is_some_and(|probe| probe.failed)
+        self.pending_probes.get(id).is_some_and(|probe| probe.failed)
     }
 
     /// Returns `true` if the member has an extended probe timeout.
-    pub(super) fn is_patient(&self, id: &NodeId) -> bool {
-        self.patience.contains_key(id)
+    pub(super) fn has_extended_timeout(&self, id: &NodeId) -> bool {
+        self.probe_timeouts.contains_key(id)
     }
 
     /// Returns the relay that reached the member when this node could not.
@@ -195,48 +196,54 @@ impl Detector {
     }
 
     /// Records that the member refuted a suspicion, and doubles its probe timeout.
-    pub(crate) fn on_denied(&mut self, id: &NodeId, tuning: &Tuning) {
-        if self.owing.remove(id).is_some() {
+    pub(crate) fn on_refuted(&mut self, id: &NodeId, tuning: &Tuning) {
+        if self.pending_probes.remove(id).is_some() {
             self.out_of_reach.or_insert_with(id.clone(), || None);
         }
-        let (least, most) = (tuning.probe_us * 2, tuning.probe_us * PATIENCE_MAX);
-        let patience = self.patience.or_insert_with(id.clone(), || tuning.probe_us);
-        *patience = (*patience * 2).max(least).min(most);
+        let (least, most) = (tuning.probe_us * 2, tuning.probe_us * TIMEOUT_FACTOR_MAX);
+        let probe_timeouts = self.probe_timeouts.or_insert_with(id.clone(), || tuning.probe_us);
+        *probe_timeouts = (*probe_timeouts * 2).max(least).min(most);
     }
 
     /// Discards the state of a member that is no longer active.
     pub(crate) fn on_gone(&mut self, id: &NodeId) {
-        self.owing.remove(id);
-        self.patience.remove(id);
+        self.pending_probes.remove(id);
+        self.probe_timeouts.remove(id);
         self.out_of_reach.remove(id);
     }
 
     /// Records the number of indirect probes that were requested.
     pub(crate) fn helped(&mut self, id: &NodeId, helpers: u8) {
-        if let Some(probe) = self.owing.get_mut(id) {
+        if let Some(probe) = self.pending_probes.get_mut(id) {
             probe.helpers = Some(helpers);
         }
     }
 
     /// Records that a relay received no response either.
     pub(crate) fn on_nack(&mut self, id: &NodeId) {
-        if let Some(probe) = self.owing.get_mut(id) {
+        if let Some(probe) = self.pending_probes.get_mut(id) {
             probe.nacks = probe.nacks.saturating_add(1).min(probe.helpers.unwrap_or_default());
         }
     }
 
-    /// Starts an indirect probe of `target` for `asker`. Returns `false` if there are too many already.
-    pub(crate) fn relay(&mut self, target: &NodeId, asker: &NodeId, tuning: &Tuning, now: Instant) -> bool {
-        let (nack_at, until) = (now + self.pause(target, tuning), now + self.patience(target, tuning));
+    /// Starts an indirect probe of `target` for `requester`. Returns `false` if there are too many already.
+    pub(crate) fn relay(
+        &mut self,
+        target: &NodeId,
+        requester: &NodeId,
+        tuning: &Tuning,
+        now: Instant,
+    ) -> bool {
+        let (nack_at, until) = (now + self.pause(target, tuning), now + self.probe_timeouts(target, tuning));
         if self.relays.len() >= RELAYS_MAX && !self.relays.contains_key(target) {
             return false;
         }
-        let fresh = || Relay { askers: Set::new(), nack_at: None, until };
+        let fresh = || Relay { requesters: Set::new(), nack_at: None, until };
         let relay = self.relays.or_insert_with(target.clone(), fresh);
-        if relay.askers.len() >= RELAYS_MAX {
+        if relay.requesters.len() >= RELAYS_MAX {
             return false;
         }
-        relay.askers.insert(asker.clone());
+        relay.requesters.insert(requester.clone());
         relay.nack_at = Some(relay.nack_at.unwrap_or(nack_at).min(nack_at));
         relay.until = relay.until.max(until);
         true
@@ -247,15 +254,15 @@ impl Detector {
         let mut steps: Vec<Step> = Vec::new();
         steps.extend(self.suspicions.take_ended(tuning, active, now).into_iter().map(Step::Down));
         let failed = self
-            .owing
+            .pending_probes
             .iter()
-            .filter(|(id, probe)| !probe.failed && probe.waited(now) >= self.patience(id, tuning));
+            .filter(|(id, probe)| !probe.failed && probe.waited(now) >= self.probe_timeouts(id, tuning));
         let failed: Vec<(NodeId, Probe)> = failed.map(|(id, probe)| (id.clone(), *probe)).collect();
         // If several probes fail together and nothing has been received since they began, this node may be
         // the faulty one.
-        let is_alone = failed.len() > 1 && failed.iter().all(|(_, probe)| probe.since >= self.heard_at);
-        if is_alone && !self.doubts_itself {
-            self.doubts_itself = true;
+        let is_alone = failed.len() > 1 && failed.iter().all(|(_, probe)| probe.since >= self.received_at);
+        if is_alone && !self.suspects_own_network {
+            self.suspects_own_network = true;
             self.worsen(1, tuning);
         } else {
             for (id, Probe { helpers, nacks, .. }) in failed {
@@ -263,13 +270,13 @@ impl Detector {
                 // no relay.
                 let silent = helpers.filter(|helpers| *helpers > 0).map_or(1, |helpers| helpers - nacks);
                 self.worsen(silent, tuning);
-                self.owing.get_mut(&id).expect("the probe is pending").failed = true;
+                self.pending_probes.get_mut(&id).expect("the probe is pending").failed = true;
                 steps.push(Step::Suspect(id));
             }
         }
         let mut again = Vec::new();
-        for (id, probe) in self.owing.iter().filter(|(_, probe)| !probe.failed) {
-            if probe.helpers.is_none() && probe.waited(now) * 2 >= self.patience(id, tuning) {
+        for (id, probe) in self.pending_probes.iter().filter(|(_, probe)| !probe.failed) {
+            if probe.helpers.is_none() && probe.waited(now) * 2 >= self.probe_timeouts(id, tuning) {
                 steps.push(Step::Help(id.clone()));
             }
             if now >= probe.again_at {
@@ -277,13 +284,14 @@ impl Detector {
             }
         }
         for (id, again_at) in again {
-            self.owing.get_mut(&id).expect("the probe is pending").again_at = again_at;
+            self.pending_probes.get_mut(&id).expect("the probe is pending").again_at = again_at;
             steps.push(Step::Ask(id));
         }
         for (target, relay) in &mut self.relays {
             if relay.nack_at.take_if(|at| now >= *at).is_some() {
-                let nack = |asker: &NodeId| Step::Nack { target: target.clone(), asker: asker.clone() };
-                steps.extend(relay.askers.iter().map(nack));
+                let nack =
+                    |requester: &NodeId| Step::Nack { target: target.clone(), requester: requester.clone() };
+                steps.extend(relay.requesters.iter().map(nack));
             }
         }
         self.relays.retain(|_, relay| relay.nack_at.is_some() || now < relay.until);
@@ -292,7 +300,7 @@ impl Detector {
 
     /// Returns when the next step is due.
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
-        let probes = self.owing.values().filter(|probe| !probe.failed).map(|probe| probe.again_at);
+        let probes = self.pending_probes.values().filter(|probe| !probe.failed).map(|probe| probe.again_at);
         let relays = self.relays.values().map(|relay| relay.nack_at.unwrap_or(relay.until));
         probes.chain(relays).chain(self.suspicions.deadline(tuning, active)).min()
     }
@@ -306,7 +314,7 @@ impl Detector {
         if late * 2 < tuning.probe_us {
             return;
         }
-        for probe in self.owing.values_mut() {
+        for probe in self.pending_probes.values_mut() {
             // A probe that began during the delay is shifted only by the part that it overlapped.
             let late = late.min(now.since(probe.since));
             (probe.since, probe.again_at) = (probe.since + late, probe.again_at + late);
@@ -330,22 +338,25 @@ impl Detector {
     }
 
     /// Returns the pending probes as tuples of member, start time, deadline and number of indirect probes.
-    pub(crate) fn owing(&self, tuning: &Tuning) -> impl Iterator<Item = (&NodeId, Instant, Instant, u8)> {
-        self.owing.iter().filter(|(_, probe)| !probe.failed).map(|(id, probe)| {
-            let until = probe.since + self.patience(id, tuning);
+    pub(crate) fn pending_probes(
+        &self,
+        tuning: &Tuning,
+    ) -> impl Iterator<Item = (&NodeId, Instant, Instant, u8)> {
+        self.pending_probes.iter().filter(|(_, probe)| !probe.failed).map(|(id, probe)| {
+            let until = probe.since + self.probe_timeouts(id, tuning);
             (id, probe.since, until, probe.helpers.unwrap_or_default())
         })
     }
 
     /// Returns the member's probe timeout, adjusted for the local health.
-    fn patience(&self, id: &NodeId, tuning: &Tuning) -> Duration {
+    fn probe_timeouts(&self, id: &NodeId, tuning: &Tuning) -> Duration {
         let usual = tuning.probe_us.max((self.round_trip + self.lag) * SPARE) * (u64::from(self.health) + 1);
-        self.patience.get(id).copied().unwrap_or_default().max(usual)
+        self.probe_timeouts.get(id).copied().unwrap_or_default().max(usual)
     }
 
     /// Returns the interval at which a probe of this member is resent.
     pub(crate) fn pause(&self, id: &NodeId, tuning: &Tuning) -> Duration {
-        self.patience(id, tuning) / ASKS
+        self.probe_timeouts(id, tuning) / PROBE_ATTEMPTS
     }
 }
 
@@ -366,19 +377,19 @@ mod tests {
         detector.due(&Tuning::default(), 5, at(ms))
     }
 
-    fn asked(detector: &mut Detector, name: &str, ms: u64) {
-        detector.asked(&id(name), &Tuning::default(), at(ms));
+    fn on_probe_sent(detector: &mut Detector, name: &str, ms: u64) {
+        detector.on_probe_sent(&id(name), &Tuning::default(), at(ms));
     }
 
     fn heard(detector: &mut Detector, name: &str, ms: u64) -> usize {
-        detector.heard(&id(name), &Tuning::default(), at(ms)).len()
+        detector.on_message(&id(name), &Tuning::default(), at(ms)).len()
     }
 
     #[test]
     fn unresponsive_member_is_retried_then_probed_indirectly_then_suspected() {
         let mut detector = Detector::default();
-        asked(&mut detector, "a", 0);
-        asked(&mut detector, "a", 100);
+        on_probe_sent(&mut detector, "a", 0);
+        on_probe_sent(&mut detector, "a", 100);
         assert_eq!(detector.deadline(&Tuning::default(), 5), Some(at(250)), "a resend is not a new probe");
         assert_eq!(due(&mut detector, 250), [Step::Ask(id("a"))]);
         assert_eq!(due(&mut detector, 500), [Step::Help(id("a")), Step::Ask(id("a"))]);
@@ -400,7 +411,7 @@ mod tests {
         heard(&mut detector, "a", 0);
         assert_eq!(detector.health(), 8, "the member was not probed");
         for _ in 0..9 {
-            asked(&mut detector, "a", 0);
+            on_probe_sent(&mut detector, "a", 0);
             heard(&mut detector, "a", 1);
         }
         assert_eq!(detector.health(), 0);
@@ -410,7 +421,7 @@ mod tests {
     fn node_without_any_response_lowers_its_own_health_first() {
         let mut detector = Detector::default();
         for name in ["a", "b"] {
-            asked(&mut detector, name, 0);
+            on_probe_sent(&mut detector, name, 0);
             detector.helped(&id(name), 1);
             detector.on_nack(&id(name));
         }
@@ -423,8 +434,8 @@ mod tests {
         );
         // If another member responds in the meantime, the probed members are at fault.
         let mut detector = Detector::default();
-        asked(&mut detector, "a", 0);
-        asked(&mut detector, "b", 0);
+        on_probe_sent(&mut detector, "a", 0);
+        on_probe_sent(&mut detector, "b", 0);
         heard(&mut detector, "c", 500);
         assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("b"))));
     }
@@ -432,25 +443,25 @@ mod tests {
     #[test]
     fn probe_timeout_adapts_to_the_member() {
         let (mut detector, tuning) = (Detector::default(), Tuning::default());
-        let patience = |detector: &Detector| detector.patience(&id("a"), &tuning).as_millis();
-        assert_eq!(patience(&detector), 1_000);
+        let probe_timeouts = |detector: &Detector| detector.probe_timeouts(&id("a"), &tuning).as_millis();
+        assert_eq!(probe_timeouts(&detector), 1_000);
         for expected in [2_000, 4_000, 8_000, 16_000, 32_000, 64_000, 64_000] {
-            detector.on_denied(&id("a"), &tuning);
-            assert_eq!(patience(&detector), expected);
+            detector.on_refuted(&id("a"), &tuning);
+            assert_eq!(probe_timeouts(&detector), expected);
         }
         for _ in 0..60 {
-            asked(&mut detector, "a", 0);
+            on_probe_sent(&mut detector, "a", 0);
             heard(&mut detector, "a", 20);
         }
-        assert_eq!(patience(&detector), 1_000, "the member responds quickly again");
-        detector.on_denied(&id("a"), &tuning);
+        assert_eq!(probe_timeouts(&detector), 1_000, "the member responds quickly again");
+        detector.on_refuted(&id("a"), &tuning);
         detector.on_gone(&id("a"));
-        assert_eq!(patience(&detector), 1_000, "the timeout is reset");
+        assert_eq!(probe_timeouts(&detector), 1_000, "the timeout is reset");
         // A response that arrives after the suspicion still measures the response time.
-        asked(&mut detector, "a", 0);
+        on_probe_sent(&mut detector, "a", 0);
         assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
         heard(&mut detector, "a", 3_000);
-        assert_eq!(patience(&detector), 9_000);
+        assert_eq!(probe_timeouts(&detector), 9_000);
     }
 
     #[test]
@@ -458,7 +469,7 @@ mod tests {
         let (mut detector, tuning) = (Detector::default(), Tuning::default());
         assert!(detector.relay(&id("t"), &id("a"), &tuning, at(0)));
         assert!(detector.relay(&id("t"), &id("b"), &tuning, at(50)));
-        let nack = |asker| Step::Nack { target: id("t"), asker: id(asker) };
+        let nack = |requester| Step::Nack { target: id("t"), requester: id(requester) };
         assert_eq!(due(&mut detector, 250), [nack("a"), nack("b")]);
         assert_eq!(due(&mut detector, 260), [], "once");
         assert_eq!(heard(&mut detector, "t", 300), 2);
@@ -471,14 +482,14 @@ mod tests {
     #[test]
     fn unreachable_member_and_its_relay_are_remembered() {
         let mut detector = Detector::default();
-        asked(&mut detector, "a", 0);
+        on_probe_sent(&mut detector, "a", 0);
         assert!(!detector.gave_up(&id("a")), "the probe is still pending");
         detector.on_ack(&id("a"), &id("c"));
         assert!(detector.gave_up(&id("a")), "the member is reachable only indirectly");
         assert_eq!(detector.last_helper(&id("a")), Some(&id("c")));
         heard(&mut detector, "a", 500);
         assert!(!detector.gave_up(&id("a")) && detector.last_helper(&id("a")).is_none());
-        asked(&mut detector, "a", 1_000);
+        on_probe_sent(&mut detector, "a", 1_000);
         due(&mut detector, 2_000);
         assert!(detector.gave_up(&id("a")), "it was suspected");
     }
@@ -486,11 +497,11 @@ mod tests {
     #[test]
     fn probe_timeout_pauses_while_the_probe_cannot_be_sent() {
         let mut detector = Detector::default();
-        asked(&mut detector, "a", 0);
-        detector.held(&id("a"), at(900));
-        detector.held(&id("a"), at(5_000));
+        on_probe_sent(&mut detector, "a", 0);
+        detector.on_probe_blocked(&id("a"), at(900));
+        detector.on_probe_blocked(&id("a"), at(5_000));
         assert!(!due(&mut detector, 9_000).contains(&Step::Suspect(id("a"))), "the probe could not be sent");
-        asked(&mut detector, "a", 10_000);
+        on_probe_sent(&mut detector, "a", 10_000);
         assert!(!due(&mut detector, 10_099).contains(&Step::Suspect(id("a"))));
         assert!(due(&mut detector, 10_100).contains(&Step::Suspect(id("a"))), "one second in total");
     }
@@ -498,7 +509,7 @@ mod tests {
     #[test]
     fn local_pause_does_not_count_against_members() {
         let mut detector = Detector::default();
-        asked(&mut detector, "a", 0);
+        on_probe_sent(&mut detector, "a", 0);
         detector.on_late(Duration::from_secs(60), &Tuning::default(), at(60_000));
         assert_eq!(due(&mut detector, 60_200), []);
     }

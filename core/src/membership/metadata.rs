@@ -376,7 +376,7 @@ impl OwnMetadata {
 
     /// Ensures that the next version is greater than `version`, which an earlier generation of this node
     /// published.
-    pub(crate) fn outdo(&mut self, version: u64) {
+    pub(crate) fn advance_past(&mut self, version: u64) {
         self.published.version = self.published.version.max(version);
     }
 

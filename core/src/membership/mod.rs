@@ -15,7 +15,7 @@ mod refused;
 mod refutation;
 mod suspicion;
 
-pub(crate) use absent::LOOK_EVERY;
+pub(crate) use absent::DIAL_INTERVAL;
 pub(crate) use dead::Due;
 pub(crate) use deaths::Verdict;
 pub use list::{MemberMap, Members};
@@ -116,7 +116,7 @@ impl Membership {
             let is_same_run = before.as_ref().is_some_and(|before| before.generation == after.generation);
             let is_later = was.is_some_and(|(was, _)| was < after.incarnation);
             if is_same_run && after.status == Status::Alive && is_later {
-                self.detector.on_denied(&after.id, tuning);
+                self.detector.on_refuted(&after.id, tuning);
             }
             let was_gone = is_back && before.as_ref().is_some_and(|before| before.status.is_gone());
             self.note_death(after, was_gone, now);
@@ -148,8 +148,8 @@ impl Membership {
     }
 
     /// Returns how long the member has been inactive, or zero if it is active.
-    pub(crate) fn gone_for(&self, id: &NodeId, now: Instant) -> Duration {
-        self.dead.gone_for(id, now)
+    pub(crate) fn inactive_for(&self, id: &NodeId, now: Instant) -> Duration {
+        self.dead.inactive_for(id, now)
     }
 
     /// Returns `true` if a received record must be ignored because the member has been purged or is due to
@@ -157,11 +157,11 @@ impl Membership {
     pub(crate) fn is_past(
         &mut self,
         told: &Member,
-        gone_for: Duration,
+        inactive_for: Duration,
         tuning: &Tuning,
         now: Instant,
     ) -> bool {
-        self.dead.is_past(told, gone_for, &self.list, tuning.forget_us, now)
+        self.dead.is_past(told, inactive_for, &self.list, tuning.forget_us, now)
     }
 
     /// Returns the actions that are due for inactive members.
@@ -172,7 +172,7 @@ impl Membership {
     /// Returns the member to purge if the list is full and `record` is new.
     ///
     /// This is the member that has been gone longest or, if `record` has an address, a client node.
-    pub(crate) fn in_the_way_of(&self, record: &Member) -> Option<NodeId> {
+    pub(crate) fn eviction_candidate(&self, record: &Member) -> Option<NodeId> {
         if self.list.len() < MEMBERS_MAX || self.list.member(&record.id).is_some() {
             return None;
         }
@@ -248,7 +248,7 @@ mod tests {
         let membership = Membership::new(member(Status::Alive), known, Instant::ZERO);
         assert_eq!(membership.own().status, Status::Alive);
         assert_eq!(membership.list().active_count(), 1);
-        assert_eq!(membership.suspects_to_ask(&mut Rng::new(1)), []);
+        assert_eq!(membership.suspects_to_probe(&mut Rng::new(1)), []);
     }
 
     #[test]
@@ -260,9 +260,13 @@ mod tests {
         let pages = (1..MEMBERS_MAX).map(|number| member(&format!("tab-{number}"), None));
         let membership = Membership::new(member("a", Some("ws://a/")), pages.collect(), Instant::ZERO);
         assert_eq!(membership.list().len(), MEMBERS_MAX);
-        assert_eq!(membership.in_the_way_of(&member("tab-new", None)), None);
-        assert_eq!(membership.in_the_way_of(&member("tab-1", None)), None, "the member is already listed");
-        let gone = membership.in_the_way_of(&member("b", Some("ws://b/"))).expect("a client is evicted");
+        assert_eq!(membership.eviction_candidate(&member("tab-new", None)), None);
+        assert_eq!(
+            membership.eviction_candidate(&member("tab-1", None)),
+            None,
+            "the member is already listed"
+        );
+        let gone = membership.eviction_candidate(&member("b", Some("ws://b/"))).expect("a client is evicted");
         assert!(gone.as_str().starts_with("tab-"));
     }
 }

@@ -22,14 +22,14 @@ const SUSPECTS_COUNT: u64 = 4;
 
 /// Average number of members that dial each down member in a round, so that a member that has come back is
 /// usually found within one round.
-const TRYING_THE_LOST: u64 = 4;
+const LOST_PROBERS: u64 = 4;
 
 /// Average number of members that probe each suspect in a round. It is twice the number of accusers that
 /// count, because some probes may be lost.
-const ASKING_A_SUSPECT: u64 = 2 * ACCUSERS_MAX as u64;
+const PROBERS_PER_SUSPECT: u64 = 2 * ACCUSERS_MAX as u64;
 
 /// Maximum number of suspects that one node probes in a round. Each probe may need a new link.
-const SUSPECTS_ASKED_MAX: u64 = 4;
+const SUSPECTS_PROBED_MAX: u64 = 4;
 
 /// One round in this many tries a member that has left instead of one that is down. Members that left are
 /// less likely to return.
@@ -89,7 +89,7 @@ impl Membership {
         let lost = self.list().iter().filter(|member| member.status == wanted && !member.is_client());
         let lost: Vec<&NodeId> = lost.map(|member| &member.id).collect();
         let pick = rng.below(lost.len() as u64) as usize;
-        let is_due = rng.below(u64::from(self.list().active_count())) < lost.len() as u64 * TRYING_THE_LOST;
+        let is_due = rng.below(u64::from(self.list().active_count())) < lost.len() as u64 * LOST_PROBERS;
         lost.get(pick).filter(|_| is_due).map(|id| (*id).clone())
     }
 
@@ -97,7 +97,7 @@ impl Membership {
     ///
     /// A few members probe each suspect in every round, so a suspicion is soon confirmed or refuted
     /// regardless of which nodes are connected to the suspect.
-    pub(crate) fn suspects_to_ask(&self, rng: &mut Rng) -> Vec<NodeId> {
+    pub(crate) fn suspects_to_probe(&self, rng: &mut Rng) -> Vec<NodeId> {
         let doubted = |member: &&Member| {
             member.status == Status::Suspect
                 && member.accusers.len() < ACCUSERS_MAX
@@ -107,8 +107,8 @@ impl Membership {
         let suspects: Vec<&NodeId> = self.list().iter().filter(doubted).map(|member| &member.id).collect();
         // This node's share of the probes that the whole cluster should send.
         let active = u64::from(self.list().active_count());
-        let share = suspects.len() as u64 * ASKING_A_SUSPECT + rng.below(active);
-        let count = (share / active).min(SUSPECTS_ASKED_MAX) as u32;
+        let share = suspects.len() as u64 * PROBERS_PER_SUSPECT + rng.below(active);
+        let count = (share / active).min(SUSPECTS_PROBED_MAX) as u32;
         let drawn = rng.sample(suspects.len() as u32, count);
         drawn.into_iter().map(|at| suspects[at as usize].clone()).collect()
     }

@@ -22,7 +22,7 @@ pub(crate) const TRY_EVERY: Duration = Duration::from_millis(225);
 
 /// Number of members that must confirm the refusal, if the cluster has that many others. A firewall between
 /// two nodes is then not enough.
-const ACCUSERS: usize = 3;
+const CONFIRMERS: usize = 3;
 
 /// For each member that refuses connections, the time of the first refusal and the time of the next dial.
 #[derive(Debug, Clone, Default)]
@@ -34,10 +34,13 @@ impl Membership {
     /// It does not count if the member has an extended probe timeout, for example after refuting a suspicion,
     /// because something between the nodes is then the likely cause. Nor does it count if the operator has
     /// configured slower failure detection than the default.
-    pub(crate) fn may_be_gone(&self, id: &NodeId, tuning: &Tuning) -> bool {
+    pub(crate) fn trusts_refusal(&self, id: &NodeId, tuning: &Tuning) -> bool {
         let usual = Tuning::default();
         let is_usual = tuning.probe_us <= usual.probe_us && tuning.suspicion_mult <= usual.suspicion_mult;
-        is_usual && !self.own().is_client() && self.list.is_active(id) && !self.detector.is_patient(id)
+        is_usual
+            && !self.own().is_client()
+            && self.list.is_active(id)
+            && !self.detector.has_extended_timeout(id)
     }
 
     /// Records a refused connection. Returns `true` if the refusals have lasted long enough and enough
@@ -48,7 +51,7 @@ impl Membership {
         let has_lasted = now.since(*since) >= REFUSED_MIN;
         let others = self.list.tree_count().saturating_sub(1) as usize;
         let is_found_by = |count| self.list.member(id).is_some_and(|member| member.accusers.len() >= count);
-        has_lasted && is_found_by(ACCUSERS.min(others))
+        has_lasted && is_found_by(CONFIRMERS.min(others))
     }
 
     /// Returns the members that are due to be dialled again, and schedules their next dial.

@@ -10,9 +10,9 @@ use crate::ordered::{Map, Set};
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
-/// `WAY[k][c]` is log(c + 1) / log(k + 1) in thousandths: how far `c` of `k` possible confirmations reduce
+/// `CONFIRMATION_PROGRESS[k][c]` is log(c + 1) / log(k + 1) in thousandths: how far `c` of `k` possible confirmations reduce
 /// the timeout from its maximum towards its minimum.
-const WAY: [[u64; ACCUSERS_MAX]; ACCUSERS_MAX] =
+const CONFIRMATION_PROGRESS: [[u64; ACCUSERS_MAX]; ACCUSERS_MAX] =
     [[1_000; 4], [0, 1_000, 1_000, 1_000], [0, 631, 1_000, 1_000], [0, 500, 792, 1_000]];
 
 /// A pending suspicion.
@@ -139,7 +139,7 @@ fn timeout(tuning: &Tuning, members: u32, others: usize, confirmations: usize) -
         tuning.probe_us.as_micros() * u64::from(tuning.suspicion_mult) * log10_thousandths(members) / 1_000;
     let longest = shortest.saturating_mul(u64::from(tuning.suspicion_max_mult));
     let possible = others.min(ACCUSERS_MAX - 1);
-    let way = WAY[possible][confirmations.min(ACCUSERS_MAX - 1)];
+    let way = CONFIRMATION_PROGRESS[possible][confirmations.min(ACCUSERS_MAX - 1)];
     Duration::from_micros(longest - (longest - shortest) / 1_000 * way)
 }
 

@@ -237,7 +237,7 @@ impl Seen {
 pub(super) struct Context {
     writers: Vec<Known>,
     ids: BTreeMap<Writer, u32>,
-    last_lives: BTreeMap<NodeId, u32>,
+    last_generations: BTreeMap<NodeId, u32>,
     hash: u64,
     /// The total number of writes seen.
     count: u64,
@@ -251,7 +251,7 @@ pub(super) struct Known {
     /// A hash of `writer`, which is the same on all replicas.
     pub(super) identity: u64,
     /// Whether this is the latest known generation of its node.
-    pub(super) is_last_life: bool,
+    pub(super) is_last_generation: bool,
     /// The writes that have been seen.
     pub(super) seen: Seen,
     /// The last time that `seen` was updated.
@@ -288,15 +288,23 @@ impl Context {
         }
         let id = self.writers.len() as u32;
         let identity = Self::identity(writer);
-        let last = self.last_lives.get(&writer.node).copied();
-        let is_last_life = last.is_none_or(|last| self.writer(last).generation < writer.generation);
-        if is_last_life {
-            self.last_lives.insert(writer.node.clone(), id);
-            last.into_iter().for_each(|last| self.writers[last as usize].is_last_life = false);
+        let last = self.last_generations.get(&writer.node).copied();
+        let is_last_generation = last.is_none_or(|last| self.writer(last).generation < writer.generation);
+        if is_last_generation {
+            self.last_generations.insert(writer.node.clone(), id);
+            last.into_iter().for_each(|last| self.writers[last as usize].is_last_generation = false);
         }
         let (writer, seen) = (writer.clone(), NOTHING.clone());
         let (seen_at, is_left_out) = (Instant::ZERO, false);
-        self.writers.push(Known { writer, identity, is_last_life, seen, seen_at, is_left_out, purged: 0 });
+        self.writers.push(Known {
+            writer,
+            identity,
+            is_last_generation,
+            seen,
+            seen_at,
+            is_left_out,
+            purged: 0,
+        });
         self.ids.insert(self.writer(id).clone(), id);
         id
     }
@@ -307,8 +315,8 @@ impl Context {
     }
 
     /// Returns the highest known generation of `node`.
-    pub(super) fn last_life(&self, node: &NodeId) -> Option<Generation> {
-        self.last_lives.get(node).map(|id| self.writer(*id).generation)
+    pub(super) fn last_generation(&self, node: &NodeId) -> Option<Generation> {
+        self.last_generations.get(node).map(|id| self.writer(*id).generation)
     }
 
     /// Returns the state of the writer with the local ID `id`.

@@ -57,7 +57,7 @@ const FINGERPRINTS_MAX: usize = 4_096;
 
 /// Tracks the writes that are unconfirmed or could become unconfirmed.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Doubt {
+pub(super) struct Unconfirmed {
     /// The local writes since the last contact with a peer are `first..=last` of this writer.
     writer: u32,
     first: u32,
@@ -70,7 +70,7 @@ pub(super) struct Doubt {
     /// Values whose expiry is known only as a wall-clock time, together with that time.
     by_clock: BTreeMap<Dot, Instant>,
     /// The deadline for confirming the expiry times in `by_clock`. `None` if they need no confirmation.
-    ends_until: Option<Instant>,
+    expiries_until: Option<Instant>,
     /// Values that were removed while their expiry was unconfirmed. `see_passed` adds them back to the
     /// context.
     passed: Vec<Dot>,
@@ -89,10 +89,10 @@ fn fingerprint(write: &Sent) -> u64 {
     chain(write.stamp.0, total)
 }
 
-impl Doubt {
+impl Unconfirmed {
     /// Returns `true` if either kind of confirmation is in progress, even if it covers no writes yet.
     pub(super) fn is_open(&self) -> bool {
-        self.own_until.is_some() || self.ends_until.is_some()
+        self.own_until.is_some() || self.expiries_until.is_some()
     }
 
     /// Treats all earlier local writes as confirmed, and starts tracking at sequence number `next`.
@@ -103,18 +103,19 @@ impl Doubt {
     }
 
     /// Records a value whose expiry is known only as the wall-clock time `unix`.
-    pub(super) fn note_end(&mut self, dot: Dot, unix: Instant) {
+    pub(super) fn note_expiry(&mut self, dot: Dot, unix: Instant) {
         self.by_clock.insert(dot, unix);
     }
 
     /// Returns the wall-clock expiry time of a value, if no peer has reported its remaining TTL.
-    pub(super) fn end_by_clock(&self, dot: Dot) -> Option<Instant> {
+    pub(super) fn expiry_by_clock(&self, dot: Dot) -> Option<Instant> {
         self.by_clock.get(&dot).copied()
     }
 
     /// Stops tracking the expiry of a value that was removed from the store.
     pub(super) fn forget(&mut self, dot: Dot) {
-        if !self.by_clock.is_empty() && self.by_clock.remove(&dot).is_some() && self.ends_until.is_some() {
+        if !self.by_clock.is_empty() && self.by_clock.remove(&dot).is_some() && self.expiries_until.is_some()
+        {
             self.passed.push(dot);
         }
     }
@@ -125,12 +126,12 @@ impl Doubt {
 
     /// Returns `true` if any local write or expiry time is unconfirmed.
     pub(super) fn is_any(&self) -> bool {
-        self.has_own() || self.ends_until.is_some()
+        self.has_own() || self.expiries_until.is_some()
     }
 
     /// Returns `true` if the store is waiting for peers to confirm expiry times.
-    pub(super) fn is_end_open(&self) -> bool {
-        self.ends_until.is_some()
+    pub(super) fn is_expiry_open(&self) -> bool {
+        self.expiries_until.is_some()
     }
 
     /// Returns `true` if the store is waiting for peers to confirm that its sequence numbers are unused.
@@ -145,12 +146,12 @@ impl Doubt {
     /// Returns `true` if the write is unconfirmed.
     pub(super) fn contains(&self, dot: Dot) -> bool {
         (self.own_until.is_some() && self.is_own(dot))
-            || (self.ends_until.is_some() && self.by_clock.contains_key(&dot))
+            || (self.expiries_until.is_some() && self.by_clock.contains_key(&dot))
     }
 
     /// Returns the next time at which unconfirmed writes time out.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.ends_until.into_iter().chain(self.own_until.filter(|_| self.has_own())).min()
+        self.expiries_until.into_iter().chain(self.own_until.filter(|_| self.has_own())).min()
     }
 }
 
@@ -161,13 +162,13 @@ impl Store {
     /// Call it after [`load`](Self::load) if the node has peers to contact.
     #[doc(alias = "defer expiry")]
     pub fn doubt_ends(&mut self, now: Instant) {
-        self.tell_time(now);
+        self.advance_time(now);
         if self.doubt.by_clock.is_empty() {
             return;
         }
-        self.begin_doubt();
-        self.doubt.ends_until = Some(self.now + DOUBTED_MAX);
-        self.forget_ends();
+        self.begin_confirmation();
+        self.doubt.expiries_until = Some(self.now + DOUBTED_MAX);
+        self.forget_expiries();
         self.follow_clock();
     }
 
@@ -175,14 +176,14 @@ impl Store {
     /// contact, so the node may have been restored from a snapshot.
     ///
     /// Returns `true` if this call made local writes unconfirmed.
-    pub(super) fn hear(&mut self, anew: bool, now: Instant) -> bool {
+    pub(super) fn on_peer_contact(&mut self, anew: bool, now: Instant) -> bool {
         if !anew {
             if self.doubt.own_until.is_none() && self.doubt.first <= self.sequence {
                 self.doubt.begin(self.own, self.sequence + 1);
             }
             return false;
         }
-        self.tell_time(now);
+        self.advance_time(now);
         self.settle_due(&mut Vec::new());
         if self.doubt.own_until.is_some() {
             // Links can break repeatedly while a confirmation is in progress.
@@ -190,7 +191,7 @@ impl Store {
         }
         self.doubt.own_until = Some(self.now + DOUBTED_MAX);
         if self.doubt.has_own() {
-            self.begin_doubt();
+            self.begin_confirmation();
             self.forget_seen(self.doubt.writer, &Runs::from_iter([(self.doubt.first, self.doubt.last)]));
         }
         self.doubt.has_own()
@@ -198,7 +199,7 @@ impl Store {
 
     /// Discards outstanding sync requests and restarts the repair. The context is about to shrink, and
     /// responses to those requests would assume the larger one.
-    fn begin_doubt(&mut self) {
+    fn begin_confirmation(&mut self) {
         self.questions.forget();
         (self.repair.cursor, self.repair.mends) = Default::default();
     }
@@ -226,7 +227,7 @@ impl Store {
     pub(super) fn seen_of(&self, id: u32) -> Cow<'_, Seen> {
         let (seen, doubt) = (&self.context.get(id).seen, &self.doubt);
         let dot = |sequence| Dot { writer: id, sequence };
-        let ends = doubt.ends_until.map(|_| doubt.by_clock.range(dot(0)..=dot(u32::MAX)));
+        let ends = doubt.expiries_until.map(|_| doubt.by_clock.range(dot(0)..=dot(u32::MAX)));
         let ends = ends.into_iter().flatten().map(|(dot, _)| (dot.sequence, dot.sequence));
         let own = Some((doubt.first, doubt.last)).filter(|_| doubt.has_own() && doubt.writer == id);
         let runs: Runs = ends.chain(own).collect();
@@ -260,10 +261,11 @@ impl Store {
     }
 
     /// Confirms expiry times in the entry `place`, using the remaining TTLs of the received writes.
-    pub(super) fn weigh_ends(&mut self, place: &Place, came: &[Sent], changes: &mut Vec<Change>) {
+    pub(super) fn confirm_expiries(&mut self, place: &Place, came: &[Sent], changes: &mut Vec<Change>) {
         for sent in came {
             let is_here = self.standing.get(&sent.dot) == Some(place);
-            if self.doubt.ends_until.is_none() || !is_here || !self.doubt.by_clock.contains_key(&sent.dot) {
+            if self.doubt.expiries_until.is_none() || !is_here || !self.doubt.by_clock.contains_key(&sent.dot)
+            {
                 continue;
             }
             match sent.left {
@@ -274,7 +276,7 @@ impl Store {
                 }
                 Some(left) => {
                     self.doubt.by_clock.remove(&sent.dot);
-                    self.set_end(sent.dot, self.now + left);
+                    self.set_expiry(sent.dot, self.now + left);
                     // Mark this write as seen now, even if other writes of the same writer are still missing.
                     self.see(sent.dot);
                     self.unsaved.note_place(place);
@@ -288,7 +290,7 @@ impl Store {
     ///
     /// Local writes up to the last match are confirmed, unless a mismatch precedes it. Writes from the first
     /// mismatch onwards are reissued, because another instance of this node has used their numbers.
-    pub(super) fn weigh_own<'a>(
+    pub(super) fn compare_own<'a>(
         &mut self,
         came: impl Iterator<Item = (&'a Place, &'a Sent)>,
         changes: &mut Vec<Change>,
@@ -317,7 +319,7 @@ impl Store {
 
     /// Confirms the local writes up to and including `upto`.
     fn confirm_own_up_to(&mut self, upto: u32) {
-        let Doubt { writer, first, .. } = self.doubt;
+        let Unconfirmed { writer, first, .. } = self.doubt;
         self.doubt.first = upto + 1;
         self.record(writer, |seen| seen.add(&Runs::from_iter([(first, upto)])));
     }
@@ -325,15 +327,15 @@ impl Store {
     /// Reissues the live local writes numbered `from` or higher under a new writer, because another instance
     /// of this node has used those numbers.
     fn reissue(&mut self, from: u32, changes: &mut Vec<Change>) {
-        let Doubt { writer, last, .. } = self.doubt;
+        let Unconfirmed { writer, last, .. } = self.doubt;
         if self.own == writer {
-            self.begin_anew();
+            self.renew_writer();
         }
         let dots = Dot { writer, sequence: from }..=Dot { writer, sequence: last };
         let standing: Vec<Dot> = self.standing.range(dots).map(|(dot, _)| *dot).collect();
         for old in standing {
             let Some((place, write)) = self.find(old) else { continue };
-            self.begin_anew_if_worn();
+            self.renew_writer_if_exhausted();
             self.sequence += 1;
             let dot = Dot { writer: self.own, sequence: self.sequence };
             changes.extend(self.change(&place, &[old], Vec::from([Write { dot, ..write }])));
@@ -367,7 +369,7 @@ impl Store {
     /// instance has used that number. Writes from that number onwards are reissued, and the rest are
     /// confirmed.
     fn settle_own(&mut self, changes: &mut Vec<Change>) {
-        let Doubt { writer, first, last, .. } = self.doubt;
+        let Unconfirmed { writer, first, last, .. } = self.doubt;
         if self.doubt.has_own() {
             if self.context.get(writer).seen.last() >= first {
                 let dots = Dot { writer, sequence: first }..=Dot { writer, sequence: last };
@@ -386,8 +388,8 @@ impl Store {
     }
 
     /// Ends the confirmation of expiry times. Values that no peer has confirmed expire by the wall clock.
-    fn settle_ends(&mut self) {
-        if self.doubt.ends_until.take().is_some() {
+    fn settle_expiries(&mut self) {
+        if self.doubt.expiries_until.take().is_some() {
             for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
                 self.record(id, |seen| seen.add(&runs));
             }
@@ -404,15 +406,15 @@ impl Store {
             self.settle_own(changes);
         }
         if doubts_ends {
-            self.forget_ends();
+            self.forget_expiries();
         } else if is_last {
-            self.settle_ends();
+            self.settle_expiries();
         }
     }
 
     /// Removes the values with unconfirmed expiry times from the context.
-    fn forget_ends(&mut self) {
-        if self.doubt.ends_until.is_some() {
+    fn forget_expiries(&mut self) {
+        if self.doubt.expiries_until.is_some() {
             for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
                 self.forget_seen(id, &runs);
             }
@@ -422,12 +424,12 @@ impl Store {
     /// Ends each confirmation whose deadline has passed.
     pub(super) fn settle_due(&mut self, changes: &mut Vec<Change>) {
         let is_due = |until: Option<Instant>| until.is_some_and(|until| until <= self.now);
-        let (own, ends) = (is_due(self.doubt.own_until), is_due(self.doubt.ends_until));
+        let (own, ends) = (is_due(self.doubt.own_until), is_due(self.doubt.expiries_until));
         if own {
             self.settle_own(changes);
         }
         if ends {
-            self.settle_ends();
+            self.settle_expiries();
         }
     }
 
@@ -443,22 +445,22 @@ impl Store {
     /// Recomputes the deadlines of values whose expiry is known only as a wall-clock time. None of them
     /// expires before the confirmation deadline.
     pub(super) fn follow_clock(&mut self) {
-        let earliest = self.doubt.ends_until.unwrap_or(self.now);
+        let earliest = self.doubt.expiries_until.unwrap_or(self.now);
         let ends: Vec<(Dot, Instant)> = self.doubt.by_clock.iter().map(|(dot, end)| (*dot, *end)).collect();
         for (dot, unix) in ends {
             let end = unix.as_micros().saturating_add_signed(self.unix_ahead.saturating_neg());
-            self.set_end(dot, Instant::from_micros(end).max(earliest));
+            self.set_expiry(dot, Instant::from_micros(end).max(earliest));
         }
     }
 
     /// Changes the expiry time of a value.
-    fn set_end(&mut self, dot: Dot, ends: Instant) {
+    fn set_expiry(&mut self, dot: Dot, ends: Instant) {
         let Some(place) = self.standing.get(&dot) else { return };
         let write = self.entries.get_mut(place).and_then(|entry| entry.find_mut(dot));
         if let Some(write) = write.filter(|write| write.ends != ends) {
-            self.mortal.remove(&(write.ends, dot));
+            self.expiring.remove(&(write.ends, dot));
             write.ends = ends;
-            self.mortal.insert((ends, dot));
+            self.expiring.insert((ends, dot));
         }
     }
 }

@@ -138,7 +138,7 @@ impl Store {
     ) -> Result<(i64, Merged), WriteError> {
         self.check_kind(key, Kind::Counter)?;
         let mut edit = self.begin(now);
-        self.begin_anew_if_worn();
+        self.renew_writer_if_exhausted();
         let place = Place::new(key, Kind::Counter, &self.writer().to_string());
         let sum = self.groups.get(place.group()).map_or(0, |group| group.sum);
         let overflow = || WriteError::CounterOverflow(key.clone());
@@ -206,7 +206,7 @@ impl Store {
     }
 
     fn begin(&mut self, now: Instant) -> Edit {
-        self.tell_time(now);
+        self.advance_time(now);
         Edit::default()
     }
 
@@ -254,7 +254,7 @@ impl Store {
 
     /// Makes a local write that supersedes `replaced`.
     fn write(&mut self, edit: &mut Edit, place: &Place, content: Content, ends: Instant, replaced: Vec<Dot>) {
-        self.begin_anew_if_worn();
+        self.renew_writer_if_exhausted();
         self.sequence += 1;
         let dot = Dot { writer: self.own, sequence: self.sequence };
         let stamp = if let Content::Value(_) = content {
@@ -272,14 +272,14 @@ impl Store {
 
     /// Switches to a new writer if the sequence numbers are exhausted, or if another process has written
     /// under this writer's identity.
-    pub(super) fn begin_anew_if_worn(&mut self) {
+    pub(super) fn renew_writer_if_exhausted(&mut self) {
         if self.sequence >= SEQUENCE_MAX || self.context.get(self.own).seen.last() > self.sequence {
-            self.begin_anew();
+            self.renew_writer();
         }
     }
 
     /// Switches to a new writer.
-    pub(super) fn begin_anew(&mut self) {
+    pub(super) fn renew_writer(&mut self) {
         let writer = self.next_writer(&self.writer().clone());
         (self.own, self.sequence) = (self.context.id(&writer), 0);
         if !self.doubt.is_own_open() {
@@ -292,7 +292,7 @@ impl Store {
     pub(super) fn next_writer(&self, writer: &Writer) -> Writer {
         let now = self.unix(self.now).as_micros();
         let mixed = chain(chain(now, writer.generation.0), self.context.hash());
-        let mut generation = self.context.last_life(&writer.node).unwrap_or_default();
+        let mut generation = self.context.last_generation(&writer.node).unwrap_or_default();
         loop {
             // The generation wraps around only if a peer has claimed one near the maximum.
             generation = Generation(generation.0.wrapping_add(1 + mixed % LEAP));

@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 impl Store {
     /// Returns the next time at which a value expires, a tombstone can be purged or a confirmation times out.
     pub(super) fn ends_at(&self) -> Option<Instant> {
-        let next = [self.mortal.first(), self.deletes.first(), self.taken.first()];
+        let next = [self.expiring.first(), self.deletes.first(), self.taken.first()];
         let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.doubt.deadline());
         self.surplus_tombstone().map(|_| self.now).or_else(|| next.min())
     }
@@ -37,7 +37,7 @@ impl Store {
     /// One call processes at most `Limits::ended_at_once` writes. If more are due, the next deadline is
     /// already in the past.
     pub(super) fn expire_until(&mut self, now: Instant) -> Vec<Change> {
-        self.tell_time(now);
+        self.advance_time(now);
         let mut changes = Vec::new();
         if self.doubt.is_open() {
             self.settle_due(&mut changes);
@@ -46,7 +46,7 @@ impl Store {
             let due = |all: &BTreeSet<(Instant, Dot)>| {
                 all.first().filter(|(at, _)| *at <= self.now).map(|(_, dot)| *dot)
             };
-            if let Some(dot) = due(&self.mortal) {
+            if let Some(dot) = due(&self.expiring) {
                 changes.extend(self.end(dot));
             } else if let Some(dot) =
                 due(&self.deletes).or_else(|| due(&self.taken)).or(self.surplus_tombstone())

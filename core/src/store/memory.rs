@@ -83,7 +83,7 @@ impl Store {
     ///
     /// Tombstones that can be collected early are counted by [`tombstone_memory`](Self::tombstone_memory) instead.
     pub fn memory(&self) -> usize {
-        let expiring = self.mortal.len() + self.taken.len();
+        let expiring = self.expiring.len() + self.taken.len();
         self.memory.live + expiring * EXPIRY_BYTES + self.context.len() as usize * WRITER_BYTES
     }
 

@@ -15,7 +15,7 @@
 //!
 //! 1. A write is stored under exactly one entry key, once.
 //! 2. `standing` maps exactly the live writes to their entry keys.
-//! 3. `mortal` contains exactly the values with a TTL, `deletes` the tombstones, and `taken` the counter
+//! 3. `expiring` contains exactly the values with a TTL, `deletes` the tombstones, and `taken` the counter
 //!    tombstones, each with its expiry time.
 //! 4. Every live write is in the causal context or is unconfirmed.
 //! 5. `groups`, `len`, `bytes` and `contents` match the entries, and no entry is empty.
@@ -66,7 +66,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use context::Context;
 use deficit::Deficit;
-use doubt::Doubt;
+use doubt::Unconfirmed;
 use memory::Memory;
 use question::Questions;
 use repair::Repair;
@@ -102,7 +102,7 @@ pub struct Store {
     /// scan.
     standing: Shared<BTreeMap<Dot, Place>>,
     /// Values with a TTL, ordered by expiry time.
-    mortal: Shared<BTreeSet<(Instant, Dot)>>,
+    expiring: Shared<BTreeSet<(Instant, Dot)>>,
     /// Tombstones, ordered by the time at which they may be collected.
     deletes: Shared<BTreeSet<(Instant, Dot)>>,
     /// Counter tombstones, in the same order. These must not be collected early.
@@ -123,7 +123,7 @@ pub struct Store {
     repair: Repair,
     deficit: Deficit,
     unsaved: Unsaved,
-    doubt: Doubt,
+    doubt: Unconfirmed,
 }
 
 /// The totals of a counter or set, whose shares or elements are separate entries.
@@ -158,7 +158,7 @@ impl Store {
     pub fn with_limits(writer: Writer, limits: Limits) -> Self {
         let mut context = Context::default();
         let own = context.id(&writer);
-        let mut doubt = Doubt::default();
+        let mut doubt = Unconfirmed::default();
         doubt.begin(own, 1);
         Self {
             limits,
@@ -170,7 +170,7 @@ impl Store {
             context: Shared::new(context),
             entries: Shared::default(),
             standing: Shared::default(),
-            mortal: Shared::default(),
+            expiring: Shared::default(),
             deletes: Shared::default(),
             taken: Shared::default(),
             unconfirmed: Vec::new(),
@@ -214,19 +214,19 @@ impl Store {
     /// Records the current system time. It determines write timestamps, and the expiry of values that were
     /// loaded from disk and not yet confirmed by a peer. All other timing uses the monotonic clock.
     pub(crate) fn set_unix(&mut self, unix: Instant, now: Instant) {
-        self.tell_time(now);
+        self.advance_time(now);
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
         let by = core::mem::replace(&mut self.unix_ahead, ahead).abs_diff(ahead);
         self.follow_clock();
         if by >= CLOCK_STEP_MIN.as_micros() {
             // Expiry times are stored on disk as system time.
-            let ends = self.mortal.iter().filter_map(|(_, dot)| self.standing.get(dot));
+            let ends = self.expiring.iter().filter_map(|(_, dot)| self.standing.get(dot));
             ends.for_each(|place| self.unsaved.note_place(place));
         }
     }
 
     /// Advances the monotonic time. An earlier time is ignored.
-    fn tell_time(&mut self, now: Instant) {
+    fn advance_time(&mut self, now: Instant) {
         self.now = self.now.max(now);
     }
 
@@ -291,7 +291,7 @@ impl Store {
         } else if write.content.is_delete() {
             self.deletes.insert((write.ends, write.dot));
         } else if write.ends != NEVER {
-            self.mortal.insert((write.ends, write.dot));
+            self.expiring.insert((write.ends, write.dot));
         }
         self.toggle_contents(place, write);
     }
@@ -311,7 +311,7 @@ impl Store {
         } else if write.content.is_delete() {
             self.deletes.remove(&(write.ends, write.dot));
         } else if write.ends != NEVER {
-            self.mortal.remove(&(write.ends, write.dot));
+            self.expiring.remove(&(write.ends, write.dot));
             self.doubt.forget(write.dot);
         }
         self.toggle_contents(place, write);
@@ -358,11 +358,11 @@ impl State for Store {
     }
 
     fn digest(&mut self, theirs: Option<&Question>) -> Question {
-        self.ask(theirs)
+        self.request(theirs)
     }
 
     fn brief_digest(&mut self, theirs: Option<&Question>) -> Question {
-        self.ask_with(theirs, true)
+        self.request_with(theirs, true)
     }
 
     fn compare(&self, theirs: &Question) -> Comparison {
@@ -420,7 +420,7 @@ impl State for Store {
     }
 
     fn on_heard(&mut self, anew: bool, now: Instant) -> bool {
-        self.hear(anew, now)
+        self.on_peer_contact(anew, now)
     }
 
     fn on_compared(&mut self, theirs: Option<&Question>) {

@@ -101,7 +101,7 @@ impl Asked {
 
 /// The requester's context, reconstructed from its request and indexed by local writer ID.
 #[derive(Default)]
-pub(super) struct Theirs<'a> {
+pub(super) struct RequesterContext<'a> {
     /// The requester's context for these writers. For all other writers, it is assumed to equal the local
     /// context.
     pub(super) seen: Map<u32, &'a Seen>,
@@ -127,22 +127,22 @@ impl Store {
     ///
     /// If `peer` is the peer's own request, the result lists every writer for which the two stores may
     /// differ.
-    pub(super) fn ask(&mut self, peer: Option<&Question>) -> Question {
-        self.ask_with(peer, false)
+    pub(super) fn request(&mut self, peer: Option<&Question>) -> Question {
+        self.request_with(peer, false)
     }
 
-    /// Like `ask`, but omits idle writers if `leaves_out` is set. The peer must support the brief form.
-    pub(super) fn ask_with(&mut self, peer: Option<&Question>, leaves_out: bool) -> Question {
+    /// Like `request`, but omits idle writers if `leaves_out` is set. The peer must support the brief form.
+    pub(super) fn request_with(&mut self, peer: Option<&Question>, leaves_out: bool) -> Question {
         let is_first = self.repair.cursor.is_empty();
         // Unconfirmed writes make the contents differ from what the context implies. The peer must not treat
         // that as corruption.
         let start = if is_first && self.doubt.is_any() { FIRST.into() } else { self.repair.cursor.clone() };
         let theirs = peer.map(|question| self.theirs(question));
-        let past_lives = self.context.iter().filter(|(_, known)| !known.is_last_life).count();
+        let past_lives = self.context.iter().filter(|(_, known)| !known.is_last_generation).count();
         // During a repair, keep listing the writers that the previous request listed.
         let before = self.questions.asked.back().filter(|_| !is_first).cloned();
         let is_needed = |id: u32, known: &Known| {
-            let differs = |theirs: &Theirs<'_>| {
+            let differs = |theirs: &RequesterContext<'_>| {
                 let from = peer.map_or("", |question| &question.start);
                 let seen = theirs.seen.get(&id);
                 // A request from the middle of a repair does not cover earlier keys, so assume that its
@@ -159,8 +159,9 @@ impl Store {
             if leaves_out {
                 return is_needed(id, known);
             }
-            let differs = |theirs: &Theirs<'_>| theirs.seen.contains_key(&id) || theirs.to_name.contains(&id);
-            known.is_last_life
+            let differs =
+                |theirs: &RequesterContext<'_>| theirs.seen.contains_key(&id) || theirs.to_name.contains(&id);
+            known.is_last_generation
                 || past_lives <= self.limits.named as usize
                 || theirs.as_ref().is_some_and(differs)
                 || before.as_ref().is_some_and(|before| before.named.contains_key(&id))
@@ -250,8 +251,8 @@ impl Store {
     }
 
     /// Reconstructs the requester's context from `question`, as far as the bucket hashes allow.
-    pub(super) fn theirs<'a>(&self, question: &'a Question) -> Theirs<'a> {
-        let mut theirs = Theirs::default();
+    pub(super) fn theirs<'a>(&self, question: &'a Question) -> RequesterContext<'a> {
+        let mut theirs = RequesterContext::default();
         let mut others = question.others.clone();
         let count = others.len().max(1);
         others.resize(count, 0);

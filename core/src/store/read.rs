@@ -5,7 +5,7 @@
 use super::context::Context;
 use super::delta::Question;
 use super::place::Place;
-use super::question::Theirs;
+use super::question::RequesterContext;
 use super::runs::Runs;
 use super::value::Value;
 use super::write::{Content, Dot, NEVER, Write};
@@ -207,7 +207,7 @@ impl Store {
     pub(super) fn count_lacking(&self, question: Option<&Question>, with_deletes: bool) -> u64 {
         let theirs = question.map(|question| self.theirs(question));
         let lacks = |place: &Place, write: &Write| {
-            let has = |theirs: &Theirs<'_>| {
+            let has = |theirs: &RequesterContext<'_>| {
                 let seen = theirs.seen.get(&write.dot.writer);
                 seen.is_none_or(|seen| seen.at(place.as_str()).contains(write.dot.sequence))
             };

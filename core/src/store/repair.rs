@@ -118,7 +118,7 @@ impl Store {
             entries: Vec::new(),
             others: (may_lack_purged || mends).then(Vec::new),
             mends,
-            doubts_ends: self.doubt.is_end_open(),
+            doubts_ends: self.doubt.is_expiry_open(),
         };
         self.fill(&mut page, start, &lacking, 32 * differing.len(), now);
         // The first batch carries the context for all keys, which a starting node records as its target.
@@ -250,7 +250,7 @@ impl Store {
             let item =
                 page.entries.iter().flat_map(|(place, item)| item.iter().map(move |item| (place, item)));
             let missed = item.filter_map(|(place, item)| item.missed(place));
-            self.weigh_own(missed, &mut merged.changes);
+            self.compare_own(missed, &mut merged.changes);
         }
         let known = self.context.clone();
         let has_sender_seen = |place: &Place, dot: Dot| {
@@ -308,8 +308,8 @@ impl Store {
         for (place, item) in listed.into_iter().filter(|(place, _)| is_within(place)) {
             let standing = sorted(item.iter().map(PageWrite::dot).collect());
             let came: Vec<Sent> = item.into_iter().filter_map(PageWrite::into_missed).collect();
-            if self.doubt.is_end_open() && !page.doubts_ends {
-                self.weigh_ends(&place, &came, &mut merged.changes);
+            if self.doubt.is_expiry_open() && !page.doubts_ends {
+                self.confirm_expiries(&place, &came, &mut merged.changes);
             }
             let gone = gone_from(&place, self.entry(&place), &|dot| standing.binary_search(&dot).is_ok());
             let is_missed = |sent: &Sent| {

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 
 /// How long a rumor is remembered for deduplication. It should exceed the time that a broadcast takes to
 /// reach every node.
-const HEARD_FOR: Duration = Duration::from_secs(10);
+const DEDUPLICATION_WINDOW: Duration = Duration::from_secs(10);
 
 /// The work budget for the rumors of one message, in steps of a few nanoseconds, or about 0.1 s in total.
 /// Rumors beyond the budget are left to repair. It allows for a thousand rumors in the middle of a repair of
@@ -31,7 +31,7 @@ const WORK_MAX: usize = 1 << 26;
 /// The metadata of recent rumors, and the rumors that cannot be applied yet.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rumors {
-    heard: BTreeMap<Dot, Heard>,
+    heard: BTreeMap<Dot, Received>,
     /// The keys of `heard` with their arrival times, oldest first.
     order: VecDeque<(Instant, Dot)>,
     /// Rumors that are waiting for a write that they replace, each with the time at which it was buffered.
@@ -42,7 +42,7 @@ pub(super) struct Rumors {
 }
 
 #[derive(Debug, Clone)]
-struct Heard {
+struct Received {
     /// Whether the write arrived in a rumor. If only repair has delivered it, its rumor must still be
     /// forwarded when it arrives.
     is_rumored: bool,
@@ -59,12 +59,12 @@ struct Chain {
 
 impl Rumors {
     /// Records a write that arrived in a rumor or a repair batch, and evicts old records.
-    fn note(&mut self, dot: Dot, heard: Heard, limits: &Limits, now: Instant) {
+    fn note(&mut self, dot: Dot, heard: Received, limits: &Limits, now: Instant) {
         if self.heard.insert(dot, heard).is_none() {
             self.order.push_back((now, dot));
         }
         while let Some((at, oldest)) = self.order.front().copied()
-            && (now.since(at) > HEARD_FOR || self.order.len() > limits.heard as usize)
+            && (now.since(at) > DEDUPLICATION_WINDOW || self.order.len() > limits.heard as usize)
         {
             self.order.pop_front();
             self.heard.remove(&oldest);
@@ -73,19 +73,19 @@ impl Rumors {
 
     pub(super) fn note_repaired(&mut self, dot: Dot, limits: &Limits, now: Instant) {
         if !self.heard.contains_key(&dot) {
-            self.note(dot, Heard { is_rumored: false, before: None }, limits, now);
+            self.note(dot, Received { is_rumored: false, before: None }, limits, now);
         }
     }
 
     fn note_rumor(&mut self, rumor: &Rumor, limits: &Limits, now: Instant) {
         for dot in &rumor.passed {
             let before = self.heard.get(dot).and_then(|heard| heard.before.clone());
-            self.note(*dot, Heard { is_rumored: true, before }, limits, now);
+            self.note(*dot, Received { is_rumored: true, before }, limits, now);
         }
         let chain = || Arc::new(Chain { passed: rumor.passed.clone(), replaced: rumor.replaced.clone() });
         let before = (!rumor.only_whole).then(chain);
         for write in &rumor.writes {
-            self.note(write.dot, Heard { is_rumored: true, before: before.clone() }, limits, now);
+            self.note(write.dot, Received { is_rumored: true, before: before.clone() }, limits, now);
         }
     }
 
@@ -132,7 +132,7 @@ impl Store {
         now: Instant,
     ) -> Result<Merged, InvalidDelta> {
         delta.check()?;
-        self.tell_time(now);
+        self.advance_time(now);
         // A restricted sender must not introduce other writers. Dropping unknown writers is safe, because the
         // store contains none of their writes.
         let is_taken =
@@ -161,7 +161,7 @@ impl Store {
         let (mut merged, mut news) = (Merged::default(), Vec::new());
         self.rumors.work = 0;
         for rumor in delta.rumors {
-            if self.is_news(&rumor) {
+            if self.should_forward(&rumor) {
                 news.push(rumor.clone());
             }
             self.rumors.note_rumor(&rumor, &self.limits, self.now);
@@ -179,7 +179,7 @@ impl Store {
     ///
     /// This does not depend on whether it can be applied yet. It also holds if repair has just delivered the
     /// write, because downstream nodes still need the rumor.
-    fn is_news(&self, rumor: &Rumor) -> bool {
+    fn should_forward(&self, rumor: &Rumor) -> bool {
         rumor.writes.iter().any(|write| match self.rumors.heard.get(&write.dot) {
             Some(heard) => !heard.is_rumored,
             None => !self.context.contains(write.dot, &rumor.place),
@@ -241,7 +241,7 @@ impl Store {
     fn apply_one(&mut self, rumor: Rumor, merged: &mut Merged) -> bool {
         let place = rumor.place.clone();
         if self.doubt.is_open() {
-            self.weigh_own(rumor.writes.iter().map(|sent| (&place, sent)), &mut merged.changes);
+            self.compare_own(rumor.writes.iter().map(|sent| (&place, sent)), &mut merged.changes);
         }
         let is_seen = |store: &Self, dot: Dot| store.context.contains(dot, &place);
         let is_elsewhere = |store: &Self, dot: Dot| store.standing.get(&dot).is_some_and(|at| place < *at);
@@ -265,8 +265,8 @@ impl Store {
             self.rumors.wait(rumor, &self.limits, self.now);
             return false;
         }
-        if self.doubt.is_end_open() {
-            self.weigh_ends(&place, &rumor.writes, &mut merged.changes);
+        if self.doubt.is_expiry_open() {
+            self.confirm_expiries(&place, &rumor.writes, &mut merged.changes);
         }
         let is_missed = |write: &&Sent| !is_seen(self, write.dot) || is_elsewhere(self, write.dot);
         let mut missed = rumor.writes.iter().filter(is_missed).cloned().collect::<Vec<Sent>>();

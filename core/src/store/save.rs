@@ -128,7 +128,7 @@ impl Store {
         }
         let known = store.context.len();
         // A previous generation can have a higher number if the wall clock has moved backwards.
-        let is_last = store.context.last_life(&writer.node).is_none_or(|last| last < writer.generation);
+        let is_last = store.context.last_generation(&writer.node).is_none_or(|last| last < writer.generation);
         let writer = if is_last { writer } else { store.next_writer(&writer) };
         store.own = store.context.id(&writer);
         store.doubt.begin(store.own, 1);
@@ -172,7 +172,7 @@ impl Store {
 
     fn place_record(&self, place: &Place, entry: &[Write]) -> Saved {
         // Save wall-clock times, because the engine's clock starts from the wall clock after a restart.
-        let by_clock = |write: &Write| match self.doubt.end_by_clock(write.dot) {
+        let by_clock = |write: &Write| match self.doubt.expiry_by_clock(write.dot) {
             Some(end) => end,
             None if write.ends == NEVER => NEVER,
             None => self.unix(write.ends),
@@ -212,7 +212,7 @@ impl Store {
                 }
                 self.claim(&place, &mut writes, |write| write.dot, &mut Vec::new());
                 for write in writes.iter().filter(|write| write.ends != NEVER && !write.content.is_delete()) {
-                    self.doubt.note_end(write.dot, write.ends);
+                    self.doubt.note_expiry(write.dot, write.ends);
                 }
                 self.change(&place, &[], writes);
             }

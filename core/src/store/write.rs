@@ -118,8 +118,8 @@ pub(super) struct Sent {
 impl Write {
     /// Converts the write for sending at `now`.
     pub(super) fn sent(&self, now: Instant) -> Sent {
-        let mortal = self.ends != NEVER && !self.content.is_delete();
-        let left = mortal.then(|| self.ends.since(now));
+        let expiring = self.ends != NEVER && !self.content.is_delete();
+        let left = expiring.then(|| self.ends.since(now));
         Sent { dot: self.dot, stamp: self.stamp, content: self.content.clone(), left }
     }
 

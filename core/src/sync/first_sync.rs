@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 pub const ALONE_MIN: Duration = Duration::from_millis(1_500);
 
 /// Maximum time for which a node with join addresses waits for its first peer. This covers five DNS lookups.
-const MEETING_MAX: Duration = Duration::from_secs(10);
+const FIRST_CONTACT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Default time without progress after which a syncing node becomes ready but incomplete.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -269,7 +269,8 @@ impl FirstSync {
         let needed = if facts.is_alone { Compared::Leaving } else { Compared::Staying };
         let (state, until, next) = match self.status.progressed_at {
             None => {
-                let wait = if facts.is_joining || !facts.is_alone { MEETING_MAX } else { ALONE_MIN };
+                let wait =
+                    if facts.is_joining || !facts.is_alone { FIRST_CONTACT_TIMEOUT } else { ALONE_MIN };
                 (Starting, self.started + wait, if facts.has_deficit { Incomplete } else { Synced })
             }
             Some(at) if facts.has_deficit || self.awaits_synced_peer() || self.compared < needed => {
@@ -323,11 +324,11 @@ mod tests {
         let (id, mut sync) = (id(), FirstSync::new(Instant::ZERO));
         let source = peer(&id, SyncFlag::SYNCED);
         sync.on_contact(source, Instant::ZERO);
-        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Syncing);
-        sync.on_batch(source, FIRST, 5, after(MEETING_MAX));
-        assert_eq!(state(&mut sync, PARTIAL, MEETING_MAX), SyncState::Syncing);
+        assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
+        sync.on_batch(source, FIRST, 5, after(FIRST_CONTACT_TIMEOUT));
+        assert_eq!(state(&mut sync, PARTIAL, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
         assert!(!sync.status.is_ready);
-        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Synced);
+        assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
         assert!(sync.status.is_ready && sync.is_finished());
         assert!(!sync.adopts(source), "later repairs set no target");
     }
@@ -339,8 +340,8 @@ mod tests {
         let damaged = Facts { has_deficit: true, ..alone };
         for (facts, wait, expected) in [
             (alone, ALONE_MIN, SyncState::Synced),
-            (joining, MEETING_MAX, SyncState::Synced),
-            (JOINED, MEETING_MAX, SyncState::Synced),
+            (joining, FIRST_CONTACT_TIMEOUT, SyncState::Synced),
+            (JOINED, FIRST_CONTACT_TIMEOUT, SyncState::Synced),
             (damaged, ALONE_MIN, SyncState::Incomplete),
         ] {
             let mut sync = FirstSync::new(Instant::ZERO);
@@ -367,7 +368,7 @@ mod tests {
         let leaving = Peer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) };
         for other in [peer(&id, SyncFlag::PARTIAL), peer(&id, SyncFlag::WAITING), leaving] {
             let mut sync = matched(other, 5);
-            assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Syncing, "{other:?}");
+            assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing, "{other:?}");
             assert_eq!(state(&mut sync, JOINED, STALL_TIMEOUT), SyncState::Incomplete, "{other:?}");
             sync.on_match(peer(&id, SyncFlag::SYNCED), 5);
             assert_eq!(state(&mut sync, JOINED, STALL_TIMEOUT), SyncState::Synced, "{other:?}");
@@ -388,14 +389,14 @@ mod tests {
         let id = id();
         let mut sync = matched(peer(&id, SyncFlag::STARTING), 0);
         sync.on_contact(peer(&id, SyncFlag::SYNCED), Instant::ZERO);
-        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Syncing);
+        assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
         assert_eq!(sync.flag(false), SyncFlag::WAITING);
     }
 
     #[test]
     fn provisional_result_is_withdrawn_by_a_later_transfer_but_readiness_is_not() {
         let (id, mut sync) = (id(), FirstSync::new(Instant::ZERO));
-        assert_eq!(state(&mut sync, JOINED, MEETING_MAX), SyncState::Synced);
+        assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
         sync.on_batch(peer(&id, SyncFlag::SYNCED), FIRST, 5, after(STALL_TIMEOUT));
         assert_eq!(state(&mut sync, PARTIAL, STALL_TIMEOUT), SyncState::Syncing);
         assert!(sync.status.is_ready && !sync.is_finished());

@@ -47,7 +47,7 @@ impl List {
     }
 
     /// Builds the wire message from the current member list.
-    pub(crate) fn told(self, members: &Members) -> Compare {
+    pub(crate) fn to_message(self, members: &Members) -> Compare {
         let (of, parts) = match self {
             Self::Parts if members.parts() > 1 => {
                 return Compare::Parts(members.part_hashes(members.parts()));
@@ -61,15 +61,15 @@ impl List {
     }
 }
 
-/// Removes as many members from `owed` as fit in one frame, and returns their records.
+/// Removes as many members from `pending` as fit in one frame, and returns their records.
 pub(crate) fn take_records(
-    owed: &mut BTreeMap<NodeId, Cause>,
+    pending: &mut BTreeMap<NodeId, Cause>,
     members: &Members,
     told: impl Fn(&Member) -> MemberUpdate,
 ) -> Vec<Record<MemberUpdate>> {
     let (mut room, mut records) = (FRAME_BYTES, Vec::new());
     while room > 0
-        && let Some((id, _)) = owed.pop_first()
+        && let Some((id, _)) = pending.pop_first()
     {
         let Some(member) = members.member(&id) else { continue };
         room = room.saturating_sub(wire::update_bytes_max(member));
@@ -120,11 +120,11 @@ mod tests {
     #[test]
     fn comparison_finds_missing_records_with_few_hashes() {
         let (ours, theirs) = (list(0..1_000), list((0..1_001).filter(|n| *n != 500)));
-        let Compare::Parts(hashes) = List::Parts.told(&theirs) else {
+        let Compare::Parts(hashes) = List::Parts.to_message(&theirs) else {
             panic!("a long list starts with part hashes");
         };
         let differing = List::differing(&ours, &hashes).expect("the lists differ");
-        let Compare::Members { of, parts, hashes } = differing.told(&ours) else {
+        let Compare::Members { of, parts, hashes } = differing.to_message(&ours) else {
             panic!("the response has the member hashes of differing parts");
         };
         assert!(parts.len() <= 2 && hashes.len() < 30, "{} hashes", hashes.len());

@@ -53,7 +53,7 @@ struct News<S: State> {
 /// All pending work for one peer.
 #[derive(Debug, Clone)]
 pub(crate) struct Outbox<S: State> {
-    ask: Option<PendingSummary>,
+    summary: Option<PendingSummary>,
     /// Whether the pending summary also serves as a probe.
     is_probe: bool,
     pub(crate) digest: Option<Mode>,
@@ -78,7 +78,7 @@ pub(crate) struct Outbox<S: State> {
 impl<S: State> Default for Outbox<S> {
     fn default() -> Self {
         Self {
-            ask: None,
+            summary: None,
             is_probe: false,
             digest: None,
             delta: None,
@@ -97,15 +97,15 @@ impl<S: State> Default for Outbox<S> {
 
 impl<S: State> Outbox<S> {
     pub(crate) fn is_empty(&self) -> bool {
-        !self.owes_repair() && !self.owes_eager() && !self.survey
+        !self.has_repair() && !self.has_eager() && !self.survey
     }
 
     /// Queues a summary. A summary with the state hash supersedes one without it.
-    pub(crate) fn ask(&mut self, ask: PendingSummary) {
-        self.is_probe |= ask.probes();
-        match &mut self.ask {
-            Some(waiting) if waiting.store || !ask.store => {}
-            waiting => *waiting = Some(ask),
+    pub(crate) fn queue_summary(&mut self, summary: PendingSummary) {
+        self.is_probe |= summary.probes();
+        match &mut self.summary {
+            Some(waiting) if waiting.store || !summary.store => {}
+            waiting => *waiting = Some(summary),
         }
     }
 
@@ -128,7 +128,7 @@ impl<S: State> Outbox<S> {
     }
 
     /// Queues member records for broadcast. `until` has the same meaning as in `push`.
-    pub(crate) fn tell(&mut self, ids: &[NodeId], until: Option<(&NodeId, &NodeId)>) {
+    pub(crate) fn queue_members(&mut self, ids: &[NodeId], until: Option<(&NodeId, &NodeId)>) {
         self.members.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
         if let Some((peer, until)) = until {
             let waiting = self.members_until.take().unwrap_or_else(|| until.clone());
@@ -137,21 +137,21 @@ impl<S: State> Outbox<S> {
     }
 
     /// Removes and returns the pending summary.
-    pub(crate) fn take_ask(&mut self) -> Option<PendingSummary> {
+    pub(crate) fn take_summary(&mut self) -> Option<PendingSummary> {
         self.is_probe = false;
-        self.ask.take()
+        self.summary.take()
     }
 
     /// Removes and returns the pending updates and their range end. The time spent in the queue is subtracted
     /// from their TTLs.
-    pub(crate) fn take_news(&mut self, now: Instant) -> Option<(Part<S::Delta>, Option<NodeId>)> {
+    pub(crate) fn take_updates(&mut self, now: Instant) -> Option<(Part<S::Delta>, Option<NodeId>)> {
         let News { at, mut part, until } = self.news.take()?;
         S::join(&mut part.delta, now.since(at), None);
         Some((part, until))
     }
 
     /// Discards the pending updates. Returns `false` if there were none.
-    pub(crate) fn drop_news(&mut self) -> bool {
+    pub(crate) fn drop_updates(&mut self) -> bool {
         self.news.take().is_some()
     }
 
@@ -161,9 +161,9 @@ impl<S: State> Outbox<S> {
     }
 
     /// Returns `true` if the only pending items are member records that are being broadcast.
-    pub(crate) fn only_tells(&self) -> bool {
+    pub(crate) fn has_only_member_updates(&self) -> bool {
         let tells = self.members.values().all(|cause| *cause == Cause::Tree) && !self.members.is_empty();
-        tells && !self.owes_exchange() && !self.survey && !self.owes_eager()
+        tells && !self.has_exchange() && !self.survey && !self.has_eager()
     }
 
     pub(crate) fn clear(&mut self) {
@@ -177,19 +177,19 @@ impl<S: State> Outbox<S> {
     }
 
     /// Returns `true` if updates or a repair batch are pending.
-    pub(crate) fn owes_payload(&self) -> bool {
-        self.news.is_some() || self.owes_page()
+    pub(crate) fn has_payload(&self) -> bool {
+        self.news.is_some() || self.has_batch()
     }
 
-    fn owes_page(&self) -> bool {
+    fn has_batch(&self) -> bool {
         self.delta.as_ref().is_some_and(|owed| owed.push)
     }
 
     /// Returns `true` if a pending message may not use the rate limiter's reserve.
     ///
     /// This includes repair batches. They share a queue with updates, so that neither can starve the other.
-    pub(crate) fn owes_eager(&self) -> bool {
-        self.owes_payload() || !self.announce.is_empty() || self.loss
+    pub(crate) fn has_eager(&self) -> bool {
+        self.has_payload() || !self.announce.is_empty() || self.loss
     }
 
     /// Discards all pending updates, announcements and grafts if any of these lists exceeds `NEWS_MAX`.
@@ -204,16 +204,16 @@ impl<S: State> Outbox<S> {
         overflows
     }
 
-    pub(crate) fn owes_repair(&self) -> bool {
-        self.owes_exchange() || !self.members.is_empty()
+    pub(crate) fn has_repair(&self) -> bool {
+        self.has_exchange() || !self.members.is_empty()
     }
 
     /// Returns `true` if an anti-entropy message other than member records or a repair batch is pending.
-    fn owes_exchange(&self) -> bool {
-        self.ask.is_some()
+    fn has_exchange(&self) -> bool {
+        self.summary.is_some()
             || !self.graft.is_empty()
             || self.digest.is_some()
-            || (self.delta.is_some() && !self.owes_page())
+            || (self.delta.is_some() && !self.has_batch())
             || self.list.is_some()
     }
 }

@@ -65,8 +65,8 @@ impl<S: State> Pending<S> {
     /// Replaces all pending updates with summaries, so that anti-entropy repair delivers those writes.
     pub(crate) fn compare_instead(&mut self) {
         for (id, outbox) in self.outboxes.iter_mut() {
-            if outbox.drop_news() {
-                outbox.ask(PendingSummary { store: true, cause: Cause::Missed });
+            if outbox.drop_updates() {
+                outbox.queue_summary(PendingSummary { store: true, cause: Cause::Missed });
                 self.changed.insert(id.clone());
             }
         }
@@ -166,8 +166,8 @@ impl<S: State> Pending<S> {
     }
 
     /// Returns `true` if updates or a repair batch are pending for any peer.
-    pub(crate) fn owes_payload(&self) -> bool {
-        self.outboxes.values().any(Outbox::owes_payload)
+    pub(crate) fn has_payload(&self) -> bool {
+        self.outboxes.values().any(Outbox::has_payload)
     }
 }
 
@@ -192,7 +192,7 @@ mod tests {
         let limit = LimiterConfig::Window { tokens: 1, period_us: Duration::from_secs(1), reserve: 0 };
         let mut pending = Pending::<Text>::new(limit, at(0));
         for name in ["b", "a", "c"] {
-            pending.outbox(&id(name)).ask(PendingSummary { store: true, cause: Cause::Round });
+            pending.outbox(&id(name)).queue_summary(PendingSummary { store: true, cause: Cause::Round });
         }
         assert_eq!(pending.take_changed(), Some(id("a")), "peers are flushed in name order");
         assert!(pending.take_token(Purpose::Repair, at(0)));
@@ -214,7 +214,7 @@ mod tests {
     fn peer_waits_in_only_one_token_queue() {
         let mut pending = Pending::<Text>::new(LimiterConfig::default(), Instant::ZERO);
         let id = NodeId::new("a").expect("valid");
-        pending.outbox(&id).ask(PendingSummary { store: true, cause: Cause::Round });
+        pending.outbox(&id).queue_summary(PendingSummary { store: true, cause: Cause::Round });
         for purpose in [Purpose::Eager, Purpose::Repair, Purpose::Eager, Purpose::Repair] {
             assert!(pending.block(&id, purpose));
             assert_eq!(pending.waiting.iter().map(VecDeque::len).sum::<usize>(), 1);

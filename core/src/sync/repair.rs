@@ -21,7 +21,7 @@ const BATCH_WAIT_MAX: Duration = Duration::from_secs(16);
 pub(crate) struct Repairs {
     under_way: Option<Repair>,
     /// Deferred peers, each with the hash of its state if that is known.
-    put_off: BTreeMap<NodeId, Option<StateHash>>,
+    defer: BTreeMap<NodeId, Option<StateHash>>,
     /// When the latest batch of an unfinished pass arrived.
     last_batch_at: Option<Instant>,
     /// Twice the time between the last two batches. A request is not repeated within this time: each repetition
@@ -37,7 +37,7 @@ struct Repair {
     /// When another peer may take over.
     until: Instant,
     /// When the request may be sent to the same peer again.
-    asked_until: Instant,
+    requested_until: Instant,
 }
 
 impl Repairs {
@@ -56,39 +56,39 @@ impl Repairs {
     pub(crate) fn begin(&mut self, peer: &NodeId, now: Instant) {
         match self.under_way.as_mut().filter(|repair| now < repair.until) {
             Some(repair) if repair.peer == *peer && repair.progress.is_some() => {
-                repair.asked_until = repair.until.min(now + self.batch_wait);
+                repair.requested_until = repair.until.min(now + self.batch_wait);
             }
             Some(_) => {}
             None => {
                 let until = now + ANSWER_TIMEOUT.max(self.batch_wait);
                 self.under_way =
-                    Some(Repair { peer: peer.clone(), progress: None, until, asked_until: until });
+                    Some(Repair { peer: peer.clone(), progress: None, until, requested_until: until });
             }
         }
     }
 
     /// Returns `true` if the peer has been sent this node's digest and has not responded yet.
-    pub(crate) fn is_asked(&self, peer: &NodeId, now: Instant) -> bool {
-        self.under_way.as_ref().is_some_and(|repair| repair.peer == *peer && now < repair.asked_until)
+    pub(crate) fn is_requested(&self, peer: &NodeId, now: Instant) -> bool {
+        self.under_way.as_ref().is_some_and(|repair| repair.peer == *peer && now < repair.requested_until)
     }
 
     /// Returns `true` if the next batch of an unfinished pass is on its way from this peer.
     pub(crate) fn awaits_batch(&self, peer: &NodeId, now: Instant) -> bool {
-        self.last_batch_at.is_some() && self.is_asked(peer, now)
+        self.last_batch_at.is_some() && self.is_requested(peer, now)
     }
 
     /// Defers the comparison with a peer until the current repair has ended.
-    pub(crate) fn put_off(&mut self, peer: &NodeId, hash: Option<StateHash>) {
-        self.put_off.insert(peer.clone(), hash);
+    pub(crate) fn defer(&mut self, peer: &NodeId, hash: Option<StateHash>) {
+        self.defer.insert(peer.clone(), hash);
     }
 
     /// Returns the deferred peers if no repair is in progress. Peers whose hash equals `skip` are left out.
-    pub(crate) fn take_put_off(&mut self, skip: Option<StateHash>, now: Instant) -> Vec<NodeId> {
-        if self.put_off.is_empty() || self.under_way.as_ref().is_some_and(|repair| now < repair.until) {
+    pub(crate) fn take_deferred(&mut self, skip: Option<StateHash>, now: Instant) -> Vec<NodeId> {
+        if self.defer.is_empty() || self.under_way.as_ref().is_some_and(|repair| now < repair.until) {
             return Vec::new();
         }
-        let put_off = core::mem::take(&mut self.put_off).into_iter();
-        put_off.filter(|(_, hash)| skip.is_none() || *hash != skip).map(|(peer, _)| peer).collect()
+        let defer = core::mem::take(&mut self.defer).into_iter();
+        defer.filter(|(_, hash)| skip.is_none() || *hash != skip).map(|(peer, _)| peer).collect()
     }
 
     /// Records a batch from a peer. `more` is `None` for the last one.
@@ -98,7 +98,8 @@ impl Repairs {
                 let interval = self.last_batch_at.replace(now).map_or(Duration::ZERO, |at| now.since(at));
                 self.batch_wait = (interval * 2).min(BATCH_WAIT_MAX);
                 let until = now + PAGE_TIMEOUT.max(self.batch_wait);
-                self.under_way = Some(Repair { peer: peer.clone(), progress: more, until, asked_until: now });
+                self.under_way =
+                    Some(Repair { peer: peer.clone(), progress: more, until, requested_until: now });
             }
             None => self.on_peer_lost(peer),
         }

@@ -48,7 +48,7 @@ pub(crate) enum Target {
 
 /// The stage of a link's setup.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum LinkState {
     Dialing,
     Greeting,
     Established { peer: NodeId, incarnation: Incarnation },
@@ -58,7 +58,7 @@ pub(crate) enum Stage {
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
     pub(crate) codec: Codec,
-    pub(crate) stage: Stage,
+    pub(crate) state: LinkState,
     /// `None` for an incoming link.
     pub(crate) target: Option<Target>,
     /// When gossip was last sent or received.
@@ -68,7 +68,7 @@ pub(crate) struct Link {
     /// The peer's name, if it is a browser client, which may submit only its own writes and its own record.
     pub(crate) guest: Option<NodeId>,
     /// Whether this node has sent its `Hello`.
-    has_greeted: bool,
+    has_sent_hello: bool,
     /// The feature bits from the peer's `Hello`.
     features: u64,
     /// Whether the peer was unknown at the handshake and has not sent its origin yet.
@@ -91,14 +91,14 @@ impl Link {
 
     /// Returns the peer, if the link is established.
     pub(crate) fn peer(&self) -> Option<&NodeId> {
-        match &self.stage {
-            Stage::Established { peer, .. } => Some(peer),
-            Stage::Dialing | Stage::Greeting => None,
+        match &self.state {
+            LinkState::Established { peer, .. } => Some(peer),
+            LinkState::Dialing | LinkState::Greeting => None,
         }
     }
 
     /// Returns the peer of an established link, or else the member that is being dialled.
-    pub(crate) fn whom(&self) -> Option<&NodeId> {
+    pub(crate) fn peer_or_target(&self) -> Option<&NodeId> {
         match &self.target {
             Some(Target::Peer(peer)) => Some(self.peer().unwrap_or(peer)),
             _ => self.peer(),
@@ -118,9 +118,9 @@ pub(crate) struct Links {
     /// The value of `established` when a link broke, if no message has been received since.
     broken_at: Option<u64>,
     /// The end of each peer's backoff after a failed dial.
-    put_off: Map<NodeId, Instant>,
+    back_off: Map<NodeId, Instant>,
     /// Members at whose address a different node responded. They are not dialled at that address again.
-    taken: Map<NodeId, Option<Address>>,
+    reused: Map<NodeId, Option<Address>>,
 }
 
 impl Links {
@@ -129,13 +129,13 @@ impl Links {
     }
 
     /// Returns the number of links to browser clients, which have a separate limit.
-    pub(crate) fn to_guests(&self) -> u32 {
+    pub(crate) fn to_browser_clients(&self) -> u32 {
         self.table.values().filter(|link| link.guest.is_some()).count() as u32
     }
 
     /// Returns the number of links, excluding those to browser clients.
     pub(crate) fn to_nodes(&self) -> u32 {
-        self.len() - self.to_guests()
+        self.len() - self.to_browser_clients()
     }
 
     pub(crate) fn get(&self, id: LinkId) -> Option<&Link> {
@@ -159,8 +159,8 @@ impl Links {
 
     /// Returns the incarnation from the peer's handshake on the preferred link.
     pub(crate) fn incarnation(&self, peer: &NodeId) -> Option<Incarnation> {
-        match &self.table.get(&self.preferred(peer)?)?.stage {
-            Stage::Established { incarnation, .. } => Some(*incarnation),
+        match &self.table.get(&self.preferred(peer)?)?.state {
+            LinkState::Established { incarnation, .. } => Some(*incarnation),
             _ => None,
         }
     }
@@ -188,17 +188,17 @@ impl Links {
     }
 
     fn insert(&mut self, id: LinkId, target: Option<Target>, now: Instant) {
-        let (codec, stage, unsent) = (Codec::default(), Stage::Dialing, VecDeque::new());
+        let (codec, state, unsent) = (Codec::default(), LinkState::Dialing, VecDeque::new());
         self.table.insert(
             id,
             Link {
                 codec,
-                stage,
+                state,
                 target,
                 used_at: now,
                 unsent,
                 guest: None,
-                has_greeted: false,
+                has_sent_hello: false,
                 features: 0,
                 is_first_contact: false,
                 number: 0,
@@ -211,26 +211,26 @@ impl Links {
         let link = self.table.get_mut(&id).filter(|link| link.peer().is_none());
         let is_known = link.is_some();
         if let Some(link) = link {
-            (link.codec, link.stage, link.used_at) = (codec, Stage::Greeting, now);
+            (link.codec, link.state, link.used_at) = (codec, LinkState::Greeting, now);
         }
         is_known
     }
 
     /// Records that this node is sending its `Hello`. Returns `false` if it has already done so or if the
     /// link is unknown.
-    pub(crate) fn may_greet(&mut self, id: LinkId) -> bool {
-        self.table.get_mut(&id).is_some_and(|link| !core::mem::replace(&mut link.has_greeted, true))
+    pub(crate) fn begin_hello(&mut self, id: LinkId) -> bool {
+        self.table.get_mut(&id).is_some_and(|link| !core::mem::replace(&mut link.has_sent_hello, true))
     }
 
     /// Marks the link as belonging to the browser client `name`.
-    pub(crate) fn on_guest(&mut self, id: LinkId, name: NodeId) {
+    pub(crate) fn on_browser_client(&mut self, id: LinkId, name: NodeId) {
         if let Some(link) = self.table.get_mut(&id) {
             link.guest = Some(name);
         }
     }
 
     /// Returns `true` if any link to the peer marks it as a browser client.
-    pub(crate) fn is_guest(&self, peer: &NodeId) -> bool {
+    pub(crate) fn is_browser_client(&self, peer: &NodeId) -> bool {
         self.with(peer).iter().any(|id| self.table.get(id).is_some_and(|link| link.guest.is_some()))
     }
 
@@ -242,7 +242,7 @@ impl Links {
     }
 
     /// Records that a frame of this size was passed to the driver.
-    pub(crate) fn on_handed(&mut self, id: LinkId, bytes: u32) {
+    pub(crate) fn on_queued(&mut self, id: LinkId, bytes: u32) {
         if let Some(link) = self.table.get_mut(&id) {
             link.unsent.push_back(bytes);
         }
@@ -259,11 +259,11 @@ impl Links {
     pub(crate) fn establish(&mut self, id: LinkId, own: &NodeId, peer: &NodeId, incarnation: Incarnation) {
         self.established += 1;
         if let Some(link) = self.table.get_mut(&id) {
-            link.stage = Stage::Established { peer: peer.clone(), incarnation };
+            link.state = LinkState::Established { peer: peer.clone(), incarnation };
             link.number = self.established;
         }
-        self.put_off.remove(peer);
-        self.taken.remove(peer);
+        self.back_off.remove(peer);
+        self.reused.remove(peer);
         let dialed_here_is_preferred = own < peer;
         let links = self.by_peer.or_default(peer.clone());
         links.push(id);
@@ -299,7 +299,7 @@ impl Links {
 
     /// Records a message on this link. Returns `true` if it is the first message since a link broke, and this
     /// link was established after that break.
-    pub(crate) fn is_heard_anew(&mut self, id: LinkId) -> bool {
+    pub(crate) fn is_first_message_since_break(&mut self, id: LinkId) -> bool {
         let number = self.table.get(&id).map_or(0, |link| link.number);
         self.broken_at.take().is_some_and(|broken_at| number > broken_at)
     }
@@ -325,43 +325,43 @@ impl Links {
 
     /// Returns the member that this link is dialling, if it is not yet connected.
     pub(crate) fn dialled(&self, id: LinkId) -> Option<NodeId> {
-        let link = self.table.get(&id).filter(|link| link.stage == Stage::Dialing)?;
-        link.whom().cloned()
+        let link = self.table.get(&id).filter(|link| link.state == LinkState::Dialing)?;
+        link.peer_or_target().cloned()
     }
 
     /// Suspends dialling the peer until `until`, after a failed attempt.
-    pub(crate) fn put_off(&mut self, peer: &NodeId, until: Instant) {
-        self.put_off.insert(peer.clone(), until);
+    pub(crate) fn back_off(&mut self, peer: &NodeId, until: Instant) {
+        self.back_off.insert(peer.clone(), until);
     }
 
     /// Returns `true` if dialling the peer is in backoff.
-    pub(crate) fn is_put_off(&self, peer: &NodeId, now: Instant) -> bool {
-        self.put_off.get(peer).is_some_and(|until| now < *until)
+    pub(crate) fn is_in_backoff(&self, peer: &NodeId, now: Instant) -> bool {
+        self.back_off.get(peer).is_some_and(|until| now < *until)
     }
 
     /// Removes the backoffs that have expired.
-    pub(crate) fn end_put_offs(&mut self, now: Instant) {
-        self.put_off.retain(|_, until| now < *until);
+    pub(crate) fn expire_backoffs(&mut self, now: Instant) {
+        self.back_off.retain(|_, until| now < *until);
     }
 
     /// Removes all backoffs.
-    pub(crate) fn forget_put_offs(&mut self) {
-        self.put_off.clear();
+    pub(crate) fn clear_backoffs(&mut self) {
+        self.back_off.clear();
     }
 
     /// Records that a different node responded at the peer's address.
-    pub(crate) fn on_taken(&mut self, peer: &NodeId, address: Option<Address>) {
-        self.taken.insert(peer.clone(), address);
+    pub(crate) fn on_address_reused(&mut self, peer: &NodeId, address: Option<Address>) {
+        self.reused.insert(peer.clone(), address);
     }
 
     /// Returns `true` if a different node responded at this address of the peer.
-    pub(crate) fn is_taken(&self, peer: &NodeId, address: &Option<Address>) -> bool {
-        self.taken.get(peer) == Some(address)
+    pub(crate) fn is_address_reused(&self, peer: &NodeId, address: &Option<Address>) -> bool {
+        self.reused.get(peer) == Some(address)
     }
 
     /// Discards the state of a purged member.
     pub(crate) fn forget(&mut self, peer: &NodeId) {
-        self.taken.remove(peer);
+        self.reused.remove(peer);
     }
 
     /// Returns the links to close because they are idle and unneeded, or because their handshake timed out.
@@ -378,15 +378,15 @@ impl Links {
         let mut spares = Vec::new();
         for (id, link) in &self.table {
             let quiet = now.since(link.used_at);
-            match &link.stage {
-                Stage::Greeting if quiet >= HELLO_TIMEOUT => {
+            match &link.state {
+                LinkState::Greeting if quiet >= HELLO_TIMEOUT => {
                     closing.push((*id, Refusal::new(CloseCode::Timeout, "the handshake timed out")));
                 }
-                Stage::Dialing | Stage::Greeting => {}
-                Stage::Established { peer, .. } => {
-                    let patience = if matches!(id, LinkId::Dialed(_)) { idle } else { idle * 3 };
+                LinkState::Dialing | LinkState::Greeting => {}
+                LinkState::Established { peer, .. } => {
+                    let probe_timeouts = if matches!(id, LinkId::Dialed(_)) { idle } else { idle * 3 };
                     let spare = || self.preferred(peer) != Some(*id) || !is_neighbour(peer);
-                    if quiet >= patience && spare() {
+                    if quiet >= probe_timeouts && spare() {
                         closing.push((*id, Refusal::new(CloseCode::Idle, "the link is idle")));
                     } else if quiet * 3 >= idle * 2 && matches!(id, LinkId::Dialed(_)) && spare() {
                         spares.push((link.used_at, *id));
@@ -411,9 +411,9 @@ impl Links {
         now: Instant,
     ) -> Option<(LinkId, Refusal)> {
         let quiet = self.table.iter().filter(|(_, link)| now.since(link.used_at) >= EVICTABLE_AFTER);
-        let candidates = quiet.filter_map(|(id, link)| match &link.stage {
-            Stage::Greeting => Some((CloseCode::Busy, link.used_at, *id)),
-            Stage::Established { peer, .. } if !is_neighbour(peer) => {
+        let candidates = quiet.filter_map(|(id, link)| match &link.state {
+            LinkState::Greeting => Some((CloseCode::Busy, link.used_at, *id)),
+            LinkState::Established { peer, .. } if !is_neighbour(peer) => {
                 Some((CloseCode::Idle, link.used_at, *id))
             }
             _ => None,

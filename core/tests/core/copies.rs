@@ -1,7 +1,7 @@
 //! Tests of a node whose machine is restored from a snapshot. It reuses sequence numbers under which its
 //! peers have already seen different writes.
 
-use crate::mad::Mad;
+use crate::faulty_peer::FaultyPeer;
 use crate::net::Net;
 use rumormill_core::state::State;
 use rumormill_core::store::Key;
@@ -31,7 +31,7 @@ fn replay(at_once: bool, first: impl Fn(&mut Net), then: impl Fn(&mut Net)) -> N
     let (copy, links) = net.copy("c");
     first(&mut net);
     net.run(Duration::from_secs(1));
-    net.set_back("c", copy);
+    net.restore_snapshot("c", copy);
     if at_once {
         then(&mut net);
     }
@@ -116,8 +116,8 @@ fn losing_one_of_several_links_needs_no_confirmation() {
         net.kill("b");
         set(&mut net, "a", "k", "meanwhile");
         let end = net.socket("a");
-        let mut new = Mad::greet(&mut net, end, "new", None);
-        new.say(&mut net, json!({"summary": {"store": 0, "members": 0, "mode": "push-pull"}}));
+        let mut new = FaultyPeer::handshake(&mut net, end, "new", None);
+        new.send(&mut net, json!({"summary": {"store": 0, "members": 0, "mode": "push-pull"}}));
         assert_eq!(net.engine("a").state().may_tell(), others.len() == 2);
     }
 }

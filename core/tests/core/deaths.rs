@@ -1,7 +1,7 @@
 //! Reports that a member is down, which may come from a partitioned node. A responsive member must stay up,
 //! and a dead member must be marked as down.
 
-use crate::mad::{Mad, claim};
+use crate::faulty_peer::{FaultyPeer, claim};
 use crate::net::{Net, address, config, id};
 use rumormill_core::store::Key;
 use rumormill_core::wire::MessageKind;
@@ -25,9 +25,9 @@ fn b_is_down() -> serde_json::Value {
 fn responsive_member_is_not_marked_down_on_a_report() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let end = net.socket("a");
-    let mut other = Mad::greet(&mut net, end, "other", None);
+    let mut other = FaultyPeer::handshake(&mut net, end, "other", None);
     for _ in 0..20 {
-        other.say(&mut net, b_is_down());
+        other.send(&mut net, b_is_down());
         net.run(Duration::from_millis(500));
     }
     assert!(!was_down(&net, "b"));
@@ -40,11 +40,11 @@ fn responsive_member_is_not_marked_down_on_a_report() {
 fn repeated_down_reports_do_not_each_cause_a_probe() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let end = net.socket("a");
-    let mut other = Mad::greet(&mut net, end, "other", None);
+    let mut other = FaultyPeer::handshake(&mut net, end, "other", None);
     let asked = |net: &Net| net.engine("b").stats().received(MessageKind::Summary).messages;
     let before = asked(&net);
     for _ in 0..100 {
-        other.say(&mut net, b_is_down());
+        other.send(&mut net, b_is_down());
         net.run(Duration::from_millis(1));
     }
     assert!(asked(&net) - before <= 2, "{} probes for 100 reports", asked(&net) - before);
@@ -54,9 +54,9 @@ fn repeated_down_reports_do_not_each_cause_a_probe() {
 fn down_report_is_accepted_after_a_failed_probe() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     let end = net.socket("a");
-    let mut other = Mad::greet(&mut net, end, "other", None);
+    let mut other = FaultyPeer::handshake(&mut net, end, "other", None);
     net.kill("b");
-    other.say(&mut net, b_is_down());
+    other.send(&mut net, b_is_down());
     net.run(Duration::from_secs(2));
     assert_eq!(
         net.engine("a").members().status(&id("b")),

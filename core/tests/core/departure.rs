@@ -1,7 +1,7 @@
 //! Tests of graceful leave and restart: a leaving node hands off its data, or reports how much is
 //! unreplicated.
 
-use crate::mad::Mad;
+use crate::faulty_peer::FaultyPeer;
 use crate::net::{Net, address, config, id};
 use rumormill_core::config::LimiterConfig;
 use rumormill_core::engine::{ALONE_MIN, HANDOVER_MAX, Readiness};
@@ -128,13 +128,13 @@ fn stale_peer_messages_do_not_confirm_handoff() {
     let mut net = Net::joined(&["a"], Tuning::default());
     fill(&mut net, "a", 10);
     let end = net.socket("a");
-    let mut dead = Mad::greet(&mut net, end, "b", Some(address("b")));
+    let mut dead = FaultyPeer::handshake(&mut net, end, "b", Some(address("b")));
     net.command("a", |engine, now| engine.leave(now)).expect("the node is running");
     let store = net.engine("a").state().version().hash;
-    dead.say(&mut net, json!({"summary": {"store": store, "members": 0, "mode": "push-pull"}}));
+    dead.send(&mut net, json!({"summary": {"store": store, "members": 0, "mode": "push-pull"}}));
     let digest = serde_json::to_value(net.engine("a").state().clone().digest(None)).expect("it encodes");
     fill(&mut net, "a", 11);
-    dead.say(&mut net, json!({"digest": {"digest": digest, "mode": "push-pull"}}));
+    dead.send(&mut net, json!({"digest": {"digest": digest, "mode": "push-pull"}}));
     assert_eq!(stop_after(&mut net, "a"), 11);
 }
 
@@ -156,9 +156,9 @@ fn leaving_node_is_not_a_handoff_target() {
 fn leaving_node_ignores_status_requests() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     let end = net.socket("a");
-    let mut asker = Mad::greet(&mut net, end, "c", None);
+    let mut asker = FaultyPeer::handshake(&mut net, end, "c", None);
     let mut reports = |net: &mut Net| {
-        asker.say(net, json!("survey"));
+        asker.send(net, json!("survey"));
         asker.heard(net).filter(|message| matches!(message, Message::Report(_))).count()
     };
     assert_eq!(reports(&mut net), 1);

@@ -1,7 +1,7 @@
 //! Tests of browser clients, which may submit only their own writes and their own member record. Their writes
 //! replicate like those of any member, and their claims about other nodes are ignored.
 
-use crate::mad::{Mad, assert_quiet, claim, key, news, readings, rumor, text, two_nodes};
+use crate::faulty_peer::{FaultyPeer, assert_quiet, claim, key, news, readings, rumor, text, two_nodes};
 use crate::net::{Net, address, config, id};
 use rumormill_core::store::SEQUENCE_MAX;
 use rumormill_core::wire::Refusal;
@@ -102,8 +102,8 @@ fn browser_client_needs_its_authenticated_name_and_no_address() {
         ("tab-1", "tab-1", Some(address("x")), false),
         ("tab-1", "tab-1", None, true),
     ] {
-        let end = net.guest_socket("a", proved);
-        let client = Mad::greet(&mut net, end, name, at);
+        let end = net.browser_socket("a", proved);
+        let client = FaultyPeer::handshake(&mut net, end, name, at);
         assert_eq!(client.is_linked(&net), is_in, "{name}");
     }
     assert_eq!(
@@ -116,23 +116,23 @@ fn browser_client_needs_its_authenticated_name_and_no_address() {
 fn browser_client_claims_about_other_nodes_are_ignored() {
     let mut net = two_nodes();
     let before = readings(&net, "a");
-    let end = net.guest_socket("a", "tab-1");
-    let mut client = Mad::greet(&mut net, end, "tab-1", None);
+    let end = net.browser_socket("a", "tab-1");
+    let mut client = FaultyPeer::handshake(&mut net, end, "tab-1", None);
     for status in ["suspect", "down", "left"] {
-        client.say(&mut net, claim("b", &json!({ "status": status })));
+        client.send(&mut net, claim("b", &json!({ "status": status })));
     }
-    client.say(&mut net, json!({"probe-reply": {"target": "b", "heard": false}}));
+    client.send(&mut net, json!({"probe-reply": {"target": "b", "heard": false}}));
     client.answer(&mut net, json!([]), json!({"others": []}));
     let writer = |node: &str| json!({"node": node, "generation": 1});
     let all = json!({"all": [[1, SEQUENCE_MAX - 1]], "from": []});
     let context = json!([[0, all, SEQUENCE_MAX], [1, all, SEQUENCE_MAX]]);
     client.answer(&mut net, json!([writer("a"), writer("b")]), json!({"context": context, "others": []}));
     // Send a write that impersonates another node, and a write to a reserved key.
-    client.say(&mut net, news(&["b".into()], rumor(0, [].into_iter())));
+    client.send(&mut net, news(&["b".into()], rumor(0, [].into_iter())));
     let mut own = rumor(0, [].into_iter());
     own["place"] = json!("rumormill:x\u{0}0");
     own["writes"][0]["content"] = json!({"Value": {"json": 1}});
-    client.say(&mut net, news(&["tab-1".into()], own));
+    client.send(&mut net, news(&["tab-1".into()], own));
     assert!(client.is_linked(&net));
     assert_eq!(net.engine("a").members().status(&id("b")), Some(Status::Alive));
     assert!(["a", "b"].iter().all(|at| readings(&net, at) == before));
@@ -150,7 +150,7 @@ fn name_conflict_from_browser_client_does_not_stop_node() {
     net.kill("b");
     net.run(Duration::from_secs(30));
     // Node `a` has been isolated for long enough to accept a name conflict reported by a real node.
-    let (_, link) = net.guest_socket("a", "tab-1");
+    let (_, link) = net.browser_socket("a", "tab-1");
     let refusal = Refusal::new(CloseCode::NameTaken, "a lie");
     net.command("a", |engine, now| engine.handle(Input::LinkClosed { link, refusal }, now));
     assert!(!net.engine("a").is_stopped());
@@ -161,11 +161,11 @@ fn browser_clients_do_not_exhaust_node_links() {
     let mut net = two_nodes();
     let tuning = Tuning { links_max: 4, ..Tuning::default() };
     net.command("a", |engine, now| engine.tune(tuning, now)).expect("valid");
-    let clients: Vec<Mad> = (0..20)
+    let clients: Vec<FaultyPeer> = (0..20)
         .map(|number| {
             let name = format!("tab-{number}");
-            let end = net.guest_socket("a", &name);
-            Mad::greet(&mut net, end, &name, None)
+            let end = net.browser_socket("a", &name);
+            FaultyPeer::handshake(&mut net, end, &name, None)
         })
         .collect();
     assert_eq!(

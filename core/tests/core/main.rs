@@ -6,7 +6,7 @@ mod departure;
 mod engines;
 mod first_sync;
 mod guests;
-mod mad;
+mod faulty_peer;
 mod membership;
 mod merge;
 mod plumtree;

@@ -80,7 +80,7 @@ impl Net<Store> {
     }
 
     /// Restores a node from a snapshot. Its peers see its links break, but the restored node does not yet.
-    pub(crate) fn set_back(&mut self, name: &str, copy: Engine<Store>) {
+    pub(crate) fn restore_snapshot(&mut self, name: &str, copy: Engine<Store>) {
         self.kill(name);
         self.engines.insert(id(name), copy);
     }
@@ -173,7 +173,7 @@ impl<S: State> Net<S> {
     }
 
     /// Opens such a link as a browser client.
-    pub(crate) fn guest_socket(&mut self, name: &str, page: &str) -> End {
+    pub(crate) fn browser_socket(&mut self, name: &str, page: &str) -> End {
         let codec = self.codec;
         self.socket_by(name, |link| Input::GuestUp { link, codec, name: id(page) })
     }

@@ -2,7 +2,7 @@
 //! that commits survive a cluster-wide power failure, that no increment counts twice, and that all replicas
 //! converge.
 
-use crate::platter::Platter;
+use crate::platter::FaultyDisk;
 use crate::support::seeds;
 use rumormill_core::Writer;
 use rumormill_core::rng::Rng;
@@ -13,7 +13,7 @@ use rumormill_sim::{check_on, swarm};
 
 /// Replays a node's commits on a simulated disk up to the point of failure, and reopens the disk.
 fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
-    let (mut dice, platter) = (Rng::new(journal.seed), Platter::new(journal.seed));
+    let (mut dice, platter) = (Rng::new(journal.seed), FaultyDisk::new(journal.seed));
     platter.restore(journal.image.to_vec());
     let open = || Disk::open(platter.clone(), "sim", writer.clone(), limits).expect("open the disk");
     let mut disk = open().disk;
@@ -43,7 +43,7 @@ fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
 /// Like `real`, but also flips a bit on every third disk.
 fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let found = real(journal, writer.clone(), limits);
-    let platter = Platter::new(journal.seed);
+    let platter = FaultyDisk::new(journal.seed);
     platter.restore(found.image.to_vec());
     if !journal.seed.is_multiple_of(3) {
         return found;

@@ -1,6 +1,6 @@
 //! Tests that one node's committed data survives disk faults.
 
-use crate::platter::Platter;
+use crate::platter::FaultyDisk;
 use crate::support::{NOW, open, read, seeds, set};
 use rumormill_core::rng::Rng;
 use rumormill_core::store::Key;
@@ -17,7 +17,7 @@ fn write(store: &mut Store, dice: &mut Rng) {
 #[test]
 fn commits_survive_a_power_failure_at_any_point() {
     for seed in seeds(60) {
-        let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
+        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
         let mut committed = None;
         for life in 1..8 {
             let opened = open(platter.clone(), "a", life).expect("open the disk");
@@ -45,7 +45,7 @@ fn commits_survive_a_power_failure_at_any_point() {
 #[test]
 fn commits_survive_a_killed_process() {
     for seed in seeds(20) {
-        let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
+        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
         for life in 1..5 {
             let opened = open(platter.clone(), "a", life).expect("open the disk");
             assert_eq!((read(&opened.store, "life"), opened.set_aside), ((life > 1).then(|| life - 1), None));
@@ -64,7 +64,7 @@ fn commits_survive_a_killed_process() {
 fn flipped_bit_is_detected_or_harmless() {
     let mut found = 0;
     for seed in seeds(200) {
-        let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
+        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         write(&mut store, &mut dice);
@@ -87,7 +87,7 @@ fn flipped_bit_is_detected_or_harmless() {
 fn running_node_recovers_from_a_flipped_bit() {
     let mut lost = 0;
     for seed in seeds(100) {
-        let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
+        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         for _ in 0..10 {
@@ -111,7 +111,7 @@ fn running_node_recovers_from_a_flipped_bit() {
 #[test]
 fn failed_commits_are_written_once_space_is_available() {
     for seed in seeds(20) {
-        let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
+        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         write(&mut store, &mut dice);
@@ -139,7 +139,7 @@ fn failed_commits_are_written_once_space_is_available() {
 #[test]
 fn disk_that_ignores_syncs_yields_an_earlier_state() {
     for seed in seeds(60) {
-        let (mut dice, platter) = (Rng::new(seed), Platter::new(seed));
+        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
         let opened = open(platter.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         let mut versions = vec![store.version()];
@@ -159,7 +159,7 @@ fn disk_that_ignores_syncs_yields_an_earlier_state() {
 
 #[test]
 fn old_copy_of_a_disk_opens() {
-    let platter = Platter::new(1);
+    let platter = FaultyDisk::new(1);
     let opened = open(platter.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);
     set(&mut store, "k", 1);
@@ -175,14 +175,14 @@ fn old_copy_of_a_disk_opens() {
 /// This happens when a machine is cloned.
 #[test]
 fn cloned_disk_counts_no_increment_twice() {
-    let platter = Platter::new(1);
+    let platter = FaultyDisk::new(1);
     let opened = open(platter.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);
     increment(&mut store, 1);
     disk.commit(store.save(), &[]).expect("the commit succeeds");
     increment(&mut store, 10);
     drop(disk);
-    let clone = Platter::new(2);
+    let clone = FaultyDisk::new(2);
     clone.restore(platter.copy());
 
     let mut one = open(platter, "a", 2).expect("open the disk").store;

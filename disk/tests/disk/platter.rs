@@ -17,7 +17,7 @@ enum Change {
 
 /// A disk that holds one file. Clones refer to the same disk.
 #[derive(Debug, Clone)]
-pub(crate) struct Platter(Arc<Mutex<State>>);
+pub(crate) struct FaultyDisk(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
@@ -37,7 +37,7 @@ struct State {
     set_aside: u32,
 }
 
-impl Platter {
+impl FaultyDisk {
     pub(crate) fn new(seed: u64) -> Self {
         let (file, flushed, unflushed) = Default::default();
         let dice = Rng::new(seed);
@@ -145,7 +145,7 @@ impl State {
     }
 }
 
-impl StorageBackend for Platter {
+impl StorageBackend for FaultyDisk {
     fn len(&self) -> Result<u64, BackendError> {
         Ok(self.state().file.len() as u64)
     }
@@ -179,7 +179,7 @@ impl StorageBackend for Platter {
     }
 }
 
-impl Medium for Platter {
+impl Medium for FaultyDisk {
     type File = Self;
 
     fn open(&self) -> io::Result<Self> {

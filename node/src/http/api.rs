@@ -3,12 +3,12 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::authentication::Authenticator;
+use super::authorization::Permissions;
 use super::codes::CODE_LIFETIME;
 use super::config;
-use super::door::Door;
-use super::grant::Grant;
 use super::keys;
-use super::problem::{Asked, Body, Failure, no_such_service, problem};
+use super::problem::{Body, Failure, QueryString, no_such_service, problem};
 use super::server::Admission;
 use super::{cluster, sse};
 use crate::events::{Preamble, Start};
@@ -162,9 +162,12 @@ async fn minutes(State(node): State<NodeHandle>) -> Result<Json<MinuteList>, Fai
 #[utoipa::path(post, path = "/codes", tag = "access", request_body = CodeBody, responses(
     (status = 200, description = "The code. Append `#code=` and the code to the dashboard's URL", body = CodeView),
 ))]
-async fn make_code(Extension(door): Extension<Door>, Body(body): Body<CodeBody>) -> Json<CodeView> {
+async fn make_code(
+    Extension(authenticator): Extension<Authenticator>,
+    Body(body): Body<CodeBody>,
+) -> Json<CodeView> {
     let lifetime = body.ttl_ms.map_or(CODE_LIFETIME, Duration::from_millis);
-    Json(CodeView { code: door.code(body.role, lifetime) })
+    Json(CodeView { code: authenticator.code(body.role, lifetime) })
 }
 
 /// Revokes a token. The revocation takes effect on this node immediately, and on other nodes as it is
@@ -224,9 +227,9 @@ struct WatchQuery {
 async fn watch(
     State(node): State<NodeHandle>,
     headers: HeaderMap,
-    Extension(grant): Extension<Grant>,
+    Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
-    Asked(WatchQuery { prefix, last_event_id }): Asked<WatchQuery>,
+    QueryString(WatchQuery { prefix, last_event_id }): QueryString<WatchQuery>,
 ) -> Result<Response, Failure> {
     let header = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let start = header.or(last_event_id).map_or(Start::Now, Start::After);
@@ -243,7 +246,7 @@ async fn watch(
         Preamble::Everything { place, is_empty: true } => Some(reset().id(place)),
         Preamble::Everything { .. } => Some(reset()),
     };
-    Ok(sse::respond(stream::iter(first).chain(events.told().map(line)), grant, &admission))
+    Ok(sse::respond(stream::iter(first).chain(events.told().map(line)), permissions, &admission))
 }
 
 fn line(event: exact::WatchEvent) -> Event {
@@ -301,7 +304,7 @@ struct TraceQuery {
 ))]
 async fn trace(
     State(node): State<NodeHandle>,
-    Asked(TraceQuery { after_us }): Asked<TraceQuery>,
+    QueryString(TraceQuery { after_us }): QueryString<TraceQuery>,
 ) -> Result<Json<Vec<TraceRecord>>, Failure> {
     let mut records = node.trace().await?;
     records.retain(|record| after_us.is_none_or(|after_us| record.at.as_micros() > after_us));

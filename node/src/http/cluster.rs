@@ -2,8 +2,8 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::grant::Grant;
-use super::problem::{Asked, Failure, Named};
+use super::authorization::Permissions;
+use super::problem::{Failure, Named, QueryString};
 use super::server::Admission;
 use super::sse;
 use crate::handle::NodeHandle;
@@ -54,7 +54,7 @@ impl OwnersQuery {
 async fn owners(
     State(node): State<NodeHandle>,
     Named(key): Named,
-    Asked(query): Asked<OwnersQuery>,
+    QueryString(query): QueryString<OwnersQuery>,
 ) -> Result<Json<OwnerList>, Failure> {
     Key::new(&key)?;
     Ok(Json(OwnerList { owners: node.owners(&key, query.count()).await? }))
@@ -70,13 +70,13 @@ async fn owners(
 async fn watch_owners(
     State(node): State<NodeHandle>,
     Named(key): Named,
-    Extension(grant): Extension<Grant>,
+    Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
-    Asked(query): Asked<OwnersQuery>,
+    QueryString(query): QueryString<OwnersQuery>,
 ) -> Result<Response, Failure> {
     Key::new(&key)?;
     let lists = node.watch_owners(&key, query.count()).await?;
-    Ok(sse::respond(lists.map(|owners| change(OwnerList { owners })), grant, &admission))
+    Ok(sse::respond(lists.map(|owners| change(OwnerList { owners })), permissions, &admission))
 }
 
 /// Streams the members, with their tags and services, as server-sent events.
@@ -85,10 +85,10 @@ async fn watch_owners(
 ))]
 async fn watch_cluster(
     State(node): State<NodeHandle>,
-    Extension(grant): Extension<Grant>,
+    Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
 ) -> Result<Response, Failure> {
-    Ok(sse::respond(node.watch_cluster().await?.map(change), grant, &admission))
+    Ok(sse::respond(node.watch_cluster().await?.map(change), permissions, &admission))
 }
 
 fn change(value: impl Serialize) -> Event {

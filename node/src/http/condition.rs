@@ -18,15 +18,15 @@ use utoipa::openapi::schema::{ObjectBuilder, Type};
 /// The precondition of a write: `If-Match: "VERSION"`, `If-Match: *` (the key exists) or `If-None-Match: *`
 /// (the key does not exist).
 #[derive(Debug)]
-pub(crate) struct Wanted(Condition);
+pub(crate) struct WritePrecondition(Condition);
 
-impl From<Wanted> for Condition {
-    fn from(wanted: Wanted) -> Self {
+impl From<WritePrecondition> for Condition {
+    fn from(wanted: WritePrecondition) -> Self {
         wanted.0
     }
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Wanted {
+impl<S: Send + Sync> FromRequestParts<S> for WritePrecondition {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Failure> {
@@ -58,7 +58,7 @@ fn strong(tags: Vec<Tag>) -> Result<Vec<String>, Failure> {
     Ok(strong)
 }
 
-impl IntoParams for Wanted {
+impl IntoParams for WritePrecondition {
     fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
         let version = "Write only if the entry has this version (a quoted ETag), or if it exists (`*`)";
         let absent = "Write only if the key does not exist (`*`), or if the entry does not have this version";
@@ -69,12 +69,12 @@ impl IntoParams for Wanted {
 /// The preconditions of a read: `If-Match` and `If-None-Match`. The latter accepts weak tags, which
 /// compressing proxies produce.
 #[derive(Debug)]
-pub(crate) struct Known {
+pub(crate) struct ReadPreconditions {
     wanted: Option<Tags>,
     known: Option<Tags>,
 }
 
-impl Known {
+impl ReadPreconditions {
     /// Evaluates the preconditions against `entry`, and returns `whole`, 304 or 412 (RFC 9110, section
     /// 13.2.2).
     pub(crate) fn answer(self, entry: &Entry, whole: impl IntoResponse) -> Result<Response, Failure> {
@@ -97,7 +97,7 @@ impl Known {
     }
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Known {
+impl<S: Send + Sync> FromRequestParts<S> for ReadPreconditions {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Failure> {
@@ -108,7 +108,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Known {
     }
 }
 
-impl IntoParams for Known {
+impl IntoParams for ReadPreconditions {
     fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
         let wanted = "Respond with 412 unless the entry has this version (a quoted ETag)";
         let known = "Respond with 304 if the entry has this version (a quoted ETag)";

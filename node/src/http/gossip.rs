@@ -3,7 +3,7 @@
 //! The handler passes the socket to the driver, and the engine decides whether to keep the link. If a CA is
 //! configured, a node must present a certificate that the CA signed. A browser client must present a badge.
 
-use super::door::Door;
+use super::authentication::Authenticator;
 use super::problem::{Failure, problem};
 use super::upgrade::{close, upgrade};
 use crate::address::GOSSIP_PATH;
@@ -31,7 +31,7 @@ pub(crate) fn router(acceptor: Acceptor) -> Router {
 
 async fn gossip(
     State(acceptor): State<Acceptor>,
-    Extension(door): Extension<Door>,
+    Extension(authenticator): Extension<Authenticator>,
     request: Request,
 ) -> Result<Response, Failure> {
     let is_page = request.headers().contains_key(header::ORIGIN);
@@ -42,7 +42,8 @@ async fn gossip(
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "stopped", "The node is stopping", detail));
     }
     let codec = Codec::ALL[upgrade.chosen];
-    let (remote, bond, has_key) = (upgrade.remote(), upgrade.bond(), upgrade.grant().has_key);
+    let (remote, credential, has_key) =
+        (upgrade.remote(), upgrade.credential(), upgrade.permissions().has_key);
     // Browsers always send `Origin`, and nodes never do.
     let is_guest = is_page || !has_key;
     if !is_guest && binding.is_some_and(|binding| !binding.is_certified()) {
@@ -50,13 +51,13 @@ async fn gossip(
              this node and pass it with --tls-cert and --tls-key";
         return Err(problem(StatusCode::FORBIDDEN, "no-certificate", "Certificate required", detail));
     }
-    let guest = door.guest(&upgrade).filter(|_| is_guest);
+    let guest = authenticator.guest(&upgrade).filter(|_| is_guest);
     let mut answer = upgrade.open(socket_config(is_guest), async move |mut socket| {
         if is_guest && guest.is_none() {
             // A browser exposes a close reason to the page, but not the body of a failed handshake.
             return close(&mut socket, CloseCode::NameTaken, NO_BADGE).await;
         }
-        acceptor.accept(Accepted { socket, codec, remote, bond, guest }).await;
+        acceptor.accept(Accepted { socket, codec, remote, credential, guest }).await;
     });
     clock::tell(answer.headers_mut());
     Ok(answer)

@@ -4,9 +4,9 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::acks::{self, ACKS_MAX};
-use super::condition::{Known, Wanted, tagged};
+use super::condition::{ReadPreconditions, WritePrecondition, tagged};
 use super::peers;
-use super::problem::{self, Asked, Failure, Named, no_such_key, problem};
+use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
 use crate::convert::Entry;
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::write::{ChangeError, Checked, Condition};
@@ -124,7 +124,7 @@ async fn write(
 ))]
 async fn keys(
     State(node): State<NodeHandle>,
-    Asked(KeysQuery { prefix, limit, after }): Asked<KeysQuery>,
+    QueryString(KeysQuery { prefix, limit, after }): QueryString<KeysQuery>,
 ) -> Result<Response, Failure> {
     if limit.is_some_and(|limit| !(1..=PAGE_MAX).contains(&limit)) {
         let detail = format!("limit must be 1 to {PAGE_MAX}; omit it to list all keys");
@@ -171,16 +171,20 @@ fn text(keys: &[Entry], before: &str) -> Vec<u8> {
 /// Reads a key.
 #[utoipa::path(get, path = "/keys/{*key}", tag = "store", params(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
-    Known,
+    ReadPreconditions,
 ), responses(
     (status = 200, description = "The entry. If concurrent writes gave the key several kinds, the register is returned", body = EntryView),
     (status = 304, description = "The entry's version matches If-None-Match"),
     (status = 412, description = "The entry's version does not match If-Match"),
     (status = 404, description = "The key does not exist"),
 ))]
-async fn key(State(node): State<NodeHandle>, Named(key): Named, known: Known) -> Result<Response, Failure> {
+async fn key(
+    State(node): State<NodeHandle>,
+    Named(key): Named,
+    known: ReadPreconditions,
+) -> Result<Response, Failure> {
     Key::new(&key)?;
-    let entry = node.entry_told(&key).await?.ok_or_else(|| no_such_key(&key))?;
+    let entry = node.entry_view(&key).await?.ok_or_else(|| no_such_key(&key))?;
     known.answer(&entry, Json(&entry))
 }
 
@@ -190,7 +194,7 @@ async fn key(State(node): State<NodeHandle>, Named(key): Named, known: Known) ->
 /// specifies otherwise. A key of another kind is not changed.
 #[utoipa::path(put, path = "/keys/{*key}", tag = "store", request_body = SetBody, params(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
-    Wanted, WriteQuery,
+    WritePrecondition, WriteQuery,
 ), responses(
     (status = 200, description = "The entry after the write", body = EntryView),
     (status = 202, description = "The entry after the write, which fewer nodes acknowledged than requested", body = EntryView),
@@ -200,8 +204,8 @@ async fn key(State(node): State<NodeHandle>, Named(key): Named, known: Known) ->
 async fn set_key(
     State(node): State<NodeHandle>,
     Named(key): Named,
-    wanted: Wanted,
-    Asked(query): Asked<WriteQuery>,
+    wanted: WritePrecondition,
+    QueryString(query): QueryString<WriteQuery>,
     problem::Body(exact::SetBody { value, ttl_ms, kind }): problem::Body<exact::SetBody>,
 ) -> Result<Response, Failure> {
     let change = match (kind, ttl_ms) {
@@ -231,7 +235,7 @@ async fn set_key(
 /// Only the writes that this node has received are deleted. A concurrent write on another node survives.
 #[utoipa::path(delete, path = "/keys/{*key}", tag = "store", params(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
-    Wanted, WriteQuery,
+    WritePrecondition, WriteQuery,
 ), responses(
     (status = 200, description = "The key was deleted or did not exist", body = DeleteView),
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
@@ -239,8 +243,8 @@ async fn set_key(
 async fn delete_key(
     State(node): State<NodeHandle>,
     Named(key): Named,
-    wanted: Wanted,
-    Asked(query): Asked<WriteQuery>,
+    wanted: WritePrecondition,
+    QueryString(query): QueryString<WriteQuery>,
 ) -> Result<Response, Failure> {
     let (written, acks) = write(&node, &key, Checked::Delete, wanted.into(), query).await?;
     Ok(answer(acks, Json(DeleteView { key, deleted: written.0 })))
@@ -264,7 +268,7 @@ async fn counter(State(node): State<NodeHandle>, Named(name): Named) -> Result<J
 /// Concurrent increments on different nodes are all counted.
 #[utoipa::path(post, path = "/counters/{*name}", tag = "store", request_body = CounterBody, params(
     ("name" = String, Path, description = "The counter's key, percent-encoded"),
-    Wanted, WriteQuery,
+    WritePrecondition, WriteQuery,
 ), responses(
     (status = 200, description = "The counter's value on this node", body = CounterView),
     (status = 409, description = "The key has another kind, or the sum would overflow 64 bits"),
@@ -273,8 +277,8 @@ async fn counter(State(node): State<NodeHandle>, Named(name): Named) -> Result<J
 async fn increment(
     State(node): State<NodeHandle>,
     Named(name): Named,
-    wanted: Wanted,
-    Asked(query): Asked<WriteQuery>,
+    wanted: WritePrecondition,
+    QueryString(query): QueryString<WriteQuery>,
     problem::Body(CounterBody { by }): problem::Body<CounterBody>,
 ) -> Result<Response, Failure> {
     let (written, acks) = write(&node, &name, Checked::Increment(by), wanted.into(), query).await?;
@@ -300,7 +304,7 @@ async fn set(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<
 /// If an add and a remove are concurrent, the add wins.
 #[utoipa::path(post, path = "/sets/{*name}", tag = "store", request_body = SetChange, params(
     ("name" = String, Path, description = "The set's key, percent-encoded"),
-    Wanted, WriteQuery,
+    WritePrecondition, WriteQuery,
 ), responses(
     (status = 200, description = "The element was added or removed", body = SetChanged),
     (status = 409, description = "The key has another kind, or the set is full"),
@@ -309,8 +313,8 @@ async fn set(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<
 async fn change_set(
     State(node): State<NodeHandle>,
     Named(name): Named,
-    wanted: Wanted,
-    Asked(query): Asked<WriteQuery>,
+    wanted: WritePrecondition,
+    QueryString(query): QueryString<WriteQuery>,
     problem::Body(change): problem::Body<exact::SetChange>,
 ) -> Result<Response, Failure> {
     let change = match change {

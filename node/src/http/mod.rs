@@ -4,7 +4,7 @@
 //! This file contains the router and the middleware that applies to all routes. The handlers and the accept
 //! loop are in submodules.
 //!
-//! If the cluster has a key, `door` authenticates each request and `grant` authorises it. Without a key,
+//! If the cluster has a key, `authenticator` authenticates each request and `permissions` authorises it. Without a key,
 //! every local program has full access, and `origin` decides which web pages do.
 
 mod acks;
@@ -12,9 +12,9 @@ mod api;
 mod codes;
 mod condition;
 mod config;
-mod door;
+mod authentication;
 mod gossip;
-mod grant;
+mod authorization;
 mod keys;
 mod cluster;
 #[cfg(feature = "dns")]
@@ -38,7 +38,7 @@ pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
 pub use origin::{HostName, InvalidOrigin, Origin};
 pub use room::Room;
 
-pub(crate) use door::{Door, Lock};
+pub(crate) use authentication::{Authenticator, KeySource};
 pub(crate) use origin::Access;
 pub(crate) use page::Page;
 pub(crate) use server::serve;
@@ -49,6 +49,8 @@ use crate::driver::Acceptor;
 use crate::gate::{self, Need};
 use crate::handle::NodeHandle;
 use crate::trust::KEY;
+use authentication::Caller;
+use authorization::{Permissions, need};
 use axum::body::{Body, HttpBody};
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -56,10 +58,8 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use door::Guest;
 use futures_util::{StreamExt, stream};
-use grant::{Grant, need};
-use origin::Asker;
+use origin::ClientKind;
 use problem::{BODY_BYTES_MAX, Failure, full, problem};
 use requests::{Remote, Requests};
 use rumormill_api::Protection;
@@ -82,11 +82,17 @@ const EXPOSED: HeaderValue = HeaderValue::from_static("etag, retry-after, rumorm
 const PREFLIGHT_AGE_S: HeaderValue = HeaderValue::from_static("600");
 
 /// Returns the router with all routes of a node.
-pub(crate) fn router(node: NodeHandle, acceptor: Acceptor, access: Access, door: Door, page: Page) -> Router {
+pub(crate) fn router(
+    node: NodeHandle,
+    acceptor: Acceptor,
+    access: Access,
+    authenticator: Authenticator,
+    page: Page,
+) -> Router {
     let requests = Requests::new();
     let guard = Guard {
         access: Arc::new(access),
-        door: door.clone(),
+        authenticator: authenticator.clone(),
         node: Some(node.clone()),
         requests: requests.clone(),
     };
@@ -102,7 +108,7 @@ pub(crate) fn router(node: NodeHandle, acceptor: Acceptor, access: Access, door:
         .fallback(async move |request| fallback(page, name, request).await)
         .method_not_allowed_fallback(method_not_allowed)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .layer(Extension(door))
+        .layer(Extension(authenticator))
         .layer(Extension(requests))
         .layer(from_fn_with_state(guard, middleware))
 }
@@ -113,11 +119,16 @@ pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
         let detail = "this node serves only gossip; it has no API or dashboard";
         problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail)
     };
-    let door = Door::new(None, None, Protection::Loopback);
-    let guard = Guard { access: Arc::default(), door: door.clone(), node: None, requests: Requests::new() };
+    let authenticator = Authenticator::new(None, None, Protection::Loopback);
+    let guard = Guard {
+        access: Arc::default(),
+        authenticator: authenticator.clone(),
+        node: None,
+        requests: Requests::new(),
+    };
     gossip::router(acceptor)
         .fallback(nothing)
-        .layer(Extension(door))
+        .layer(Extension(authenticator))
         .layer(from_fn_with_state(guard, middleware))
 }
 
@@ -125,7 +136,7 @@ pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
 #[derive(Debug, Clone)]
 struct Guard {
     access: Arc<Access>,
-    door: Door,
+    authenticator: Authenticator,
     /// `None` for a node that serves only gossip.
     node: Option<NodeHandle>,
     requests: Requests,
@@ -133,7 +144,7 @@ struct Guard {
 
 /// Applies access control, the request timeout, metrics, and the CORS and security headers to every request.
 async fn middleware(
-    State(Guard { access, door, node, requests }): State<Guard>,
+    State(Guard { access, authenticator, node, requests }): State<Guard>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -148,12 +159,12 @@ async fn middleware(
     };
     // Read before the token is checked: a token that passes while the gate is closed must be checked again.
     let syncing = node.as_ref().filter(|node| !node.is_gate_open());
-    let mut guest = door.admit(&access, &head, nodes).await;
+    let mut guest = authenticator.admit(&access, &head, nodes).await;
     let mut not_ready = None;
-    if let (Some(node), Ok(Guest { grant, .. })) = (syncing, &guest)
-        && grant.check(need(&method, uri.path())).is_ok()
+    if let (Some(node), Ok(Caller { permissions, .. })) = (syncing, &guest)
+        && permissions.check(need(&method, uri.path())).is_ok()
     {
-        let has_token = grant.token.is_some() && !grant.is_new;
+        let has_token = permissions.token.is_some() && !permissions.is_new;
         let waits = match gate::route_need(method.as_str(), uri.path()) {
             Need::Nothing => false,
             Need::Revocations | Need::Depends => has_token,
@@ -162,7 +173,7 @@ async fn middleware(
         if waits && !is_preflight(&method, &head.headers) {
             not_ready = node.pass_gate().await.err().map(Failure::from);
             if has_token {
-                guest = door.admit(&access, &head, nodes).await;
+                guest = authenticator.admit(&access, &head, nodes).await;
             }
         }
     }
@@ -174,18 +185,22 @@ async fn middleware(
             access.log(refusal, node.as_ref().map(NodeHandle::id));
             Failure::from(refusal.clone()).into_response()
         }
-        Ok(Guest { asker: Asker::Page(_), .. }) if is_preflight(&head.method, &head.headers) => {
+        Ok(Caller { client_kind: ClientKind::Page(_), .. }) if is_preflight(&head.method, &head.headers) => {
             preflight(&head.headers)
         }
         guest => {
-            let grant = guest.as_ref().map_or(Grant::NOTHING, |guest| guest.grant.clone());
-            let refusal = grant.check(need(&head.method, head.uri.path())).err();
-            match refusal.or_else(|| meant_for_another(&head.headers, node.as_ref())).or(not_ready) {
+            let permissions = guest.as_ref().map_or(Permissions::NOTHING, |guest| guest.permissions.clone());
+            let refusal = permissions.check(need(&head.method, head.uri.path())).err();
+            match refusal.or_else(|| wrong_cluster(&head.headers, node.as_ref())).or(not_ready) {
                 Some(refusal) => refusal.into_response(),
-                None if grant.bond.is_some() && !is_let_in(&head.extensions, grant.has_key) => full(),
+                None if permissions.credential.is_some()
+                    && !admit_connection(&head.extensions, permissions.has_key) =>
+                {
+                    full()
+                }
                 None => {
                     // Handlers use the grant to end streams and sockets when the credential becomes invalid.
-                    head.extensions.insert(grant);
+                    head.extensions.insert(permissions);
                     let (body, arrival) = arrival(body);
                     answered(next.run(Request::from_parts(head, body)), &arrival).await
                 }
@@ -204,17 +219,17 @@ async fn middleware(
     }
     // Responses reflect current state, so disable heuristic caching.
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache"));
-    let (asker, proof) = match guest {
-        Ok(guest) => (Some(guest.asker), guest.proof),
+    let (client_kind, proof) = match guest {
+        Ok(guest) => (Some(guest.client_kind), guest.proof),
         // Let a page read why its credential was rejected.
-        Err(refusal) => (origin.filter(|_| refusal.is_of_credential()).map(Asker::Page), None),
+        Err(refusal) => (origin.filter(|_| refusal.is_of_credential()).map(ClientKind::Page), None),
     };
     headers.extend(proof.map(|proof| (KEY, proof)));
     let server = HeaderValue::from_static(concat!("rumormill/", env!("CARGO_PKG_VERSION")));
     headers.insert(header::SERVER, server);
     page::protect(headers);
     headers.append(header::VARY, HeaderValue::from_static("origin"));
-    if let Some(Asker::Page(origin)) = asker {
+    if let Some(ClientKind::Page(origin)) = client_kind {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
     }
@@ -222,8 +237,8 @@ async fn middleware(
 }
 
 /// Admits the connection of an authenticated client. Returns `false` if the connection limit is reached.
-fn is_let_in(extensions: &Extensions, has_key: bool) -> bool {
-    extensions.get::<Admission>().is_none_or(|admission| admission.let_in(has_key))
+fn admit_connection(extensions: &Extensions, has_key: bool) -> bool {
+    extensions.get::<Admission>().is_none_or(|admission| admission.admit(has_key))
 }
 
 /// Waits for the response with a timeout. If the request body was incomplete, the status is 408, which
@@ -261,7 +276,7 @@ fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
 }
 
 /// Returns an error if the request names another node, for example one that previously had this address.
-fn meant_for_another(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
+fn wrong_cluster(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
     let (meant, own) = (headers.get(client::NODE)?, node?.id());
     let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
     let is_other = meant.as_bytes() != own.as_str().as_bytes();

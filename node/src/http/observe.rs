@@ -4,8 +4,8 @@
 //! to requests in between. A slow observer receives the latest state with a delay, and is sent the number of
 //! trace records that it missed.
 
-use super::door::Door;
-use super::grant::{Grant, needed_by, too_little};
+use super::authentication::Authenticator;
+use super::authorization::{Permissions, forbidden, needed_by};
 use super::keys::stored;
 use super::peers;
 use super::problem::{Failure, problem};
@@ -82,7 +82,7 @@ pub(crate) fn router() -> Router<NodeHandle> {
 
 async fn observe(
     State(node): State<NodeHandle>,
-    Extension(door): Extension<Door>,
+    Extension(authenticator): Extension<Authenticator>,
     request: axum::extract::Request,
 ) -> Result<Response, Failure> {
     let upgrade = upgrade(request, "the observer endpoint for dashboards", SUBPROTOCOLS)?;
@@ -90,8 +90,8 @@ async fn observe(
         let detail = format!("the limit of {OBSERVERS_MAX} observers is reached; close one and retry");
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many observers", detail));
     };
-    let (remote, grant) = (upgrade.remote(), upgrade.grant());
-    let badge = (grant.role >= Some(Role::Write)).then(|| door.badge());
+    let (remote, permissions) = (upgrade.remote(), upgrade.permissions());
+    let badge = (permissions.role >= Some(Role::Write)).then(|| authenticator.badge());
     let config = WebSocketConfig::default()
         .read_buffer_size(BUFFER_BYTES)
         .write_buffer_size(BUFFER_BYTES)
@@ -99,14 +99,14 @@ async fn observe(
         .max_frame_size(Some(REQUEST_BYTES_MAX));
     Ok(upgrade.open(config, async move |socket| {
         info!(node = %node.id(), %remote, "an observer connected");
-        let end = serve(node.clone(), socket, door, grant, badge, permit).await;
+        let end = serve(node.clone(), socket, authenticator, permissions, badge, permit).await;
         info!(node = %node.id(), %remote, because = end.as_str(), "an observer disconnected");
     }))
 }
 
 /// The reason that an observer's connection ended.
 #[derive(Debug, Clone, Copy)]
-enum End {
+enum CloseReason {
     Gone,
     Slow,
     Silent,
@@ -114,7 +114,7 @@ enum End {
     BadRequest,
 }
 
-impl End {
+impl CloseReason {
     fn as_str(self) -> &'static str {
         match self {
             Self::Gone => "the observer closed the connection",
@@ -129,27 +129,27 @@ impl End {
 async fn serve(
     node: NodeHandle,
     socket: Socket,
-    door: Door,
-    grant: Grant,
+    authenticator: Authenticator,
+    permissions: Permissions,
     badge: Option<String>,
     permit: OwnedSemaphorePermit,
-) -> End {
-    let mut observer = match Observer::start(node, socket, door, grant).await {
+) -> CloseReason {
+    let mut observer = match Observer::start(node, socket, authenticator, permissions).await {
         Ok(observer) => observer,
-        Err(Stopped) => return End::NodeStops,
+        Err(Stopped) => return CloseReason::NodeStops,
     };
     let end = match observer.run(badge).await {
         Ok(never) => match never {},
         Err(end) => end,
     };
     let mut socket = observer.socket;
-    if let End::NodeStops = end {
+    if let CloseReason::NodeStops = end {
         let (node, reason) = (observer.node.id().clone(), "the node is stopping".to_owned());
         let goodbye = socket.feed(encode(&ServerMessage::Goodbye { node, reason }));
         // The observer may already have disconnected.
         let _ = timeout(crate::link::CLOSE_TIMEOUT, goodbye).await;
     }
-    let code = if let End::BadRequest = end { CloseCode::Malformed } else { CloseCode::GoingAway };
+    let code = if let CloseReason::BadRequest = end { CloseCode::Malformed } else { CloseCode::GoingAway };
     close(&mut socket, code, end.as_str()).await;
     drop(permit);
     end
@@ -160,8 +160,8 @@ enum Never {}
 struct Observer {
     node: NodeHandle,
     socket: Socket,
-    door: Door,
-    grant: Grant,
+    authenticator: Authenticator,
+    permissions: Permissions,
     subscription: Arc<Subscription>,
     trace: broadcast::Receiver<TraceRecord>,
     /// The member list as last sent to the observer.
@@ -178,7 +178,7 @@ struct Observer {
 }
 
 /// The content of a snapshot or an update.
-struct Look {
+struct Snapshot {
     at_us: u64,
     status: Box<StatusView>,
     members: Vec<MemberView>,
@@ -187,7 +187,12 @@ struct Look {
 }
 
 impl Observer {
-    async fn start(node: NodeHandle, socket: Socket, door: Door, grant: Grant) -> Result<Self, Stopped> {
+    async fn start(
+        node: NodeHandle,
+        socket: Socket,
+        authenticator: Authenticator,
+        permissions: Permissions,
+    ) -> Result<Self, Stopped> {
         let (subscription, trace) = node
             .call(|driver| {
                 let now = driver.now();
@@ -197,8 +202,8 @@ impl Observer {
         Ok(Self {
             node,
             socket,
-            door,
-            grant,
+            authenticator,
+            permissions,
             subscription,
             trace,
             members: BTreeMap::new(),
@@ -210,16 +215,16 @@ impl Observer {
         })
     }
 
-    async fn run(&mut self, badge: Option<String>) -> Result<Never, End> {
-        if let Some(token) = self.grant.token.clone().filter(|_| self.grant.is_new) {
+    async fn run(&mut self, badge: Option<String>) -> Result<Never, CloseReason> {
+        if let Some(token) = self.permissions.token.clone().filter(|_| self.permissions.is_new) {
             self.send_message(&ServerMessage::Token { token, at: None }).await?;
         }
         let (entries, mut next) = self.entries(None).await?;
-        let Look { at_us, status, members, .. } = self.look(&[]).await?;
+        let Snapshot { at_us, status, members, .. } = self.snapshot(&[]).await?;
         self.send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;
         while next.is_some() {
             let (entries, rest) = self.entries(next).await?;
-            let Look { at_us, status, members, gone, .. } = self.look(&[]).await?;
+            let Snapshot { at_us, status, members, gone, .. } = self.snapshot(&[]).await?;
             self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
             next = rest;
         }
@@ -243,7 +248,7 @@ impl Observer {
                         self.receive(message).await?;
                     }
                     if self.asked.is_some_and(|asked| asked.elapsed() >= SILENCE_MAX) {
-                        return Err(End::Silent);
+                        return Err(CloseReason::Silent);
                     }
                     self.asked.get_or_insert_with(Instant::now);
                     self.send(Message::Ping(Bytes::new())).await?;
@@ -255,12 +260,12 @@ impl Observer {
                 Some(Ok((id, reply))) = self.queries.join_next() => {
                     self.send_message(&ServerMessage::Answer { id, reply }).await?;
                 }
-                () = &mut stopping => return Err(End::NodeStops),
+                () = &mut stopping => return Err(CloseReason::NodeStops),
             }
         }
     }
 
-    async fn update(&mut self) -> Result<(), End> {
+    async fn update(&mut self) -> Result<(), CloseReason> {
         let changes = self.subscription.take();
         if !changes.is_any && self.updated.elapsed() < HEARTBEAT {
             return Ok(());
@@ -269,26 +274,29 @@ impl Observer {
         let changed: Vec<(Key, Kind)> = changes.keys.into_keys().collect();
         let (first, rest) = changed.split_at(changed.len().min(SLICE));
         for slice in [first].into_iter().chain(rest.chunks(SLICE)) {
-            let Look { at_us, status, members, entries, gone } = self.look(slice).await?;
+            let Snapshot { at_us, status, members, entries, gone } = self.snapshot(slice).await?;
             self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
         }
         Ok(())
     }
 
     /// Returns one batch of entries and the cursor for the next.
-    async fn entries(&mut self, after: Option<String>) -> Result<(Vec<EntryView>, Option<String>), End> {
-        self.node.page("", after, SLICE).await.map_err(|Stopped| End::NodeStops)
+    async fn entries(
+        &mut self,
+        after: Option<String>,
+    ) -> Result<(Vec<EntryView>, Option<String>), CloseReason> {
+        self.node.page("", after, SLICE).await.map_err(|Stopped| CloseReason::NodeStops)
     }
 
     /// Reads the node's status, the members that differ from the observer's list, and the entries for
     /// `changed`.
-    async fn look(&mut self, changed: &[(Key, Kind)]) -> Result<Look, End> {
+    async fn snapshot(&mut self, changed: &[(Key, Kind)]) -> Result<Snapshot, CloseReason> {
         let changed = changed.to_vec();
         let mut look = self
             .node
             .call(move |driver| {
                 let (entries, gone) = convert::changed(&driver.engine, changed.into_iter());
-                Look {
+                Snapshot {
                     at_us: driver.engine.state().unix(driver.now()).as_micros(),
                     status: Box::new(status(driver)),
                     members: convert::members(&driver.engine, driver.now()),
@@ -297,7 +305,7 @@ impl Observer {
                 }
             })
             .await
-            .map_err(|Stopped| End::NodeStops)?;
+            .map_err(|Stopped| CloseReason::NodeStops)?;
         look.members.retain(|member| self.members.get(&member.id) != Some(member));
         for member in &look.members {
             let before = self.members.insert(member.id.clone(), member.clone());
@@ -318,8 +326,8 @@ impl Observer {
     ///
     /// Only members on this machine qualify. Remote members reject tokens over plain HTTP, where an
     /// eavesdropper could read them.
-    async fn send_failover_tokens(&mut self) -> Result<(), End> {
-        let Some(token) = self.grant.token.as_ref().filter(|_| self.has_new) else { return Ok(()) };
+    async fn send_failover_tokens(&mut self) -> Result<(), CloseReason> {
+        let Some(token) = self.permissions.token.as_ref().filter(|_| self.has_new) else { return Ok(()) };
         self.has_new = false;
         let others = self.members.values().filter(|member| {
             let address = member.address.as_deref().and_then(|address| Address::new(address).ok());
@@ -328,7 +336,7 @@ impl Observer {
         });
         let passes: Vec<(NodeId, String)> = others
             .take(PASSES_MAX - self.passed.len())
-            .filter_map(|member| Some((member.id.clone(), self.door.pass(token, &member.id)?)))
+            .filter_map(|member| Some((member.id.clone(), self.authenticator.pass(token, &member.id)?)))
             .collect();
         for (id, token) in passes {
             self.passed.insert(id.clone());
@@ -337,7 +345,7 @@ impl Observer {
         Ok(())
     }
 
-    async fn send_trace(&mut self) -> Result<(), End> {
+    async fn send_trace(&mut self) -> Result<(), CloseReason> {
         loop {
             let (mut records, mut dropped) = (Vec::new(), 0);
             while records.len() < TRACE_BATCH_MAX {
@@ -367,13 +375,14 @@ impl Observer {
     async fn receive(
         &mut self,
         message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
-    ) -> Result<(), End> {
+    ) -> Result<(), CloseReason> {
         match message {
             Some(Ok(Message::Text(text))) => match serde_json::from_str::<TimedRequest>(&text) {
                 Ok(TimedRequest { id, command, ttl_ms, deadline_us }) => {
-                    let (role, needed) = (self.grant.role.unwrap_or(Role::Metrics), needed_by(&command));
+                    let (role, needed) =
+                        (self.permissions.role.unwrap_or(Role::Metrics), needed_by(&command));
                     let reply = match command {
-                        _ if role < needed => Reply::Refused(too_little(role, needed)),
+                        _ if role < needed => Reply::Refused(forbidden(role, needed)),
                         _ if is_late(&self.node, deadline_us).await => {
                             Reply::Refused("the request arrived after its deadline".to_owned())
                         }
@@ -407,17 +416,17 @@ impl Observer {
                 Err(error) => self.refuse(&text, &error).await,
             },
             Some(Ok(Message::Binary(_)) | Err(tokio_tungstenite::tungstenite::Error::Capacity(_))) => {
-                Err(End::BadRequest)
+                Err(CloseReason::BadRequest)
             }
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(()),
-            Some(Ok(Message::Close(_)) | Err(_)) | None => Err(End::Gone),
+            Some(Ok(Message::Close(_)) | Err(_)) | None => Err(CloseReason::Gone),
         }
     }
 
     /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
     ///
     /// Released dashboards match on the prefix "not a request", so it must not change.
-    async fn refuse(&mut self, text: &str, error: &serde_json::Error) -> Result<(), End> {
+    async fn refuse(&mut self, text: &str, error: &serde_json::Error) -> Result<(), CloseReason> {
         debug!(%error, "an observer sent an invalid request");
         let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
         match id {
@@ -425,19 +434,19 @@ impl Observer {
                 let reply = Reply::Refused(format!("not a request: {error}"));
                 self.send_message(&ServerMessage::Answer { id, reply }).await
             }
-            None => Err(End::BadRequest),
+            None => Err(CloseReason::BadRequest),
         }
     }
 
-    async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), End> {
+    async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), CloseReason> {
         self.send(encode(notice)).await
     }
 
-    async fn send(&mut self, message: Message) -> Result<(), End> {
+    async fn send(&mut self, message: Message) -> Result<(), CloseReason> {
         match timeout(WRITE_TIMEOUT, self.socket.send(message)).await {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) => Err(End::Gone),
-            Err(_) => Err(End::Slow),
+            Ok(Err(_)) => Err(CloseReason::Gone),
+            Err(_) => Err(CloseReason::Slow),
         }
     }
 }
@@ -507,6 +516,10 @@ mod tests {
         tokio::time::sleep(SILENCE_MAX + 2 * PING_INTERVAL).await;
         let mut told = Vec::new();
         socket.into_inner().read_to_end(&mut told).await.expect("the node closes the connection");
-        assert!(told.ends_with(End::Silent.as_str().as_bytes()), "{}", String::from_utf8_lossy(&told));
+        assert!(
+            told.ends_with(CloseReason::Silent.as_str().as_bytes()),
+            "{}",
+            String::from_utf8_lossy(&told)
+        );
     }
 }

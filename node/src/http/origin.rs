@@ -173,7 +173,7 @@ pub(crate) struct Access {
 
 /// The kind of client that sent an admitted request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Asker {
+pub(crate) enum ClientKind {
     /// A non-browser client, or a page that this node served.
     Own,
     /// A cross-origin page, with its unmodified `Origin` header.
@@ -231,25 +231,25 @@ impl Access {
         &self,
         request: &Parts,
         nodes: impl AsyncFnOnce() -> Vec<Address>,
-    ) -> Result<Asker, Refusal> {
+    ) -> Result<ClientKind, Refusal> {
         let mut origins = request.headers.get_all(header::ORIGIN).iter();
         let Some(sent) = origins.next() else {
             // Browsers send `Origin` with every WebSocket, so this is not a browser and may use any host
             // name.
             if is_socket(request) {
-                return Ok(Asker::Own);
+                return Ok(ClientKind::Own);
             }
             self.host(request)?;
-            return if is_subresource(request) { Err(Refusal::Part) } else { Ok(Asker::Own) };
+            return if is_subresource(request) { Err(Refusal::Part) } else { Ok(ClientKind::Own) };
         };
         let host = self.host(request)?;
         let origin = sent.to_str().ok().and_then(|origin| origin.parse::<Origin>().ok());
         let origin = origin.filter(|_| origins.next().is_none()).ok_or(Refusal::NoOrigin)?;
         if host.is_some_and(|host| self.is_own(&origin, &host)) {
-            return Ok(Asker::Own);
+            return Ok(ClientKind::Own);
         }
         let is_known = self.origins.contains(&origin) || is_node(&origin, nodes).await;
-        if is_known { Ok(Asker::Page(sent.clone())) } else { Err(Refusal::Origin(origin)) }
+        if is_known { Ok(ClientKind::Page(sent.clone())) } else { Err(Refusal::Origin(origin)) }
     }
 
     /// Returns the target host and port of a request, and fails if the host is not this node. HTTP/1.0
@@ -421,7 +421,7 @@ mod tests {
 
     /// Returns the verdict of a node on 127.0.0.1:7700 for a request head. Another member listens on port
     /// 7701.
-    async fn verdict(access: &Access, head: &str) -> Result<Asker, Refusal> {
+    async fn verdict(access: &Access, head: &str) -> Result<ClientKind, Refusal> {
         let mut lines = head.split('|').map(str::trim);
         let mut line = lines.next().expect("a first line").split(' ');
         let mut request =
@@ -446,21 +446,21 @@ mod tests {
         )
     }
 
-    fn page(origin: &'static str) -> Result<Asker, Refusal> {
-        Ok(Asker::Page(HeaderValue::from_static(origin)))
+    fn page(origin: &'static str) -> Result<ClientKind, Refusal> {
+        Ok(ClientKind::Page(HeaderValue::from_static(origin)))
     }
 
-    fn foreign(origin: &str) -> Result<Asker, Refusal> {
+    fn foreign(origin: &str) -> Result<ClientKind, Refusal> {
         Err(Refusal::Origin(origin.parse().expect("an origin")))
     }
 
-    fn unknown(name: &str) -> Result<Asker, Refusal> {
+    fn unknown(name: &str) -> Result<ClientKind, Refusal> {
         Err(Refusal::Name(name.to_owned()))
     }
 
     #[tokio::test]
     async fn default_rules_reject_foreign_hosts_and_origins() {
-        const OWN: Result<Asker, Refusal> = Ok(Asker::Own);
+        const OWN: Result<ClientKind, Refusal> = Ok(ClientKind::Own);
         let plain = access(&[], &[], &["ws://127.0.0.1:7700/gossip"]);
         let cases = [
             // Non-browser clients send no origin.
@@ -569,13 +569,13 @@ mod tests {
             &["ws://n1:7700/gossip", "ws://nodes.example/gossip"],
         );
         let cases = [
-            ("GET / | host: n1:7700", Ok(Asker::Own)),
-            ("GET / | host: NODES.example", Ok(Asker::Own)),
-            ("GET / | host: gossip.example", Ok(Asker::Own)),
+            ("GET / | host: n1:7700", Ok(ClientKind::Own)),
+            ("GET / | host: NODES.example", Ok(ClientKind::Own)),
+            ("GET / | host: gossip.example", Ok(ClientKind::Own)),
             ("GET / | host: n2:7700", unknown("n2")),
             // A proxy that preserves the host name, and one that rewrites it.
-            ("PUT / | host: proxied.example | origin: https://proxied.example", Ok(Asker::Own)),
-            ("PUT / | host: proxied.example:443 | origin: https://proxied.example", Ok(Asker::Own)),
+            ("PUT / | host: proxied.example | origin: https://proxied.example", Ok(ClientKind::Own)),
+            ("PUT / | host: proxied.example:443 | origin: https://proxied.example", Ok(ClientKind::Own)),
             (
                 "PUT / | host: proxied.example | origin: https://proxied.example:8443",
                 foreign("https://proxied.example:8443"),

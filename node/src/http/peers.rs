@@ -6,7 +6,7 @@
 
 use super::config;
 use crate::client::{Client, ClientError, query_value};
-use crate::clock::is_of_life;
+use crate::clock::is_of_generation;
 use crate::handle::{NodeHandle, Stopped};
 use crate::trace::is_routine;
 use hyper::Method;
@@ -157,7 +157,8 @@ pub(super) async fn seen_here(
     let asked = Writer { node: writer, generation: run };
     node.call(move |driver| {
         let store = driver.engine.state();
-        let of_life = store.writers_of(&asked.node).find(|it| is_of_life(it.generation, asked.generation));
+        let of_life =
+            store.writers_of(&asked.node).find(|it| is_of_generation(it.generation, asked.generation));
         SeenView { writes: store.seen_up_to(of_life.unwrap_or(&asked)) }
     })
     .await

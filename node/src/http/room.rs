@@ -4,7 +4,7 @@
 //! sockets, and it has no other routes. The token in that path is known only to the room, so it grants no
 //! access to a node's own port and expires with the room.
 
-use super::door::Door;
+use super::authentication::Authenticator;
 use super::page::{self, Page};
 use super::{gossip, server};
 use crate::handle::{NodeHandle, Stopped};
@@ -36,12 +36,18 @@ impl Room {
     pub async fn open(listener: TcpListener, nodes: &[NodeHandle]) -> Result<Self, Stopped> {
         let first = nodes.first().ok_or(Stopped)?;
         let status = first.status().await?;
-        let door = Door::new(None, first.call(|driver| driver.proofs.clone()).await?, status.protection);
+        let authenticator =
+            Authenticator::new(None, first.call(|driver| driver.proofs.clone()).await?, status.protection);
         let token = BASE64URL_NOPAD.encode(&random::bytes::<16>());
 
         let count = nodes.len() as u32;
-        let seat = async move |Extension(door): Extension<Door>| {
-            Json(Seat { cluster: status.cluster, badge: door.badge(), tuning: status.tuning, nodes: count })
+        let seat = async move |Extension(authenticator): Extension<Authenticator>| {
+            Json(Seat {
+                cluster: status.cluster,
+                badge: authenticator.badge(),
+                tuning: status.tuning,
+                nodes: count,
+            })
         };
         let mut inside = Router::new().route("/seat", get(seat));
         for (number, node) in nodes.iter().enumerate() {
@@ -55,8 +61,10 @@ impl Room {
             page::protect(response.headers_mut());
             response
         };
-        let router =
-            Router::new().nest(&format!("/room/{token}"), inside).fallback(get(file)).layer(Extension(door));
+        let router = Router::new()
+            .nest(&format!("/room/{token}"), inside)
+            .fallback(get(file))
+            .layer(Extension(authenticator));
         let (open, closed) = oneshot::channel();
         tokio::spawn(server::serve(listener, router, None, async { closed.await.unwrap_or(()) }));
         Ok(Self { token, _open: open })

@@ -3,7 +3,7 @@
 //! Unauthenticated connections have a short timeout, and new connections can evict them. A flood of idle
 //! connections therefore cannot lock out real clients. Routing is handled elsewhere.
 
-use super::door::{self, Lock};
+use super::authentication::{self, KeySource};
 use super::requests::Remote;
 use crate::log::warn_once;
 use crate::rlimit;
@@ -109,7 +109,7 @@ impl Pools {
 impl Admission {
     /// Admits the connection, which protects it from eviction. Returns `false` if the connection limit is
     /// reached.
-    pub(super) fn let_in(&self, has_key: bool) -> bool {
+    pub(super) fn admit(&self, has_key: bool) -> bool {
         let Slot { pools, evicted, permits, .. } = &*self.0;
         let mut permits = permits.lock().unwrap_or_else(PoisonError::into_inner);
         if permits.is_empty() {
@@ -124,13 +124,13 @@ impl Admission {
     }
 
     /// Admits the connection as a watcher. Returns `false` if the connection or watcher limit is reached.
-    pub(super) fn let_watch(&self, has_key: bool) -> bool {
+    pub(super) fn admit_watcher(&self, has_key: bool) -> bool {
         let Slot { pools, watches, .. } = &*self.0;
         let has_room = || {
             let permit = pools.watching.clone().try_acquire_owned();
             permit.is_ok_and(|permit| watches.set(permit).is_ok())
         };
-        self.let_in(has_key) && (watches.get().is_some() || has_room())
+        self.admit(has_key) && (watches.get().is_some() || has_room())
     }
 }
 
@@ -145,7 +145,7 @@ impl Drop for Slot {
 pub(crate) async fn serve(
     listener: TcpListener,
     router: Router,
-    lock: Option<Lock>,
+    lock: Option<KeySource>,
     stop: impl Future<Output = ()>,
 ) {
     let files = usize::try_from(rlimit::limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
@@ -194,13 +194,13 @@ async fn connection(
     stream: TcpStream,
     remote: Remote,
     router: Router,
-    lock: Option<Lock>,
+    lock: Option<KeySource>,
     admission: Admission,
     drain: &mut watch::Receiver<bool>,
 ) {
     let opening = async {
         stream.set_nodelay(true)?;
-        door::open(stream, lock.as_ref()).await
+        authentication::open(stream, lock.as_ref()).await
     };
     let opened = tokio::select! {
         opened = opening => opened,

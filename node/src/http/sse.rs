@@ -1,10 +1,10 @@
 //! Common behaviour of server-sent event streams. A stream counts towards the watcher limit, sends
 //! keep-alives, and ends when its token or key becomes invalid.
 
-use super::grant::Grant;
+use super::authorization::Permissions;
 use super::problem::full;
 use super::server::Admission;
-use crate::client::SIGN_OF_LIFE;
+use crate::client::KEEP_ALIVE_INTERVAL;
 use crate::trust::ended;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
@@ -13,15 +13,15 @@ use std::convert::Infallible;
 
 pub(super) fn respond(
     events: impl Stream<Item = Event> + Send + 'static,
-    grant: Grant,
+    permissions: Permissions,
     admission: &Admission,
 ) -> Response {
     // In a keyless cluster, the connection has not been admitted before this point.
-    if !admission.let_watch(grant.has_key) {
+    if !admission.admit_watcher(permissions.has_key) {
         return full();
     }
-    let events = events.map(Ok::<_, Infallible>).take_until(Box::pin(ended(grant.bond)));
-    let events = Sse::new(events).keep_alive(KeepAlive::new().interval(SIGN_OF_LIFE));
+    let events = events.map(Ok::<_, Infallible>).take_until(Box::pin(ended(permissions.credential)));
+    let events = Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL));
     // nginx buffers responses unless this header disables it.
     ([("x-accel-buffering", "no")], events).into_response()
 }

@@ -1,11 +1,11 @@
 //! The server side of the WebSocket handshake (RFC 6455, section 4.2), including subprotocol negotiation and
 //! helpful errors for plain HTTP requests. It is independent of the protocol that runs on the socket.
 
-use super::grant::Grant;
+use super::authorization::Permissions;
 use super::problem::{Failure, problem};
 use super::requests::Remote;
 use crate::link::CLOSE_TIMEOUT;
-use crate::trust::{Bond, ended};
+use crate::trust::{Credential, ended};
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -97,13 +97,13 @@ impl Upgrade {
     }
 
     /// Returns the credential that authenticated the request, if any.
-    pub(crate) fn bond(&self) -> Option<Bond> {
-        self.grant().bond
+    pub(crate) fn credential(&self) -> Option<Credential> {
+        self.permissions().credential
     }
 
     /// Returns the client's permissions.
-    pub(super) fn grant(&self) -> Grant {
-        self.request.extensions().get().cloned().unwrap_or(Grant::NOTHING)
+    pub(super) fn permissions(&self) -> Permissions {
+        self.request.extensions().get().cloned().unwrap_or(Permissions::NOTHING)
     }
 
     /// Returns the handshake response, and spawns a task that passes the upgraded socket to `talk`.
@@ -115,7 +115,7 @@ impl Upgrade {
     where
         F: Future<Output = ()> + Send,
     {
-        let bond = self.bond();
+        let credential = self.credential();
         let upgrading = hyper::upgrade::on(self.request);
         tokio::spawn(async move {
             match upgrading.await {
@@ -124,7 +124,7 @@ impl Upgrade {
                         WebSocketStream::from_raw_socket(TokioIo::new(raw), Role::Server, Some(config));
                     tokio::select! {
                         () = talk(socket.await) => {}
-                        () = ended(bond) => debug!("closed a WebSocket whose key or token is no longer valid"),
+                        () = ended(credential) => debug!("closed a WebSocket whose key or token is no longer valid"),
                     }
                 }
                 Err(error) => debug!(%error, "a WebSocket upgrade failed"),

@@ -5,7 +5,7 @@ use crate::address::{self, at, pinned};
 use crate::clock::Clock;
 use crate::faults::Wire;
 use crate::resolver;
-use crate::trust::{self, Bond, KEY, NoKey, Proofs, Stream};
+use crate::trust::{self, Credential, KEY, NoKey, Proofs, Stream};
 use hyper::{StatusCode, Uri, header};
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::{Address, Codec};
@@ -29,7 +29,7 @@ pub(crate) struct Dialled {
     pub(crate) socket: WebSocketStream<Stream>,
     pub(crate) codec: Codec,
     /// The cluster key that authenticated the link, if any.
-    pub(crate) bond: Option<Bond>,
+    pub(crate) credential: Option<Credential>,
     /// The peer's socket address and its clock offset in microseconds (positive if the peer is ahead), if
     /// known.
     pub(crate) ahead: Option<(SocketAddr, i64)>,
@@ -111,8 +111,8 @@ async fn connect(
         is_refused: true,
         ..Undialled::from("the peer has none of this cluster's keys".to_owned())
     };
-    let bond = introduction.check(response.headers()).map_err(no_key)?;
-    Ok(Dialled { socket, codec: negotiated(&response)?, bond, ahead })
+    let credential = introduction.check(response.headers()).map_err(no_key)?;
+    Ok(Dialled { socket, codec: negotiated(&response)?, credential, ahead })
 }
 
 /// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not
@@ -184,7 +184,7 @@ fn refused(error: Error, has_key: bool) -> String {
 }
 
 fn describe(error: &io::Error) -> String {
-    if trust::speaks_no_tls(error) {
+    if trust::is_plaintext_peer(error) {
         return "the peer does not use TLS, so it has no cluster key; start it with this cluster's key file \
              (--key-file)"
             .to_owned();

@@ -11,7 +11,7 @@ pub(crate) use dial::{Dialled, Undialled, dial};
 pub(crate) use socket::socket_config;
 
 use crate::faults::Wire;
-use crate::trust::{Bond, ended};
+use crate::trust::{Credential, ended};
 use bytes::Bytes;
 use futures_util::{FutureExt, Sink, SinkExt, Stream};
 use rumormill_core::engine::LinkFailure;
@@ -83,7 +83,7 @@ impl Inbox {
     }
 }
 
-pub(crate) fn orders() -> (LinkCommands, Inbox) {
+pub(crate) fn commands() -> (LinkCommands, Inbox) {
     let (frames, frames_end) = mpsc::channel(LINK_QUEUE_MAX);
     let (close, close_end) = oneshot::channel();
     (LinkCommands { frames, close }, Inbox { frames: frames_end, close: close_end })
@@ -93,7 +93,7 @@ pub(crate) fn orders() -> (LinkCommands, Inbox) {
 #[derive(Debug, Default)]
 pub(crate) struct Cuts {
     pub(crate) wire: Option<Wire>,
-    pub(crate) bond: Option<Bond>,
+    pub(crate) credential: Option<Credential>,
 }
 
 impl Cuts {
@@ -107,7 +107,7 @@ impl Cuts {
         };
         tokio::select! {
             () = wire => "disconnected by an injected network partition".into(),
-            () = ended(self.bond) => "the key or token of this connection is no longer valid".into(),
+            () = ended(self.credential) => "the key or token of this connection is no longer valid".into(),
         }
     }
 }
@@ -128,7 +128,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
     let (failure, reason) = loop {
         let step = tokio::select! {
             step = poll_fn(|cx| poll_step(cx, &mut socket, codec, &mut inbox, &mut written)) => step,
-            why = &mut cut => Step::End(None, why),
+            why = &mut cut => Step::Termination(None, why),
         };
         let report = match step {
             Step::Received(Ok(frame)) => LinkEvent::Received { link, frame },
@@ -144,7 +144,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
             Step::Sent(frames) => LinkEvent::Sent { link, frames },
             Step::Close(refusal) => return finish(socket, codec, inbox, Some(refusal)).await,
             Step::Abandoned => return,
-            Step::End(failure, reason) => break (failure, reason),
+            Step::Termination(failure, reason) => break (failure, reason),
             Step::Closed(frame) => {
                 if reports.send(closed_by_peer(link, frame)).await.is_ok() {
                     finish(socket, codec, inbox, None).await;
@@ -171,7 +171,7 @@ enum Step {
     /// The peer closed the link.
     Closed(Option<CloseFrame>),
     /// The connection ended.
-    End(Option<LinkFailure>, Cow<'static, str>),
+    Termination(Option<LinkFailure>, Cow<'static, str>),
 }
 
 /// Polls reading and writing together. If a link stopped reading while it wrote, two peers could deadlock.
@@ -215,7 +215,7 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => continue,
             Some(Err(Error::Capacity(error))) => Step::Received(Err(too_large(&error))),
             Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) | None => {
-                Step::End(Some(LinkFailure::Closed), NO_CLOSE_FRAME.into())
+                Step::Termination(Some(LinkFailure::Closed), NO_CLOSE_FRAME.into())
             }
             Some(Err(Error::Protocol(error))) => Step::Received(Err(broken(&error.to_string()))),
             Some(Err(Error::Utf8(_))) => Step::Received(Err(broken("text that is not UTF-8"))),
@@ -304,14 +304,14 @@ fn end(error: &Error) -> Step {
     match error {
         // rustls reports a missing `close_notify` this way. Its own message contains a link to its manual.
         Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
-            Step::End(socket::failure(error), NO_CLOSE_FRAME.into())
+            Step::Termination(socket::failure(error), NO_CLOSE_FRAME.into())
         }
         Error::Io(error) => {
-            Step::End(socket::failure(error), format!("the connection failed: {error}").into())
+            Step::Termination(socket::failure(error), format!("the connection failed: {error}").into())
         }
         Error::ConnectionClosed | Error::AlreadyClosed => {
-            Step::End(Some(LinkFailure::Closed), "the connection closed".into())
+            Step::Termination(Some(LinkFailure::Closed), "the connection closed".into())
         }
-        error => Step::End(None, error.to_string().into()),
+        error => Step::Termination(None, error.to_string().into()),
     }
 }

@@ -13,7 +13,7 @@ pub use workloads::{UnknownWorkload, Workload};
 
 use crate::clock::Clock;
 use links::{Links, Part, address_of};
-use protocol::{Answer, Asked, Code, Gossip, Message, Reply, Request};
+use protocol::{Code, Gossip, Message, Reply, ReplyBody, Request, RequestBody};
 use rumormill_core::config::EngineConfig;
 use rumormill_core::{
     Address, Engine, Generation, Input, Instant, Member, Members, NodeId, Status, Store, Tuning,
@@ -123,9 +123,11 @@ impl Server {
         }
         let msg_id = body.get("msg_id").and_then(serde_json::Value::as_u64);
         let answer = match serde_json::from_value::<Request>(body) {
-            Ok(Request { what: Asked::Rumormill { parts }, .. }) => return self.gossip(&src, parts, now),
+            Ok(Request { what: RequestBody::Rumormill { parts }, .. }) => {
+                return self.gossip(&src, parts, now);
+            }
             Ok(request) => self.answer(request.what, now),
-            Err(error) => Answer::Error { code: Code::MalformedRequest, text: error.to_string() },
+            Err(error) => ReplyBody::Error { code: Code::MalformedRequest, text: error.to_string() },
         };
         self.lines.push(line(dest, src, Reply { in_reply_to: msg_id, answer }));
     }
@@ -137,50 +139,50 @@ impl Server {
         }
     }
 
-    fn answer(&mut self, asked: Asked, now: Instant) -> Answer {
-        if let Asked::Init { node_id, node_ids } = asked {
+    fn answer(&mut self, asked: RequestBody, now: Instant) -> ReplyBody {
+        if let RequestBody::Init { node_id, node_ids } = asked {
             return self.init(node_id, &node_ids, now);
         }
         let Some(Node { name, engine, links }) = &mut self.node else {
             let text = "the node is not initialised; send init first".to_owned();
-            return Answer::Error { code: Code::TemporarilyUnavailable, text };
+            return ReplyBody::Error { code: Code::TemporarilyUnavailable, text };
         };
         let answer = match asked {
-            Asked::Topology {} => {
+            RequestBody::Topology {} => {
                 // Only the broadcast workload sends a topology.
                 self.workload.get_or_insert(Workload::Broadcast);
-                Answer::TopologyOk
+                ReplyBody::TopologyOk
             }
-            Asked::Echo { echo } => Answer::EchoOk { echo },
-            Asked::Generate {} => {
+            RequestBody::Echo { echo } => ReplyBody::EchoOk { echo },
+            RequestBody::Generate {} => {
                 self.generated += 1;
-                Answer::GenerateOk { id: format!("{name}-{}-{}", self.generation_ms, self.generated) }
+                ReplyBody::GenerateOk { id: format!("{name}-{}-{}", self.generation_ms, self.generated) }
             }
-            Asked::Broadcast { message } => workloads::broadcast(engine, &message, now),
-            Asked::Add { element, delta } => workloads::add(engine, element.as_ref(), delta, now),
-            Asked::Read {} => workloads::read(engine, self.workload),
-            Asked::Init { .. } | Asked::Rumormill { .. } | Asked::Unknown => {
-                Answer::Error { code: Code::NotSupported, text: "unsupported operation".to_owned() }
+            RequestBody::Broadcast { message } => workloads::broadcast(engine, &message, now),
+            RequestBody::Add { element, delta } => workloads::add(engine, element.as_ref(), delta, now),
+            RequestBody::Read {} => workloads::read(engine, self.workload),
+            RequestBody::Init { .. } | RequestBody::Rumormill { .. } | RequestBody::Unknown => {
+                ReplyBody::Error { code: Code::NotSupported, text: "unsupported operation".to_owned() }
             }
         };
         links.perform(engine, now);
         answer
     }
 
-    fn init(&mut self, name: String, others: &[String], now: Instant) -> Answer {
+    fn init(&mut self, name: String, others: &[String], now: Instant) -> ReplyBody {
         if let Some(node) = &self.node {
             if node.name == name {
-                return Answer::InitOk;
+                return ReplyBody::InitOk;
             }
             let text = format!("the node is already initialised as {}", node.name);
-            return Answer::Error { code: Code::PreconditionFailed, text };
+            return ReplyBody::Error { code: Code::PreconditionFailed, text };
         }
         match self.start(name, others, now) {
             Ok(node) => {
                 self.node = Some(node);
-                Answer::InitOk
+                ReplyBody::InitOk
             }
-            Err(text) => Answer::Error { code: Code::MalformedRequest, text },
+            Err(text) => ReplyBody::Error { code: Code::MalformedRequest, text },
         }
     }
 

@@ -24,12 +24,12 @@ pub(super) struct Request {
     /// The ID to return as `in_reply_to`.
     pub(super) msg_id: Option<u64>,
     #[serde(flatten)]
-    pub(super) what: Asked,
+    pub(super) what: RequestBody,
 }
 
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(super) enum Asked {
+pub(super) enum RequestBody {
     /// Assigns this node's name and lists all nodes.
     Init {
         node_id: String,
@@ -72,12 +72,12 @@ pub(super) struct Reply {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) in_reply_to: Option<u64>,
     #[serde(flatten)]
-    pub(super) answer: Answer,
+    pub(super) answer: ReplyBody,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(super) enum Answer {
+pub(super) enum ReplyBody {
     InitOk,
     TopologyOk,
     EchoOk {

@@ -2,7 +2,7 @@
 //! workloads use a counter. Each operation is answered immediately from local state, which these workloads
 //! allow.
 
-use super::protocol::{Answer, Code};
+use super::protocol::{Code, ReplyBody};
 use rumormill_core::store::{Key, Value as Stored, WriteError};
 use rumormill_core::{Engine, Instant, Store};
 use serde_json::Value;
@@ -67,8 +67,9 @@ impl fmt::Display for UnknownWorkload {
 
 impl std::error::Error for UnknownWorkload {}
 
-pub(super) fn broadcast(engine: &mut Engine<Store>, message: &Value, now: Instant) -> Answer {
-    insert(engine, Workload::Broadcast, message, now).map_or_else(|refused| refused, |()| Answer::BroadcastOk)
+pub(super) fn broadcast(engine: &mut Engine<Store>, message: &Value, now: Instant) -> ReplyBody {
+    insert(engine, Workload::Broadcast, message, now)
+        .map_or_else(|refused| refused, |()| ReplyBody::BroadcastOk)
 }
 
 pub(super) fn add(
@@ -76,7 +77,7 @@ pub(super) fn add(
     element: Option<&Value>,
     delta: Option<i64>,
     now: Instant,
-) -> Answer {
+) -> ReplyBody {
     let done = match (element, delta) {
         (Some(element), None) => insert(engine, Workload::Set, element, now),
         (None, Some(0)) => Ok(()),
@@ -84,22 +85,22 @@ pub(super) fn add(
             let added = engine.increment(&Workload::Counter.key(), by, None, now);
             added.map(drop).map_err(refused)
         }
-        _ => Err(Answer::Error {
+        _ => Err(ReplyBody::Error {
             code: Code::MalformedRequest,
             text: "add requires either an element (for a set) or a delta (for a counter)".to_owned(),
         }),
     };
-    done.map_or_else(|refused| refused, |()| Answer::AddOk)
+    done.map_or_else(|refused| refused, |()| ReplyBody::AddOk)
 }
 
-pub(super) fn read(engine: &Engine<Store>, workload: Option<Workload>) -> Answer {
+pub(super) fn read(engine: &Engine<Store>, workload: Option<Workload>) -> ReplyBody {
     let workload = workload.unwrap_or_else(|| Workload::found(engine));
     let key = workload.key();
     let elements = || engine.state().elements(&key).iter().map(Stored::to_json).collect::<Vec<_>>();
     match workload {
-        Workload::Broadcast => Answer::Messages { messages: elements() },
-        Workload::Set => Answer::Reading { value: elements().into() },
-        Workload::Counter => Answer::Reading { value: engine.state().counter(&key).unwrap_or(0).into() },
+        Workload::Broadcast => ReplyBody::Messages { messages: elements() },
+        Workload::Set => ReplyBody::Reading { value: elements().into() },
+        Workload::Counter => ReplyBody::Reading { value: engine.state().counter(&key).unwrap_or(0).into() },
     }
 }
 
@@ -108,12 +109,12 @@ fn insert(
     workload: Workload,
     element: &Value,
     now: Instant,
-) -> Result<(), Answer> {
+) -> Result<(), ReplyBody> {
     let element = Stored::json(element)
-        .map_err(|error| Answer::Error { code: Code::MalformedRequest, text: error.to_string() })?;
+        .map_err(|error| ReplyBody::Error { code: Code::MalformedRequest, text: error.to_string() })?;
     engine.add(&workload.key(), &element, None, now).map(drop).map_err(refused)
 }
 
-fn refused(error: WriteError) -> Answer {
-    Answer::Error { code: Code::PreconditionFailed, text: error.to_string() }
+fn refused(error: WriteError) -> ReplyBody {
+    ReplyBody::Error { code: Code::PreconditionFailed, text: error.to_string() }
 }

@@ -27,7 +27,7 @@ const WARN_EVERY: Duration = Duration::from_secs(24 * 3_600);
 
 /// Default polling interval for the files. Certificates are renewed days before they expire, so a delay is
 /// harmless.
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Paths of a node's certificate files. All files are in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,7 +91,7 @@ struct Contents {
 impl CertificateFiles {
     /// Creates a configuration without a CA that polls the certificate and its private key once a minute.
     pub fn new(cert: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
-        Self { cert: cert.into(), key: key.into(), ca: None, look_every: LOOK_EVERY }
+        Self { cert: cert.into(), key: key.into(), ca: None, look_every: POLL_INTERVAL }
     }
 
     fn read(&self) -> Result<Contents, CertificateError> {
@@ -121,8 +121,10 @@ impl CertificateFiles {
                 CertificateError::Mismatch { cert: self.cert.clone(), key: self.key.clone() }
             }
             Error::InvalidCertificate(_) => {
-                let why =
-                    format!("unsupported certificate ({}); use an X.509 version 3 certificate", flaw(&error));
+                let why = format!(
+                    "unsupported certificate ({}); use an X.509 version 3 certificate",
+                    describe_error(&error)
+                );
                 file_error(&self.cert, why)
             }
             error => file_error(
@@ -130,16 +132,18 @@ impl CertificateFiles {
                 format!("unsupported private key ({error}); use a supported type such as ECDSA P-256"),
             ),
         })?;
-        let unreadable =
-            |error| file_error(&self.cert, format!("failed to read the expiry date ({})", flaw(&error)));
+        let unreadable = |error| {
+            file_error(&self.cert, format!("failed to read the expiry date ({})", describe_error(&error)))
+        };
         let ends = ends(&chain[0]).map_err(unreadable)?;
         let ca = self.ca.as_ref().zip(texts.ca.as_ref()).map(|(path, text)| {
-            let ca = Ca::new(certificates(path, text)?)
-                .map_err(|error| file_error(path, format!("invalid CA certificate ({})", flaw(&error))))?;
+            let ca = Ca::new(certificates(path, text)?).map_err(|error| {
+                file_error(path, format!("invalid CA certificate ({})", describe_error(&error)))
+            })?;
             let unsigned = |error: Error| CertificateError::Unsigned {
                 cert: self.cert.clone(),
                 ca: path.clone(),
-                why: flaw(&error),
+                why: describe_error(&error),
             };
             ca.check(&chain).map_err(unsigned)?;
             Ok(ca)
@@ -149,10 +153,10 @@ impl CertificateFiles {
 }
 
 /// Formats a certificate error without the wrapper that rustls adds, so that it is easy to search for.
-fn flaw(error: &Error) -> String {
+fn describe_error(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(Flaw::Other(other)) => other.to_string(),
-        Error::InvalidCertificate(flaw) => flaw.to_string(),
+        Error::InvalidCertificate(describe_error) => describe_error.to_string(),
         error => error.to_string(),
     }
 }

@@ -1,7 +1,7 @@
 //! The client side of authentication. Starts TLS if a cluster key is configured, and verifies that the server
 //! has the key too. It is independent of the protocol that runs on the connection.
 
-use super::proof::{Bond, KEY, Proofs};
+use super::proof::{Credential, KEY, Proofs};
 use super::tls::Binding;
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
@@ -46,14 +46,14 @@ impl Introduction {
     ///
     /// # Errors
     /// Fails if the server has none of the cluster keys.
-    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<Option<Bond>, NoKey> {
+    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<Option<Credential>, NoKey> {
         let Some((proofs, binding)) = &self.0 else { return Ok(None) };
         headers.get(KEY).and_then(|answer| proofs.checked(answer, binding)).map(Some).ok_or(NoKey)
     }
 }
 
 /// Returns `true` if the handshake failed because the peer does not use TLS.
-pub(crate) fn speaks_no_tls(error: &io::Error) -> bool {
+pub(crate) fn is_plaintext_peer(error: &io::Error) -> bool {
     matches!(of_tls(error), Some(rustls::Error::InvalidMessage(_)))
 }
 

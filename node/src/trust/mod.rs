@@ -25,11 +25,11 @@ pub(crate) mod tls;
 
 pub(crate) use certificate::Certificate;
 pub use certificate::{CertificateError, CertificateFiles, RENEW_BEFORE};
-pub(crate) use dial::{NoKey, Stream, begin, is_uncertified, speaks_no_tls};
+pub(crate) use dial::{NoKey, Stream, begin, is_plaintext_peer, is_uncertified};
 pub use file::KeyFileError;
 pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
 pub use proof::ExchangeError;
-pub(crate) use proof::{Bond, KEY, Proofs, ROLE, ended};
+pub(crate) use proof::{Credential, KEY, Proofs, ROLE, ended};
 pub use revoked::REVOKED_PREFIX;
 pub(crate) use revoked::{recall_revoked, token_under};
 pub(crate) use token::BadToken;

@@ -137,14 +137,14 @@ impl fmt::Debug for Proofs {
 
 /// The credential that authenticated a connection: a cluster key, or a token signed with it.
 #[derive(Debug, Clone)]
-pub(crate) struct Bond {
+pub(crate) struct Credential {
     proofs: Arc<Proofs>,
     key: Id,
     /// The token's ID and expiry time. The time is on the boot clock, which advances during system suspend.
     token: Option<(TokenId, Duration)>,
 }
 
-impl Bond {
+impl Credential {
     /// Resolves when the key is removed, or when the token expires or is revoked.
     async fn ended(self) {
         let Self { proofs, key, token } = self;
@@ -165,9 +165,9 @@ impl Bond {
 }
 
 /// Resolves when the credential becomes invalid. Never resolves if there is no credential.
-pub(crate) async fn ended(bond: Option<Bond>) {
-    match bond {
-        Some(bond) => bond.ended().await,
+pub(crate) async fn ended(credential: Option<Credential>) {
+    match credential {
+        Some(credential) => credential.ended().await,
         None => std::future::pending().await,
     }
 }
@@ -202,9 +202,9 @@ impl Proofs {
         self.revoked.borrow().contains(token)
     }
 
-    pub(super) fn bond(self: &Arc<Self>, key: Id, token: Option<(TokenId, Duration)>) -> Bond {
+    pub(super) fn credential(self: &Arc<Self>, key: Id, token: Option<(TokenId, Duration)>) -> Credential {
         let token = token.map(|(id, left)| (id, since_boot() + left));
-        Bond { proofs: self.clone(), key, token }
+        Credential { proofs: self.clone(), key, token }
     }
 
     /// Signs a string with the newest key. `text` builds the string from that key's ID.
@@ -248,19 +248,19 @@ impl Proofs {
         self: &Arc<Self>,
         offer: &HeaderValue,
         binding: &Binding,
-    ) -> Option<(HeaderValue, Bond)> {
+    ) -> Option<(HeaderValue, Credential)> {
         let keys = self.keys.borrow();
         let matched = matched(&keys, offer, binding, |key| &key.dial)?;
-        let bond = self.bond(matched.id, None);
-        Some((header(&matched.prove(&matched.accept, binding)), bond))
+        let credential = self.credential(matched.id, None);
+        Some((header(&matched.prove(&matched.accept, binding)), credential))
     }
 
     /// Verifies the server's proof and returns the bond for the shared key. The client must send nothing else
     /// until this succeeds.
-    pub(crate) fn checked(self: &Arc<Self>, answer: &HeaderValue, binding: &Binding) -> Option<Bond> {
+    pub(crate) fn checked(self: &Arc<Self>, answer: &HeaderValue, binding: &Binding) -> Option<Credential> {
         let keys = self.keys.borrow();
         let matched = matched(&keys, answer, binding, |key| &key.accept)?;
-        Some(self.bond(matched.id, None))
+        Some(self.credential(matched.id, None))
     }
 }
 
@@ -339,9 +339,10 @@ mod tests {
     async fn bond_ends_when_its_key_is_removed() {
         let (old, new, here) = (Key::random(), Key::random(), Binding::for_tests(1));
         let (ours, theirs) = (proofs(&[&old], "a"), proofs(&[&old], "a"));
-        let (_, bond) = ours.answer(&theirs.offer(&here), &here).expect("the proof is valid");
-        let is_broken =
-            async || tokio::time::timeout(Duration::from_millis(10), ended(Some(bond.clone()))).await.is_ok();
+        let (_, credential) = ours.answer(&theirs.offer(&here), &here).expect("the proof is valid");
+        let is_broken = async || {
+            tokio::time::timeout(Duration::from_millis(10), ended(Some(credential.clone()))).await.is_ok()
+        };
         ours.exchange(&keys(&[&old, &new]));
         assert!(!is_broken().await);
         ours.exchange(&keys(&[&new]));

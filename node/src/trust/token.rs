@@ -5,7 +5,7 @@
 //! defines what each role may do.
 
 use super::key::Keys;
-use super::proof::{Bond, Proofs};
+use super::proof::{Credential, Proofs};
 use super::random;
 use super::token_id::{TOKEN_PREFIX, TokenId};
 use data_encoding::BASE64URL_NOPAD;
@@ -90,7 +90,7 @@ impl Proofs {
         token: &str,
         node: &NodeId,
         now: SystemTime,
-    ) -> Result<(Role, Bond), BadToken> {
+    ) -> Result<(Role, Credential), BadToken> {
         let known = token.len() <= TEXT_BYTES_MAX && token.starts_with(TOKEN_PREFIX);
         let key = known.then(|| self.signer(token)).flatten().ok_or(BadToken::Unknown)?;
         // The signature is valid, so a holder of the cluster key wrote every field.
@@ -109,7 +109,7 @@ impl Proofs {
             () if until.saturating_sub(from) > TOKEN_LIFETIME_MAX.as_secs() => Err(BadToken::Unknown),
             () if until <= now => Err(BadToken::Late),
             () if self.is_revoked(&id) => Err(BadToken::Revoked),
-            () => Ok((role, self.bond(key, Some((id, Duration::from_secs(until - now)))))),
+            () => Ok((role, self.credential(key, Some((id, Duration::from_secs(until - now)))))),
         }
     }
 }

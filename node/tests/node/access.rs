@@ -3,7 +3,9 @@
 //! Each request carries the headers that a browser would send. A control request from a non-browser client
 //! shows that the rejection has no other cause.
 
-use crate::support::{Answer, CLUSTER, Client, all_read, ask, check_problem, cluster, holds, node, until};
+use crate::support::{
+    CLUSTER, Client, Response, all_read, check_problem, cluster, holds, node, request, until,
+};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Role};
 use rumormill_core::{Codec, Status};
 use rumormill_node::NodeHandle;
@@ -36,14 +38,14 @@ fn readers(node: &NodeHandle) -> Vec<Visitor> {
     ]
 }
 
-async fn ask_as(node: &NodeHandle, visitor: &Visitor, method: &str, path: &str, body: &str) -> Answer {
+async fn request_as(node: &NodeHandle, visitor: &Visitor, method: &str, path: &str, body: &str) -> Response {
     let headers: Vec<_> = visitor.1.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    ask(node, method, path, &headers, body).await
+    request(node, method, path, &headers, body).await
 }
 
 /// Returns every route in the node's OpenAPI document, each with a request body.
 pub(crate) async fn routes(node: &NodeHandle) -> Vec<(String, String, &'static str)> {
-    let described = ask(node, "GET", "/api/v1/openapi.json", &[], "").await.json();
+    let described = request(node, "GET", "/api/v1/openapi.json", &[], "").await.json();
     let mut routes: Vec<_> = ["/", "/index.html", "/metrics", "/api/v1/openapi.json"]
         .map(|path| ("GET".to_owned(), path.to_owned(), ""))
         .to_vec();
@@ -76,7 +78,7 @@ async fn foreign_origin_cannot_read_or_write() {
             visitors.extend(readers(&node));
         }
         for visitor in visitors {
-            let answer = ask_as(&node, &visitor, &method, &path, body).await;
+            let answer = request_as(&node, &visitor, &method, &path, body).await;
             assert_eq!(answer.status, 403, "{}: {method} {path}: {answer:?}", visitor.0);
             assert!(
                 !answer.headers.contains_key("access-control-allow-origin"),
@@ -91,11 +93,11 @@ async fn foreign_origin_cannot_read_or_write() {
     );
 
     // Control: the same requests succeed from a non-browser client.
-    let read = ask(&node, "GET", "/api/v1/keys/secret", &[], "").await;
+    let read = request(&node, "GET", "/api/v1/keys/secret", &[], "").await;
     assert_eq!((read.status, &read.json()["value"]), (200, &json!("s3cret")));
-    let configured = ask(&node, "PATCH", "/api/v1/config", &[], r#"{"fanout": 0}"#).await;
+    let configured = request(&node, "PATCH", "/api/v1/config", &[], r#"{"fanout": 0}"#).await;
     assert_eq!((configured.status, &configured.json()["fanout"]), (200, &json!(0)));
-    assert_eq!(ask(&node, "POST", "/api/v1/leave", &[], "").await.json()["status"], "left");
+    assert_eq!(request(&node, "POST", "/api/v1/leave", &[], "").await.json()["status"], "left");
 }
 
 #[tokio::test]
@@ -127,7 +129,7 @@ async fn local_member_origin_is_allowed_until_the_member_is_removed() {
     let nodes = cluster(2, |builder| builder).await;
     let page = nodes[0].url();
     let headers = [("origin", page.as_str())];
-    let written = ask(&nodes[1], "PUT", "/api/v1/keys/k", &headers, r#"{"value": 1}"#).await;
+    let written = request(&nodes[1], "PUT", "/api/v1/keys/k", &headers, r#"{"value": 1}"#).await;
     assert_eq!(
         (written.status, written.headers["access-control-allow-origin"].as_str()),
         (200, page.as_str())
@@ -138,10 +140,10 @@ async fn local_member_origin_is_allowed_until_the_member_is_removed() {
 
     nodes[0].shutdown().await;
     holds(&nodes[1], nodes[0].id(), Status::Down).await;
-    let answer = ask(&nodes[1], "GET", "/api/v1/keys/k", &headers, "").await;
+    let answer = request(&nodes[1], "GET", "/api/v1/keys/k", &headers, "").await;
     assert_eq!(answer.status, 200, "a page outlives its node");
     nodes[1].forget(nodes[0].id()).await.expect("it is down");
-    let refused = ask(&nodes[1], "GET", "/api/v1/keys/k", &headers, "").await;
+    let refused = request(&nodes[1], "GET", "/api/v1/keys/k", &headers, "").await;
     check_problem(&refused, 403, "cross-origin", &format!("add '{page}' to its setting `origins`"));
 }
 
@@ -154,7 +156,7 @@ async fn listed_origin_is_allowed() {
         ("access-control-request-method", "PUT"),
         ("access-control-request-headers", "content-type,if-match"),
     ];
-    let answer = ask(&node, "OPTIONS", "/api/v1/keys/k", &headers, "").await;
+    let answer = request(&node, "OPTIONS", "/api/v1/keys/k", &headers, "").await;
     let allowed = |name: &str| answer.headers[&format!("access-control-allow-{name}")].as_str();
     assert_eq!(
         (answer.status, allowed("origin"), allowed("methods"), allowed("headers")),
@@ -163,16 +165,16 @@ async fn listed_origin_is_allowed() {
     // If the proxy preserves the host name, the request is same-origin.
     for (host, is_own) in [("127.0.0.1:7700", false), ("proxied.example", false), ("gossip.example", true)] {
         let headers = [("origin", page), ("host", host)];
-        let answer = ask(&node, "PUT", "/api/v1/keys/k", &headers, r#"{"value": 1}"#).await;
+        let answer = request(&node, "PUT", "/api/v1/keys/k", &headers, r#"{"value": 1}"#).await;
         assert_eq!(answer.status, 200, "{host}: {answer:?}");
         assert!(answer.headers["vary"].contains("origin"), "{answer:?}");
         let shown = answer.headers.get("access-control-expose-headers").map(String::as_str);
         assert_eq!(shown, (!is_own).then_some("etag, retry-after, rumormill-acks"), "{host}");
     }
     let foreign = [("origin", "https://evil.example"), headers[1], headers[2]];
-    let answer = ask(&node, "OPTIONS", "/api/v1/keys/k", &foreign, "").await;
+    let answer = request(&node, "OPTIONS", "/api/v1/keys/k", &foreign, "").await;
     check_problem(&answer, 403, "cross-origin", "add 'https://evil.example' to its setting `origins`");
-    let answer = ask(&node, "GET", "/", &[("host", "other.example")], "").await;
+    let answer = request(&node, "GET", "/", &[("host", "other.example")], "").await;
     check_problem(&answer, 403, "unknown-host", "add 'other.example' to its setting `hosts`");
 }
 
@@ -182,9 +184,9 @@ async fn proxied_request_requires_a_cluster_key() {
     let bearer = format!("Bearer {}", keys.token(CLUSTER, Role::Read, Duration::from_secs(60)));
     let (without, with) = (node("without"), node("with").keys(keys));
     let headers = [("x-forwarded-for", "192.0.2.7"), ("authorization", &bearer)];
-    let answer = ask(&without.start().await.expect("start"), "GET", "/api/v1/status", &headers, "").await;
+    let answer = request(&without.start().await.expect("start"), "GET", "/api/v1/status", &headers, "").await;
     check_problem(&answer, 403, "no-key", "rumormill keygen");
-    let answer = ask(&with.start().await.expect("start"), "GET", "/api/v1/status", &headers, "").await;
+    let answer = request(&with.start().await.expect("start"), "GET", "/api/v1/status", &headers, "").await;
     assert_eq!(answer.status, 200, "{answer:?}");
 }
 
@@ -194,7 +196,7 @@ async fn proxied_request_requires_a_cluster_key() {
 async fn token_rejection_has_cors_headers() {
     let node = node("refuses").keys(Key::random()).start().await.expect("start");
     let headers = [("origin", "https://a.example"), ("authorization", "Bearer rmt1.x")];
-    let answer = ask(&node, "GET", "/api/v1/status", &headers, "").await;
+    let answer = request(&node, "GET", "/api/v1/status", &headers, "").await;
     check_problem(&answer, 401, "no-token", "rumormill token");
     assert_eq!(answer.headers["access-control-allow-origin"], "https://a.example");
     assert_eq!(answer.headers["www-authenticate"], "Bearer realm=\"rumormill\"");
@@ -205,19 +207,19 @@ async fn token_rejection_has_cors_headers() {
 async fn probes_ignore_origin_and_responses_forbid_framing() {
     let node = node("probed").start().await.expect("start");
     until("the node to be ready", async || {
-        (ask(&node, "GET", "/readyz", &[], "").await.status == 200).then_some(())
+        (request(&node, "GET", "/readyz", &[], "").await.status == 200).then_some(())
     })
     .await;
     for path in ["/healthz", "/readyz"] {
         for headers in [[("host", "nodes.example")], [("origin", "https://evil.example")]] {
-            let answer = ask(&node, "GET", path, &headers, "").await;
+            let answer = request(&node, "GET", path, &headers, "").await;
             assert_eq!(answer.status, 200, "{path} {headers:?}: {answer:?}");
             assert!(!answer.headers.contains_key("access-control-allow-origin"), "{answer:?}");
         }
     }
     for (path, origin) in [("/", ""), ("/none", ""), ("/api/v1/status", ""), ("/api/v1/status", "null")] {
         let headers = [("origin", origin)];
-        let answer = ask(&node, "GET", path, if origin.is_empty() { &[] } else { &headers }, "").await;
+        let answer = request(&node, "GET", path, if origin.is_empty() { &[] } else { &headers }, "").await;
         assert_eq!(answer.headers["content-security-policy"], "frame-ancestors 'none'", "{path}");
         assert_eq!(answer.headers["x-frame-options"], "DENY", "{path}");
     }

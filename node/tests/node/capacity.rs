@@ -1,7 +1,7 @@
 //! Behaviour of a node whose store approaches or reaches a limit.
 
 use crate::commands::{Process, rumormill, succeeds, until};
-use crate::support::{Client, all_equal, ask, check_problem, metric, node};
+use crate::support::{Client, all_equal, check_problem, metric, node, request};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Reply, ServerMessage};
 use rumormill_node::{Change, ChangeError, Condition, NodeHandle};
 use serde_json::json;
@@ -58,9 +58,14 @@ async fn full_store_accepts_only_writes_that_do_not_grow_it() {
 async fn full_store_accepts_renewals_over_http_and_the_dashboard_socket() {
     let node = full_node().await;
     let body = r#"{"value": "1234", "ttl_ms": 60000}"#;
-    assert_eq!(ask(&node, "PUT", "/api/v1/keys/lease", &[], body).await.status, 200);
-    assert_eq!(ask(&node, "POST", "/api/v1/counters/counter", &[], r#"{"by": 1}"#).await.status, 200);
-    check_problem(&ask(&node, "PUT", "/api/v1/keys/new", &[], body).await, 507, "full", "store_bytes_max");
+    assert_eq!(request(&node, "PUT", "/api/v1/keys/lease", &[], body).await.status, 200);
+    assert_eq!(request(&node, "POST", "/api/v1/counters/counter", &[], r#"{"by": 1}"#).await.status, 200);
+    check_problem(
+        &request(&node, "PUT", "/api/v1/keys/new", &[], body).await,
+        507,
+        "full",
+        "store_bytes_max",
+    );
 
     let mut socket = Client::connect(&node, "/observe", OBSERVE_SUBPROTOCOL).await;
     for (key, is_accepted) in [("register", true), ("new", false)] {
@@ -87,9 +92,9 @@ async fn full_store_accepts_increments_of_a_counter_created_on_another_node() {
 #[test]
 fn full_store_accepts_a_revocation() {
     let node = Process::start("full", "127.0.0.1:0", &["--store-bytes-max", "10"]);
-    node.ask(&["set", "filler", "more than ten bytes"]);
+    node.request(&["set", "filler", "more than ten bytes"]);
     let token = succeeds(&["token", "--role", "write"]);
-    node.ask(&["revoke", token.trim()]);
+    node.request(&["revoke", token.trim()]);
     until("the token to be rejected", || {
         let get = rumormill(&["get", "filler", "--url", &node.url, "--token", token.trim()]).output();
         String::from_utf8_lossy(&get.expect("run").stderr).contains("revoked").then_some(())
@@ -101,8 +106,8 @@ fn nearly_full_store_is_reported_in_the_log_and_in_status() {
     let node = Process::start("filling", "127.0.0.1:0", &["--store-bytes-max", "1000"]);
     // The key, its two-byte suffix and the value's quotes take five bytes.
     let fill_to = |bytes: usize| {
-        node.ask(&["set", "k", &"x".repeat(bytes - 5)]);
-        (node.ask(&["status"])["capacity"]["level"].clone(), succeeds(&["status", "--url", &node.url]))
+        node.request(&["set", "k", &"x".repeat(bytes - 5)]);
+        (node.request(&["status"])["capacity"]["level"].clone(), succeeds(&["status", "--url", &node.url]))
     };
     let (level, table) = fill_to(799);
     assert_eq!(level, "ok");
@@ -183,7 +188,7 @@ mod memory {
         let mut command = rumormill(&[]);
         command.env("RUMORMILL_STORE_MEMORY_MAX", &limit);
         let second = Process::start_by(command, "b", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
-        let status = |node: &Process| -> Value { node.ask(&["status", "--insecure"]) };
+        let status = |node: &Process| -> Value { node.request(&["status", "--insecure"]) };
         let nodes = [&first, &second].map(|node| (node, anonymous_memory(node)));
 
         let mut connection = Connection::open(&first);

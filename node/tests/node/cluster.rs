@@ -1,4 +1,4 @@
-use crate::support::{LIMIT, all_equal, all_read, ask, cluster, count_of, holds, node, quick, until};
+use crate::support::{LIMIT, all_equal, all_read, cluster, count_of, holds, node, quick, request, until};
 use rumormill_core::{Duration, Health, NodeId, Service, Status, Strategy, Tuning};
 use rumormill_node::{ChangeError, Faults, JoinError, NodeHandle};
 use serde_json::json;
@@ -172,7 +172,7 @@ async fn loopback_node_refuses_to_join_a_remote_seed() {
 async fn request_for_another_node_is_rejected() {
     let node = node("here").start().await.expect("start");
     for (meant, status) in [("here", 200), ("there", 421)] {
-        let answer = ask(&node, "GET", "/api/v1/config", &[("rumormill-node", meant)], "").await;
+        let answer = request(&node, "GET", "/api/v1/config", &[("rumormill-node", meant)], "").await;
         assert_eq!(answer.status, status, "{}", answer.body);
     }
 }
@@ -269,7 +269,7 @@ async fn services_replicate_and_go_down_with_their_node() {
     let nodes = cluster(3, |builder| builder).await;
     let body = r#"{"name": "http", "health": "degraded", "reason": "cold cache", "port": 8080, "tags": {"version": "2"}}"#;
     let answer =
-        ask(&nodes[1], "POST", "/api/v1/services", &[("content-type", "application/json")], body).await;
+        request(&nodes[1], "POST", "/api/v1/services", &[("content-type", "application/json")], body).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
     let sees = async |at: usize, health: Health, reason: &str| {
         until(&format!("{} to see the service health", nodes[at].id()), async || {
@@ -282,7 +282,7 @@ async fn services_replicate_and_go_down_with_their_node() {
     };
     sees(0, Health::Degraded, "cold cache").await;
     sees(2, Health::Degraded, "cold cache").await;
-    let listed = ask(&nodes[2], "GET", "/api/v1/services", &[], "").await.json();
+    let listed = request(&nodes[2], "GET", "/api/v1/services", &[], "").await.json();
     let service = &listed["services"][0];
     assert_eq!((&service["health"], &service["port"]), (&json!("degraded"), &json!(8080)));
     assert_eq!((&service["address"], &service["tags"]["version"]), (&json!("127.0.0.1"), &json!("2")));
@@ -298,20 +298,21 @@ async fn services_replicate_and_go_down_with_their_node() {
         (r#"{"name": "a", "tags": {"": "x"}}"#, "the name of a tag"),
     ] {
         let answer =
-            ask(&nodes[0], "POST", "/api/v1/services", &[("content-type", "application/json")], body).await;
+            request(&nodes[0], "POST", "/api/v1/services", &[("content-type", "application/json")], body)
+                .await;
         assert_eq!(answer.status, 422, "{}", answer.body);
         assert!(answer.body.contains(part), "{}", answer.body);
     }
     assert!(nodes[0].publish(Service::new("mine")).await.is_ok());
     assert!(nodes[0].withdraw("mine").await.expect("the node is running"), "the entry exists");
     assert!(!nodes[0].withdraw("mine").await.expect("the node is running"));
-    let gone = ask(&nodes[0], "DELETE", "/api/v1/services/mine", &[], "").await;
+    let gone = request(&nodes[0], "DELETE", "/api/v1/services/mine", &[], "").await;
     assert_eq!((gone.status, gone.body.contains("no service 'mine'")), (404, true), "{}", gone.body);
     nodes[0].ready().await.expect("the node is running");
-    let ready = ask(&nodes[0], "GET", "/readyz", &[], "").await;
+    let ready = request(&nodes[0], "GET", "/readyz", &[], "").await;
     assert_eq!((ready.status, ready.body.as_str()), (200, "ready\n"));
     nodes[0].leave().await.expect("the node is running");
-    assert_eq!(ask(&nodes[0], "GET", "/readyz", &[], "").await.status, 503);
+    assert_eq!(request(&nodes[0], "GET", "/readyz", &[], "").await.status, 503);
 }
 
 #[tokio::test]
@@ -339,7 +340,7 @@ async fn partition_heals_after_forget_ms_without_a_live_seed() {
 
 /// Returns the node's incidents that report a merge of two clusters.
 async fn merge_incidents(node: &NodeHandle) -> Vec<serde_json::Value> {
-    let list = ask(node, "GET", "/api/v1/incidents", &[], "").await.json();
+    let list = request(node, "GET", "/api/v1/incidents", &[], "").await.json();
     let incidents = list["incidents"].as_array().expect("an array");
     incidents.iter().filter(|incident| incident["state"] == "merged").cloned().collect()
 }

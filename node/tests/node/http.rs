@@ -1,4 +1,4 @@
-use crate::support::{all_read, ask, check_problem, cluster, metric, node, quick};
+use crate::support::{all_read, check_problem, cluster, metric, node, quick, request};
 use rumormill_api::{MemberList, Protection, StatusView};
 use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_core::{Status, Strategy, Tuning};
@@ -13,38 +13,38 @@ use tokio::net::{TcpListener, TcpStream};
 #[tokio::test]
 async fn status_and_members_routes_report_cluster_state() {
     let nodes = cluster(2, |builder| builder).await;
-    let answer = ask(&nodes[0], "GET", "/api/v1/status", &[], "").await;
+    let answer = request(&nodes[0], "GET", "/api/v1/status", &[], "").await;
     assert_eq!(answer.headers["content-type"], "application/json");
     let status: StatusView = serde_json::from_value(answer.json()).expect("a status");
     assert_eq!((status.node, status.status), (nodes[0].id().clone(), Status::Alive));
     assert_eq!(status.members[&Status::Alive], 2);
     assert_eq!(status.tuning, quick());
     let list: MemberList =
-        serde_json::from_value(ask(&nodes[0], "GET", "/api/v1/members", &[], "").await.json())
+        serde_json::from_value(request(&nodes[0], "GET", "/api/v1/members", &[], "").await.json())
             .expect("members");
     assert_eq!(list.members.iter().map(|member| member.is_self).collect::<Vec<_>>(), [true, false]);
     assert_eq!(list.members[1].address.as_deref(), Some(nodes[1].address().as_str()));
-    assert_eq!(ask(&nodes[0], "GET", "/healthz", &[], "").await.body, "ok\n");
+    assert_eq!(request(&nodes[0], "GET", "/healthz", &[], "").await.body, "ok\n");
 }
 
 #[tokio::test]
 async fn keys_and_counters_are_written_and_read() {
     let nodes = cluster(2, |builder| builder).await;
-    let put = ask(&nodes[0], "PUT", "/api/v1/keys/app/title%20one", &[], r#"{"value": "x"}"#).await;
+    let put = request(&nodes[0], "PUT", "/api/v1/keys/app/title%20one", &[], r#"{"value": "x"}"#).await;
     assert_eq!((put.status, put.json()["key"].as_str()), (200, Some("app/title one")), "{put:?}");
-    let post = ask(&nodes[0], "POST", "/api/v1/counters/hits", &[], r#"{"by": 41}"#).await;
+    let post = request(&nodes[0], "POST", "/api/v1/counters/hits", &[], r#"{"by": 41}"#).await;
     assert_eq!(post.json(), json!({ "name": "hits", "value": 41 }));
-    let one = ask(&nodes[0], "POST", "/api/v1/counters/hits", &[], "{}").await;
+    let one = request(&nodes[0], "POST", "/api/v1/counters/hits", &[], "{}").await;
     assert_eq!(one.json()["value"], 42);
     all_read(&nodes, "hits", &json!(42)).await;
     all_read(&nodes, "app/title one", &json!("x")).await;
-    let read = ask(&nodes[1], "GET", "/api/v1/counters/hits", &[], "").await;
+    let read = request(&nodes[1], "GET", "/api/v1/counters/hits", &[], "").await;
     assert_eq!(read.json(), json!({ "name": "hits", "value": 42 }));
-    let read = ask(&nodes[1], "GET", "/api/v1/keys/app%2Ftitle%20one", &[], "").await;
+    let read = request(&nodes[1], "GET", "/api/v1/keys/app%2Ftitle%20one", &[], "").await;
     assert_eq!((&read.json()["value"], &read.json()["author"]), (&json!("x"), &json!("n01")));
-    let listed = ask(&nodes[1], "GET", "/api/v1/keys?prefix=app/", &[], "").await.json();
+    let listed = request(&nodes[1], "GET", "/api/v1/keys?prefix=app/", &[], "").await.json();
     assert_eq!(listed["keys"].as_array().map(Vec::len), Some(1));
-    let all = ask(&nodes[1], "GET", "/api/v1/keys", &[], "").await.json();
+    let all = request(&nodes[1], "GET", "/api/v1/keys", &[], "").await.json();
     assert_eq!(all["keys"].as_array().map(Vec::len), Some(2));
 }
 
@@ -100,12 +100,12 @@ async fn invalid_requests_return_specific_problems() {
         ("PUT", "/metrics", "", 405, "method-not-allowed", "PUT does not apply"),
     ];
     for (method, path, body, status, kind, detail) in cases {
-        let answer = ask(&node, method, path, &[], body).await;
+        let answer = request(&node, method, path, &[], body).await;
         check_problem(&answer, status, kind, detail);
     }
-    let answer = ask(&node, "PUT", "/api/v1/keys/k", &[("content-type", "text/plain")], "{}").await;
+    let answer = request(&node, "PUT", "/api/v1/keys/k", &[("content-type", "text/plain")], "{}").await;
     check_problem(&answer, 415, "not-json", "application/json");
-    let answer = ask(&node, "POST", "/api/v1/status", &[], "").await;
+    let answer = request(&node, "POST", "/api/v1/status", &[], "").await;
     assert_eq!(answer.headers["allow"], "GET,HEAD");
     assert_eq!(node.get("k").await, Ok(None), "no rejected request wrote anything");
     assert_eq!(node.tuning().await, Ok(quick()));
@@ -116,7 +116,7 @@ async fn the_configuration_is_patched_field_by_field() {
     let node = node("patched").start().await.expect("start");
     let patch =
         r#"{"strategy": "tree", "limiter": {"window": {"tokens": 9, "period_us": 1000000, "reserve": 1}}}"#;
-    let answer = ask(&node, "PATCH", "/api/v1/config", &[], patch).await;
+    let answer = request(&node, "PATCH", "/api/v1/config", &[], patch).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     let tuning: Tuning = serde_json::from_value(answer.json()).expect("a tuning");
     assert_eq!(
@@ -124,7 +124,7 @@ async fn the_configuration_is_patched_field_by_field() {
         (Strategy::Tree, 1, quick().interval_us)
     );
     assert_eq!(node.tuning().await, Ok(tuning));
-    let read = ask(&node, "GET", "/api/v1/config", &[], "").await.json();
+    let read = request(&node, "GET", "/api/v1/config", &[], "").await.json();
     assert_eq!(read["limiter"]["window"]["tokens"], 9);
 }
 
@@ -133,13 +133,13 @@ async fn join_and_leave_routes_change_membership() {
     let (here, there) =
         (node("here").start().await.expect("start"), node("there").start().await.expect("start"));
     let body = json!({ "url": there.url() }).to_string();
-    let answer = ask(&here, "POST", "/api/v1/join", &[], &body).await;
+    let answer = request(&here, "POST", "/api/v1/join", &[], &body).await;
     assert_eq!((answer.status, answer.json()), (200, json!({ "found": "there" })));
     crate::support::holds(&there, here.id(), Status::Alive).await;
-    let left = ask(&here, "POST", "/api/v1/leave", &[], "").await;
+    let left = request(&here, "POST", "/api/v1/leave", &[], "").await;
     assert_eq!((left.status, &left.json()["status"]), (200, &json!("left")), "{left:?}");
     crate::support::holds(&there, here.id(), Status::Left).await;
-    let answer = ask(&here, "PUT", "/api/v1/keys/k", &[], r#"{"value": 1}"#).await;
+    let answer = request(&here, "PUT", "/api/v1/keys/k", &[], r#"{"value": 1}"#).await;
     check_problem(&answer, 503, "left", "leaving the cluster");
     assert_eq!(answer.headers["retry-after"], "1");
 }
@@ -148,14 +148,14 @@ async fn join_and_leave_routes_change_membership() {
 async fn the_trace_can_be_fetched() {
     let node = node("traced").start().await.expect("start");
     node.set("k", 1).await.expect("set");
-    let trace = ask(&node, "GET", "/api/v1/trace", &[], "").await.json();
+    let trace = request(&node, "GET", "/api/v1/trace", &[], "").await.json();
     let events: Vec<_> = trace.as_array().expect("records").iter().map(|record| &record["event"]).collect();
     assert!(events[0].get("started").is_some(), "{trace}");
     assert!(events.iter().any(|event| event["wrote"] == json!({ "key": "k", "what": "set" })), "{trace}");
     for _ in 0..rumormill_node::events::RECENT_MAX {
         node.set("k", 2).await.expect("set");
     }
-    let trace = ask(&node, "GET", "/api/v1/trace", &[], "").await.json();
+    let trace = request(&node, "GET", "/api/v1/trace", &[], "").await.json();
     assert!(trace[0]["event"]["skipped"].as_u64().is_some_and(|skipped| skipped > 0), "{}", trace[0]);
     assert_eq!(trace.as_array().map(Vec::len), Some(rumormill_node::events::RECENT_MAX + 1));
 
@@ -169,10 +169,10 @@ async fn the_trace_can_be_fetched() {
             .collect()
     };
     let known = times(&trace)[rumormill_node::events::RECENT_MAX - 20];
-    let rest = ask(&node, "GET", &format!("/api/v1/trace?after_us={known}"), &[], "").await.json();
+    let rest = request(&node, "GET", &format!("/api/v1/trace?after_us={known}"), &[], "").await.json();
     let rest = times(&rest);
     assert!((1..=1_000).contains(&rest.len()) && rest.iter().all(|at| *at > known), "{known}: {rest:?}");
-    assert_eq!(ask(&node, "GET", "/api/v1/trace?after=1", &[], "").await.status, 400);
+    assert_eq!(request(&node, "GET", "/api/v1/trace?after=1", &[], "").await.status, 400);
 }
 
 #[tokio::test]
@@ -180,7 +180,7 @@ async fn metrics_reflect_writes_and_membership() {
     let nodes = cluster(2, |builder| builder).await;
     nodes[0].set("k", 1).await.expect("set");
     all_read(&nodes, "k", &json!(1)).await;
-    let answer = ask(&nodes[0], "GET", "/metrics", &[], "").await;
+    let answer = request(&nodes[0], "GET", "/metrics", &[], "").await;
     assert_eq!(answer.headers["content-type"], "text/plain; version=0.0.4; charset=utf-8");
     for line in [
         "rumormill_members{status=\"alive\"} 2",
@@ -276,7 +276,7 @@ async fn answer_once(listener: &TcpListener, answer: &str) -> String {
 #[tokio::test]
 async fn write_waits_for_requested_acks() {
     let nodes = cluster(3, |builder| builder).await;
-    let put = async |path: &str| ask(&nodes[0], "PUT", path, &[], r#"{"value": 1}"#).await;
+    let put = async |path: &str| request(&nodes[0], "PUT", path, &[], r#"{"value": 1}"#).await;
     let two = put("/api/v1/keys/k?acks=2").await;
     assert_eq!((two.status, two.headers["rumormill-acks"].as_str()), (200, "2"), "{two:?}");
     for node in &nodes[1..] {
@@ -286,7 +286,7 @@ async fn write_waits_for_requested_acks() {
             "the write is replicated before the response"
         );
     }
-    let added = ask(&nodes[0], "POST", "/api/v1/counters/c?acks=1", &[], "{}").await;
+    let added = request(&nodes[0], "POST", "/api/v1/counters/c?acks=1", &[], "{}").await;
     assert_eq!((added.status, added.headers["rumormill-acks"].as_str()), (200, "1"));
 
     nodes[2].shutdown().await;
@@ -324,7 +324,7 @@ async fn invalid_upgrade_gets_426_with_upgrade_headers() {
     for headers in
         [&[][..], &[("connection", "upgrade"), ("upgrade", "websocket"), ("sec-websocket-version", "8")]]
     {
-        let answer = ask(&node, "GET", "/gossip", headers, "").await;
+        let answer = request(&node, "GET", "/gossip", headers, "").await;
         assert_eq!((answer.status, answer.headers["upgrade"].as_str()), (426, "websocket"), "{answer:?}");
         assert_eq!(answer.headers["sec-websocket-version"], "13");
     }

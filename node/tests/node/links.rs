@@ -1,4 +1,4 @@
-use crate::support::{CLUSTER, Client, ask, holds, metric, node, until};
+use crate::support::{CLUSTER, Client, holds, metric, node, request, until};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -238,10 +238,10 @@ async fn upgrade_requires_a_supported_subprotocol() {
 async fn plain_request_to_socket_path_is_rejected() {
     let node = start().await;
     for path in ["/gossip", "/observe"] {
-        let answer = ask(&node, "GET", path, &[], "").await;
+        let answer = request(&node, "GET", path, &[], "").await;
         assert_eq!(answer.status, 426, "{answer:?}");
         assert!(answer.json()["detail"].as_str().is_some_and(|detail| detail.contains("WebSocket")));
-        assert_eq!(ask(&node, "POST", path, &[], "").await.status, 405);
+        assert_eq!(request(&node, "POST", path, &[], "").await.status, 405);
     }
 }
 

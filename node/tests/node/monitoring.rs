@@ -1,7 +1,7 @@
 //! Tests that the alert rules and the Grafana dashboard use only existing metrics, and tests of the clock
 //! offset metric.
 
-use crate::support::{ask, cluster, node, until};
+use crate::support::{cluster, node, request, until};
 use rumormill_core::Codec;
 use rumormill_node::NodeHandle;
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ async fn dashboard_and_alerts_use_existing_metrics() {
     // The disk metrics exist only on a node with a data directory.
     let data = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("monitored");
     let node = node("monitored").data_dir(data).start().await.expect("start");
-    let page = ask(&node, "GET", "/metrics", &[], "").await.body;
+    let page = request(&node, "GET", "/metrics", &[], "").await.body;
     let exported: BTreeSet<&str> = page
         .lines()
         .filter(|line| !line.starts_with('#'))
@@ -42,7 +42,7 @@ async fn dashboard_and_alerts_use_existing_metrics() {
 /// Waits until the node reports its clock offset from its peers, and returns it in seconds.
 async fn ahead_s(node: &NodeHandle) -> f64 {
     until("the clock offset metric", async || {
-        let page = ask(node, "GET", "/metrics", &[], "").await.body;
+        let page = request(node, "GET", "/metrics", &[], "").await.body;
         let value = page.lines().find_map(|line| line.strip_prefix("rumormill_clock_ahead_seconds "));
         value.map(|value| value.parse().expect("a number"))
     })

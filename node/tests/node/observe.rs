@@ -37,8 +37,8 @@ impl Observer {
         timeout(LIMIT, search).await.expect("the notice comes in time")
     }
 
-    async fn ask(&mut self, id: u64, ask: Command) -> Reply {
-        let request = serde_json::to_string(&Request { id, command: ask }).expect("encodes");
+    async fn request(&mut self, id: u64, command: Command) -> Reply {
+        let request = serde_json::to_string(&Request { id, command }).expect("encodes");
         self.0.text(&request).await;
         self.answer(id).await
     }
@@ -125,7 +125,7 @@ async fn observer_queries_and_configures_other_members() {
     let (here, there) = (nodes[0].id().clone(), nodes[2].id().clone());
     nodes[2].publish(rumormill_core::Service::new("web")).await.expect("valid");
     nodes[2].set("seen", 1).await.expect("valid");
-    let tag = observer.ask(900, Command::Query { at: here.clone(), query: PeerQuery::ZoneTag }).await;
+    let tag = observer.request(900, Command::Query { at: here.clone(), query: PeerQuery::ZoneTag }).await;
     assert_eq!(tag, Reply::Shown(json!("region")));
     for (id, at) in [(1, &here), (101, &there)] {
         let look = |query| Command::Query { at: at.clone(), query };
@@ -133,7 +133,7 @@ async fn observer_queries_and_configures_other_members() {
             Reply::Shown(value) => value,
             other => panic!("{at}: {other:?}"),
         };
-        let members = shown(observer.ask(id, look(PeerQuery::Members)).await);
+        let members = shown(observer.request(id, look(PeerQuery::Members)).await);
         let own: Vec<_> = members["members"]
             .as_array()
             .unwrap()
@@ -141,16 +141,16 @@ async fn observer_queries_and_configures_other_members() {
             .filter(|member| member["is_self"] == true)
             .collect();
         assert_eq!((own.len(), &own[0]["id"]), (1, &json!(at)));
-        let health = shown(observer.ask(id + 1, look(PeerQuery::Services)).await);
+        let health = shown(observer.request(id + 1, look(PeerQuery::Services)).await);
         assert!(health["services"].is_array());
         let generation = nodes[2].status().await.expect("the node is running").generation;
         let seen = look(PeerQuery::Seen { node: there.clone(), generation });
         let asked = nodes.iter().find(|node| node.id() == at).expect("it is one of them");
         until("the write", async || asked.get("seen").await.expect("the node is running")).await;
-        assert!(shown(observer.ask(id + 20, seen).await)["writes"].as_u64() >= Some(1));
-        let config = shown(observer.ask(id + 2, look(PeerQuery::Config)).await);
+        assert!(shown(observer.request(id + 20, seen).await)["writes"].as_u64() >= Some(1));
+        let config = shown(observer.request(id + 2, look(PeerQuery::Config)).await);
         assert_eq!(config["fanout"], 1);
-        let trace = shown(observer.ask(id + 3, look(PeerQuery::Trace { after_us: 0 })).await);
+        let trace = shown(observer.request(id + 3, look(PeerQuery::Trace { after_us: 0 })).await);
         let text = trace.to_string();
         assert!(!text.contains("\"round\"") && !text.contains("\"sent\""), "{text}");
         until("a noted round", async || {
@@ -159,17 +159,17 @@ async fn observer_queries_and_configures_other_members() {
             records.iter().any(|record| is_round(&record.event)).then_some(())
         })
         .await;
-        let recent = shown(observer.ask(id + 6, look(PeerQuery::Recent { after_us: 0 })).await);
+        let recent = shown(observer.request(id + 6, look(PeerQuery::Recent { after_us: 0 })).await);
         assert!(recent["records"].to_string().contains("\"round\""), "{recent}");
         assert!(recent["ahead_us"].is_i64() && recent["members"] == json!([]), "{recent}");
         let versions = async |observer: &mut Observer, id, key: &str| {
-            shown(observer.ask(id, look(PeerQuery::Versions { key: key.to_owned() })).await)
+            shown(observer.request(id, look(PeerQuery::Versions { key: key.to_owned() })).await)
         };
         let of_seen = versions(&mut observer, id + 7, "seen").await;
         assert!(of_seen == json!({}) || of_seen["register"].as_str().is_some_and(|hex| hex.len() == 16));
         assert_eq!(versions(&mut observer, id + 8, "see").await, json!({}), "no key of that name");
         let sight = PeerQuery::Arrival { key: "seen".to_owned(), after_us: 0 };
-        let arrival = shown(observer.ask(id + 5, look(sight)).await);
+        let arrival = shown(observer.request(id + 5, look(sight)).await);
         // Node 2 wrote the key, and the observed node received it.
         let is_origin = at == &there;
         assert_eq!(arrival["from"].is_null(), is_origin || arrival["at_us"].is_null(), "{arrival}");
@@ -180,23 +180,23 @@ async fn observer_queries_and_configures_other_members() {
         );
         assert!(arrival["ahead_us"].as_i64().is_some_and(|ahead| ahead.abs() < 60_000_000), "{arrival}");
         let changes = Map::from_iter([("fanout".to_owned(), json!(3))]);
-        let tuned = shown(observer.ask(id + 4, Command::Configure { at: at.clone(), changes }).await);
+        let tuned = shown(observer.request(id + 4, Command::Configure { at: at.clone(), changes }).await);
         assert_eq!(tuned["fanout"], 3);
     }
     assert_eq!(nodes[2].tuning().await.expect("the node is running").fanout, 3);
     let changes = Map::from_iter([("fanout".to_owned(), json!("many"))]);
-    let refused = observer.ask(20, Command::Configure { at: there.clone(), changes }).await;
+    let refused = observer.request(20, Command::Configure { at: there.clone(), changes }).await;
     assert!(matches!(&refused, Reply::Refused(why) if why.contains("fanout")), "{refused:?}");
     for (id, at) in [(30, &here), (40, &there)] {
         let keys = [(String::new(), "empty"), ("a\nb".to_owned(), "control"), ("k".repeat(257), "256 bytes")];
         for (id, (key, why)) in (id..).zip(keys) {
             let look = Command::Query { at: at.clone(), query: PeerQuery::Versions { key } };
-            let refused = observer.ask(id, look).await;
+            let refused = observer.request(id, look).await;
             assert!(matches!(&refused, Reply::Refused(words) if words.contains(why)), "{at}: {refused:?}");
         }
     }
     let nobody = NodeId::new("nobody").unwrap();
-    let refused = observer.ask(21, Command::Query { at: nobody, query: PeerQuery::Members }).await;
+    let refused = observer.request(21, Command::Query { at: nobody, query: PeerQuery::Members }).await;
     assert!(matches!(&refused, Reply::Refused(why) if why.contains("not a member")), "{refused:?}");
 }
 
@@ -230,35 +230,35 @@ async fn observer_commands_return_results() {
     let nodes = cluster(2, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;
     let set = Command::Set { key: "k".to_owned(), value: json!({ "a": [1, 2] }) };
-    match observer.ask(1, set).await {
+    match observer.request(1, set).await {
         Reply::Done(entry) => assert_eq!(entry.value, json!({ "a": [1, 2] })),
         other => panic!("{other:?}"),
     }
     all_read(&nodes, "k", &json!({ "a": [1, 2] })).await;
-    match observer.ask(2, Command::Increment { key: "n".to_owned(), by: -4 }).await {
+    match observer.request(2, Command::Increment { key: "n".to_owned(), by: -4 }).await {
         Reply::Done(entry) => assert_eq!((entry.kind, entry.value), (Kind::Counter, json!(-4))),
         other => panic!("{other:?}"),
     }
-    for (id, ask, expected) in [
+    for (id, command, expected) in [
         (10, Command::Put { key: "mv".to_owned(), value: json!(1) }, Some(json!([1]))),
         (11, Command::Add { key: "s".to_owned(), element: json!("a") }, Some(json!(["a"]))),
         (12, Command::Remove { key: "s".to_owned(), element: json!("b") }, Some(json!(["a"]))),
         (13, Command::Delete { key: "mv".to_owned() }, None),
     ] {
-        match (observer.ask(id, ask).await, expected) {
+        match (observer.request(id, command).await, expected) {
             (Reply::Done(entry), Some(expected)) => assert_eq!(entry.value, expected),
             (Reply::Gone { changed: true }, None) => {}
             other => panic!("{id}: {other:?}"),
         }
     }
-    let nothing = observer.ask(14, Command::Delete { key: "mv".to_owned() }).await;
+    let nothing = observer.request(14, Command::Delete { key: "mv".to_owned() }).await;
     assert_eq!(nothing, Reply::Gone { changed: false });
-    for (id, ask, part) in [
+    for (id, command, part) in [
         (3, Command::Increment { key: "k".to_owned(), by: 1 }, "'k' is a register"),
         (4, Command::Set { key: String::new(), value: json!(1) }, "must not be empty"),
         (5, Command::Set { key: "big".to_owned(), value: json!("x".repeat(70_000)) }, "65536 bytes"),
     ] {
-        match observer.ask(id, ask).await {
+        match observer.request(id, command).await {
             Reply::Refused(why) => assert!(why.contains(part), "{why}"),
             other => panic!("done: {other:?}"),
         }
@@ -381,7 +381,7 @@ async fn past_query_returns_members_and_full_trace() {
     let mut observer = Observer::of(&nodes[0]).await;
     let (here, there) = (nodes[0].id().clone(), nodes[2].id().clone());
     let past = async |observer: &mut Observer, id, at: &NodeId| -> PastView {
-        match observer.ask(id, Command::Query { at: at.clone(), query: PeerQuery::Past }).await {
+        match observer.request(id, Command::Query { at: at.clone(), query: PeerQuery::Past }).await {
             Reply::Shown(value) => serde_json::from_value(value).expect("a past"),
             other => panic!("{at}: {other:?}"),
         }

@@ -1,4 +1,4 @@
-use crate::support::{LIMIT, ask, check_problem, cluster, node};
+use crate::support::{LIMIT, check_problem, cluster, node, request};
 use rumormill_api::{MemberView, OwnerList};
 use rumormill_core::{NodeId, Status};
 use rumormill_node::client::Client;
@@ -37,8 +37,11 @@ async fn nodes_agree_on_owners_and_watch_reports_failover() {
     let nodes = cluster(3, |builder| builder).await;
     let order = nodes[0].owners("a/b", 3).await.expect("the node is running");
     let [first, last] = [0, 2].map(|at| nodes.iter().find(|node| *node.id() == order[at]).expect("a member"));
-    assert_eq!(ask(last, "GET", "/api/v1/owners/a/b?n=2", &[], "").await.json()["owners"], json!(order[..2]));
-    check_problem(&ask(last, "GET", "/api/v1/owners/a?n=0", &[], "").await, 400, "invalid-query", "n");
+    assert_eq!(
+        request(last, "GET", "/api/v1/owners/a/b?n=2", &[], "").await.json()["owners"],
+        json!(order[..2])
+    );
+    check_problem(&request(last, "GET", "/api/v1/owners/a?n=0", &[], "").await, 400, "invalid-query", "n");
     let client = Client::new(&last.url()).expect("a URL");
     let mut watch = client.follow("watch/owners/a/b", None).await.expect("the node responds");
     let mut next = async || {

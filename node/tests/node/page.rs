@@ -1,4 +1,4 @@
-use crate::support::{Answer, ask, node};
+use crate::support::{Response, node, request};
 use rumormill_node::{NodeHandle, StartError};
 use std::fs;
 use std::path::PathBuf;
@@ -44,8 +44,8 @@ impl Drop for Folder {
     }
 }
 
-async fn get(node: &NodeHandle, path: &str, name: &'static str, value: &str) -> Answer {
-    ask(node, "GET", path, &[(name, value)], "").await
+async fn get(node: &NodeHandle, path: &str, name: &'static str, value: &str) -> Response {
+    request(node, "GET", path, &[(name, value)], "").await
 }
 
 #[tokio::test]
@@ -59,7 +59,7 @@ async fn index_names_the_node_and_is_read_per_request() {
     assert_eq!((page.status, page.headers["content-type"].as_str()), (200, "text/html; charset=utf-8"));
     assert_eq!(page.headers["cache-control"], "no-cache");
     assert!(!page.headers.contains_key("content-encoding"));
-    assert_eq!(ask(&node, "GET", "/index.html", &[], "").await.headers["etag"], page.headers["etag"]);
+    assert_eq!(request(&node, "GET", "/index.html", &[], "").await.headers["etag"], page.headers["etag"]);
 
     fs::write(folder.0.join("index.html"), "<head></head>rebuilt").expect("the file can be written");
     let again = get(&node, "/", "if-none-match", &page.headers["etag"]).await;
@@ -100,7 +100,7 @@ async fn content_coding_follows_accept_encoding() {
     tags.dedup();
     assert_eq!(tags.len(), 3, "each coding has a tag of its own: {tags:?}");
     assert!(tags.iter().all(|tag| tag.starts_with('"')), "{tags:?}");
-    let worker = ask(&node, "GET", "/worker-edcba9876543210/worker.js", &[], "").await;
+    let worker = request(&node, "GET", "/worker-edcba9876543210/worker.js", &[], "").await;
     assert!(
         worker.headers["cache-control"].ends_with("immutable"),
         "the folder's name has the hash: {worker:?}"
@@ -108,7 +108,7 @@ async fn content_coding_follows_accept_encoding() {
     let icon = get(&node, "/parts/icon.svg", "accept-encoding", "br, gzip").await;
     assert_eq!((icon.body.as_str(), icon.headers["cache-control"].as_str()), ("gzip", "no-cache"));
 
-    let head = ask(&node, "HEAD", &script, &[("accept-encoding", "br")], "").await;
+    let head = request(&node, "HEAD", &script, &[("accept-encoding", "br")], "").await;
     assert_eq!((head.status, head.bytes.len(), head.headers["content-length"].as_str()), (200, 0, "6"));
     assert_eq!(head.headers["content-encoding"], "br");
 }
@@ -128,7 +128,7 @@ async fn matching_etag_returns_not_modified() {
         ("\"other\"".to_owned(), 200),
     ] {
         let headers = [("accept-encoding", "br"), ("if-none-match", known.as_str())];
-        let answer = ask(&node, "GET", &script, &headers, "").await;
+        let answer = request(&node, "GET", &script, &headers, "").await;
         assert_eq!((answer.status, answer.body.is_empty()), (status, status == 304), "{known}");
         assert_eq!(
             (answer.headers["etag"].as_str(), answer.headers["vary"].as_str()),
@@ -150,7 +150,7 @@ async fn paths_outside_the_dashboard_are_not_served() {
     }
     let node = node("web").page(&folder.0).start().await.expect("start");
     #[cfg(unix)]
-    assert_eq!(ask(&node, "GET", "/inner.svg", &[], "").await.body, "<svg/>", "a link within the folder");
+    assert_eq!(request(&node, "GET", "/inner.svg", &[], "").await.body, "<svg/>", "a link within the folder");
     for path in [
         "/no/such/page",
         "/../secret.txt",
@@ -167,14 +167,14 @@ async fn paths_outside_the_dashboard_are_not_served() {
         "/index.html/",
         "/index.html%00.js",
     ] {
-        let answer = ask(&node, "GET", path, &[], "").await;
+        let answer = request(&node, "GET", path, &[], "").await;
         assert_eq!(
             (answer.status, answer.body.contains("Page not found.")),
             (404, true),
             "{path}: {answer:?}"
         );
     }
-    let write = ask(&node, "PUT", "/index.html", &[], "{}").await;
+    let write = request(&node, "PUT", "/index.html", &[], "{}").await;
     assert_eq!(write.status, 404);
 }
 
@@ -186,7 +186,7 @@ async fn missing_dashboard_is_reported_with_instructions() {
     assert!(matches!(&refused, StartError::Page(named) if *named == parts), "{refused}");
     // The instructions appear only if no dashboard is embedded.
     let node = node("web").start().await.expect("start");
-    let page = ask(&node, "GET", "/", &[], "").await;
+    let page = request(&node, "GET", "/", &[], "").await;
     assert!(page.body.contains("<meta name=\"rumormill-node\" content=\"web\">"), "{}", page.body);
     assert_eq!(page.body.contains("cargo xtask demo"), !cfg!(feature = "dashboard"), "{}", page.body);
 }

@@ -1,6 +1,6 @@
 //! Tests that connection floods and slow clients do not lock out other clients.
 
-use crate::support::{CLUSTER, LIMIT, ask, holds, node, until};
+use crate::support::{CLUSTER, LIMIT, holds, node, request, until};
 use rumormill_api::Role;
 use rumormill_core::Status;
 use rumormill_node::http::{CONNECTIONS_MAX, STRANGERS_MAX};
@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Repeatedly connects, sends `payload` and waits for the node to close the connection.
-async fn besiege(target: SocketAddr, payload: &'static [u8], open: Arc<AtomicUsize>) {
+async fn flood(target: SocketAddr, payload: &'static [u8], open: Arc<AtomicUsize>) {
     loop {
         let Ok(mut stream) = TcpStream::connect(target).await else { continue };
         open.fetch_add(1, Ordering::Relaxed);
@@ -37,7 +37,7 @@ async fn idle_connection_flood_does_not_block_clients() {
         let (mut siege, open) = (JoinSet::new(), Arc::<AtomicUsize>::default());
         for at in 0..2 * STRANGERS_MAX {
             let payload: &[u8] = [&b""[..], b"GET / HTTP/1.1\r\nhost: ", b"\x16\x03\x01"][at % 3];
-            siege.spawn(besiege(target.local_addr(), payload, open.clone()));
+            siege.spawn(flood(target.local_addr(), payload, open.clone()));
         }
         until("the unauthenticated connection limit to be exceeded", async || {
             (open.load(Ordering::Relaxed) > 2 * STRANGERS_MAX).then_some(())
@@ -45,7 +45,7 @@ async fn idle_connection_flood_does_not_block_clients() {
         .await;
         let newcomer = build("newcomer").join(target.url()).start().await.expect("the node starts");
         holds(&target, newcomer.id(), Status::Alive).await;
-        assert_eq!(ask(&target, "GET", "/healthz", &[], "").await.status, 200);
+        assert_eq!(request(&target, "GET", "/healthz", &[], "").await.status, 200);
         siege.shutdown().await;
     }
 }

@@ -1,4 +1,4 @@
-use crate::support::{LIMIT, all_equal, all_read, ask, check_problem, cluster, node, until};
+use crate::support::{LIMIT, all_equal, all_read, check_problem, cluster, node, request, until};
 use futures_util::StreamExt;
 use rumormill_api::{EntryView, Problem, WatchEvent};
 use rumormill_core::{Kind, Status};
@@ -99,7 +99,7 @@ async fn conditional_write_checks_current_version() {
 async fn full_store_accepts_only_deletes() {
     let node = node("full").store_bytes_max(100).start().await.expect("the node starts");
     let put = async |key: &str| {
-        ask(
+        request(
             &node,
             "PUT",
             &format!("/api/v1/keys/{key}"),
@@ -139,46 +139,47 @@ async fn member_events_report_join_and_leave() {
 #[tokio::test]
 async fn api_supports_sets_multi_values_ttls_and_deletes() {
     let node = node("kinds").start().await.expect("start");
-    let ask = async |method: &str, path: &str, body: &str| ask(&node, method, path, &[], body).await;
-    let changed = ask("POST", "/api/v1/sets/tags", r#"{"add": "red"}"#).await;
+    let request = async |method: &str, path: &str, body: &str| request(&node, method, path, &[], body).await;
+    let changed = request("POST", "/api/v1/sets/tags", r#"{"add": "red"}"#).await;
     assert_eq!(changed.json(), json!({ "name": "tags", "changed": true }), "{changed:?}");
-    assert_eq!(ask("POST", "/api/v1/sets/tags", r#"{"add": "red"}"#).await.json()["changed"], false);
-    assert_eq!(ask("POST", "/api/v1/sets/tags", r#"{"add": null}"#).await.json()["changed"], true);
+    assert_eq!(request("POST", "/api/v1/sets/tags", r#"{"add": "red"}"#).await.json()["changed"], false);
+    assert_eq!(request("POST", "/api/v1/sets/tags", r#"{"add": null}"#).await.json()["changed"], true);
     assert_eq!(
-        ask("GET", "/api/v1/sets/tags", "").await.json(),
+        request("GET", "/api/v1/sets/tags", "").await.json(),
         json!({ "name": "tags", "elements": ["red", null] })
     );
-    assert_eq!(ask("POST", "/api/v1/sets/tags", r#"{"remove": "red"}"#).await.json()["changed"], true);
-    check_problem(&ask("GET", "/api/v1/sets/none", "").await, 404, "no-such-key", "'none'");
-    check_problem(&ask("GET", "/api/v1/counters/tags", "").await, 409, "wrong-kind", "'tags' is a set");
+    assert_eq!(request("POST", "/api/v1/sets/tags", r#"{"remove": "red"}"#).await.json()["changed"], true);
+    check_problem(&request("GET", "/api/v1/sets/none", "").await, 404, "no-such-key", "'none'");
+    check_problem(&request("GET", "/api/v1/counters/tags", "").await, 409, "wrong-kind", "'tags' is a set");
     for body in ["{}", r#"{"add": 1, "remove": 2}"#, r#"{"toggle": 1}"#] {
-        check_problem(&ask("POST", "/api/v1/sets/tags", body).await, 422, "invalid-body", "");
+        check_problem(&request("POST", "/api/v1/sets/tags", body).await, 422, "invalid-body", "");
     }
 
-    let put = ask("PUT", "/api/v1/keys/who", r#"{"value": "a", "kind": "multi-value"}"#).await;
+    let put = request("PUT", "/api/v1/keys/who", r#"{"value": "a", "kind": "multi-value"}"#).await;
     assert_eq!((&put.json()["kind"], &put.json()["value"]), (&json!("multi-value"), &json!(["a"])));
     let both = r#"{"value": "a", "kind": "multi-value", "ttl_ms": 1}"#;
-    check_problem(&ask("PUT", "/api/v1/keys/who", both).await, 422, "invalid-body", "ttl_ms");
-    let soft = ask("PUT", "/api/v1/keys/soft", r#"{"value": 1, "ttl_ms": 60000}"#).await.json();
+    check_problem(&request("PUT", "/api/v1/keys/who", both).await, 422, "invalid-body", "ttl_ms");
+    let soft = request("PUT", "/api/v1/keys/soft", r#"{"value": 1, "ttl_ms": 60000}"#).await.json();
     let lives_us = soft["expires_us"].as_u64().zip(soft["stamp_us"].as_u64()).map(|(end, start)| end - start);
     assert!(lives_us.is_some_and(|us| (59_000_000..=60_000_000).contains(&us)), "{soft}");
     for ttl in ["0", "31536000001"] {
         let body = format!(r#"{{"value": 1, "ttl_ms": {ttl}}}"#);
-        check_problem(&ask("PUT", "/api/v1/keys/soft", &body).await, 422, "out-of-range", "365 days");
+        check_problem(&request("PUT", "/api/v1/keys/soft", &body).await, 422, "out-of-range", "365 days");
     }
 
     for (deleted, status) in [(true, 404), (false, 404)] {
-        let answer = ask("DELETE", "/api/v1/keys/tags", "").await;
+        let answer = request("DELETE", "/api/v1/keys/tags", "").await;
         assert_eq!(answer.json(), json!({ "key": "tags", "deleted": deleted }));
-        assert_eq!(ask("GET", "/api/v1/keys/tags", "").await.status, status);
+        assert_eq!(request("GET", "/api/v1/keys/tags", "").await.status, status);
     }
 }
 
 #[tokio::test]
 async fn api_supports_conditional_requests() {
     let node = node("conditions").start().await.expect("start");
-    let put =
-        async |name, value| ask(&node, "PUT", "/api/v1/keys/k", &[(name, value)], r#"{"value": 1}"#).await;
+    let put = async |name, value| {
+        request(&node, "PUT", "/api/v1/keys/k", &[(name, value)], r#"{"value": 1}"#).await
+    };
     check_problem(&put("if-match", "*").await, 412, "precondition-failed", "does not exist");
     let first = put("if-none-match", "*").await;
     assert_eq!(first.status, 200, "{first:?}");
@@ -194,15 +195,16 @@ async fn api_supports_conditional_requests() {
         check_problem(&put(name, value).await, 400, "invalid-header", "");
     }
     let both = [("if-match", "*"), ("if-none-match", "*")];
-    let answer = ask(&node, "PUT", "/api/v1/keys/k", &both, r#"{"value": 1}"#).await;
+    let answer = request(&node, "PUT", "/api/v1/keys/k", &both, r#"{"value": 1}"#).await;
     check_problem(&answer, 400, "invalid-header", "contradict");
 
-    let read = ask(&node, "GET", "/api/v1/keys/k", &[], "").await;
-    let again = ask(&node, "GET", "/api/v1/keys/k", &[("if-none-match", &read.headers["etag"])], "").await;
+    let read = request(&node, "GET", "/api/v1/keys/k", &[], "").await;
+    let again =
+        request(&node, "GET", "/api/v1/keys/k", &[("if-none-match", &read.headers["etag"])], "").await;
     assert_eq!((again.status, again.body.as_str()), (304, ""));
-    let stale = ask(&node, "DELETE", "/api/v1/keys/k", &[("if-match", &tag)], "").await;
+    let stale = request(&node, "DELETE", "/api/v1/keys/k", &[("if-match", &tag)], "").await;
     check_problem(&stale, 412, "precondition-failed", "read it again");
-    let gone = ask(&node, "DELETE", "/api/v1/keys/k", &[("if-match", &read.headers["etag"])], "").await;
+    let gone = request(&node, "DELETE", "/api/v1/keys/k", &[("if-match", &read.headers["etag"])], "").await;
     assert_eq!(gone.json()["deleted"], true);
 }
 
@@ -214,7 +216,7 @@ async fn key_listing_is_paginated() {
     }
     let (mut seen, mut path) = (Vec::new(), "/api/v1/keys?prefix=p/&limit=2".to_owned());
     loop {
-        let page = ask(&node, "GET", &path, &[], "").await.json();
+        let page = request(&node, "GET", &path, &[], "").await.json();
         let keys = page["keys"].as_array().expect("a list").clone();
         assert!(keys.len() <= 2, "{page}");
         seen.extend(keys.iter().map(|entry| entry["key"].as_str().expect("a key").to_owned()));
@@ -222,7 +224,7 @@ async fn key_listing_is_paginated() {
         path = format!("/api/v1/keys?prefix=p/&limit=2&after={}", next.replace('/', "%2F"));
     }
     assert_eq!(seen, ["p/1", "p/2", "p/3", "p/4", "p/5"]);
-    let all = ask(&node, "GET", "/api/v1/keys?limit=7", &[], "").await.json();
+    let all = request(&node, "GET", "/api/v1/keys?limit=7", &[], "").await.json();
     assert_eq!((all["keys"].as_array().map(Vec::len), all.get("next")), (Some(7), None));
     // A page starts at the prefix or after `after`, whichever is later. Neither has to be a valid key.
     let long = "p".repeat(300);
@@ -234,11 +236,11 @@ async fn key_listing_is_paginated() {
         (format!("after={long}"), 1),
         ("prefix=".to_owned(), 7),
     ] {
-        let page = ask(&node, "GET", &format!("/api/v1/keys?{query}"), &[], "").await.json();
+        let page = request(&node, "GET", &format!("/api/v1/keys?{query}"), &[], "").await.json();
         assert_eq!(page["keys"].as_array().map(Vec::len), Some(expected), "{query}: {page}");
     }
     for limit in ["0", "10001", "-1", "many"] {
-        let answer = ask(&node, "GET", &format!("/api/v1/keys?limit={limit}"), &[], "").await;
+        let answer = request(&node, "GET", &format!("/api/v1/keys?limit={limit}"), &[], "").await;
         check_problem(&answer, 400, "invalid-query", "");
     }
 }
@@ -332,7 +334,7 @@ async fn watch_with_stale_event_id_gets_reset_and_snapshot() {
 #[tokio::test]
 async fn openapi_document_is_complete_and_consistent() {
     let node = node("described").start().await.expect("start");
-    let document = ask(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
+    let document = request(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
     let version = document["openapi"].as_str().expect("a version");
     assert!(version.starts_with("3."), "{version}");
     let paths = document["paths"].as_object().expect("paths");
@@ -395,8 +397,9 @@ async fn entry_with_ttl_has_same_version_on_all_nodes() {
 async fn conditional_headers_follow_rfc_9110() {
     let node = node("conditional").start().await.expect("start");
     let version = node.set("k", 1).await.expect("set").version;
-    let reads =
-        async |tags: &str| ask(&node, "GET", "/api/v1/keys/k", &[("if-none-match", tags)], "").await.status;
+    let reads = async |tags: &str| {
+        request(&node, "GET", "/api/v1/keys/k", &[("if-none-match", tags)], "").await.status
+    };
     for (tags, status) in [
         (format!("\"{version}\""), 304),
         (format!("W/\"{version}\""), 304),
@@ -416,11 +419,11 @@ async fn conditional_headers_follow_rfc_9110() {
         ("\"x\"", "\"y\"", 412),
     ] {
         let headers = [("if-match", wanted), ("if-none-match", known)];
-        let read = ask(&node, "GET", "/api/v1/keys/k", &headers, "").await;
+        let read = request(&node, "GET", "/api/v1/keys/k", &headers, "").await;
         assert_eq!(read.status, status, "{wanted} {known}");
     }
     let writes = async |header: &str, tags: &str| {
-        ask(&node, "PUT", "/api/v1/keys/k", &[(header, tags)], r#"{"value": 1}"#).await
+        request(&node, "PUT", "/api/v1/keys/k", &[(header, tags)], r#"{"value": 1}"#).await
     };
     let weak = writes("if-match", &format!("W/\"{version}\"")).await;
     check_problem(&weak, 412, "weak-tag", "a proxy");
@@ -430,8 +433,12 @@ async fn conditional_headers_follow_rfc_9110() {
     assert_eq!(writes("if-match", &format!("\"x\", \"{version}\"")).await.status, 200);
     for (path, body) in [("counters/c", r#"{"by": 1}"#), ("sets/s", r#"{"add": 1}"#)] {
         let path = format!("/api/v1/{path}");
-        assert_eq!(ask(&node, "POST", &path, &[("if-match", "*")], body).await.status, 412, "{path}");
-        assert_eq!(ask(&node, "POST", &path, &[("if-none-match", "*")], body).await.status, 200, "{path}");
+        assert_eq!(request(&node, "POST", &path, &[("if-match", "*")], body).await.status, 412, "{path}");
+        assert_eq!(
+            request(&node, "POST", &path, &[("if-none-match", "*")], body).await.status,
+            200,
+            "{path}"
+        );
     }
 }
 

@@ -106,28 +106,28 @@ pub(crate) async fn holds(node: &NodeHandle, member: &NodeId, status: Status) {
 
 /// Returns the value of a metric. `name` includes any labels.
 pub(crate) async fn metric(node: &NodeHandle, name: &str) -> u64 {
-    let answer = ask(node, "GET", "/metrics", &[], "").await;
+    let answer = request(node, "GET", "/metrics", &[], "").await;
     let line = answer.body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     line.unwrap_or_else(|| panic!("no metric {name} in\n{}", answer.body)).parse().expect("a count")
 }
 
 /// A complete HTTP response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) headers: BTreeMap<String, String>,
     pub(crate) body: String,
     pub(crate) bytes: Vec<u8>,
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {}", self.body))
     }
 }
 
 #[track_caller]
-pub(crate) fn check_problem(answer: &Answer, status: u16, kind: &str, detail: &str) {
+pub(crate) fn check_problem(answer: &Response, status: u16, kind: &str, detail: &str) {
     assert_eq!(answer.status, status, "{answer:?}");
     assert_eq!(answer.headers["content-type"], "application/problem+json");
     let problem: Problem = serde_json::from_str(&answer.body).expect("a problem");
@@ -136,13 +136,13 @@ pub(crate) fn check_problem(answer: &Answer, status: u16, kind: &str, detail: &s
 }
 
 /// Sends an HTTP request as raw text, which allows malformed requests.
-pub(crate) async fn ask(
+pub(crate) async fn request(
     node: &NodeHandle,
     method: &str,
     path: &str,
     headers: &[(&str, &str)],
     body: &str,
-) -> Answer {
+) -> Response {
     let mut stream = TcpStream::connect(node.local_addr()).await.expect("the node listens");
     let mut request = format!("{method} {path} HTTP/1.1\r\nconnection: close\r\n");
     if !headers.iter().any(|(name, _)| *name == "host") {
@@ -174,7 +174,7 @@ pub(crate) async fn ask(
         let listed = headers.entry(name.to_lowercase()).or_default();
         *listed = if listed.is_empty() { value.to_owned() } else { format!("{listed}, {value}") };
     }
-    Answer { status, headers, body: String::from_utf8_lossy(&bytes).into_owned(), bytes }
+    Response { status, headers, body: String::from_utf8_lossy(&bytes).into_owned(), bytes }
 }
 
 /// A WebSocket client that sends arbitrary messages.

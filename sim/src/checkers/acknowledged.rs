@@ -13,7 +13,7 @@ impl Checker for Acknowledged {
         Property::Acknowledged
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         view.mismatch(|mismatch| match mismatch {
             Mismatch::Lost(what) => Some(what),
             _ => None,
@@ -26,7 +26,7 @@ impl Checker for Acknowledged {
             for other in up() {
                 let lost = view.ledger.keeps(keeper.index).first_beyond(view.ledger.holds(other.index));
                 if let Some(write) = lost {
-                    let write = view.ledger.say(write, view.sim);
+                    let write = view.ledger.describe(write, view.sim);
                     return Err(format!("{} had {write}, but it is missing on {}", keeper.id, other.id));
                 }
             }

@@ -17,13 +17,13 @@ impl Checker for Backwards {
         Property::Backwards
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         self.0.resize_with(view.sim.nodes() as usize, Default::default);
         for (node, (generation, last)) in view.sim.iter().zip(&mut self.0) {
             let Some(engine) = node.engine else { continue };
             let members = engine.members();
             if *generation == node.generation {
-                went_back(last, members, !view.calm.is_faultless())
+                went_back(last, members, !view.fault_history.is_faultless())
                     .map_or(Ok(()), |what| Err(format!("{} {what}", node.id)))?;
             }
             (*generation, *last) = (node.generation, members.clone());

@@ -11,11 +11,11 @@ impl Checker for Bounded {
         Property::Bounded
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         let nodes = view.sim.nodes();
         // A node dials up to `links_max` links and keeps twice as many. It exceeds that only temporarily, to
         // refer joining nodes to other members.
-        let links_max = view.calm.links_max().saturating_mul(2 * PASSING_LINKS);
+        let links_max = view.fault_history.links_max().saturating_mul(2 * PASSING_LINKS);
         for node in view.sim.iter() {
             let Some(engine) = node.engine else { continue };
             let sizes = [

@@ -16,7 +16,7 @@ pub struct Bounds {
 
 /// Longest join backoff of the engine, including jitter. An isolated node may wait this long before its next
 /// attempt. Because the backoff doubles, it also never exceeds the time already spent retrying.
-const LONELY: Duration = Duration::from_secs(36);
+const JOIN_BACKOFF_MAX: Duration = Duration::from_secs(36);
 
 /// Allowance for the network timeouts that detect broken links.
 const TIMEOUTS: Duration = Duration::from_secs(5);
@@ -24,7 +24,7 @@ const TIMEOUTS: Duration = Duration::from_secs(5);
 /// Number of rounds within which a member without links is assumed to be probed. Nodes choose some partners
 /// from the whole member list, so such a member is probed once in ten rounds on average. The probability of
 /// no probe in 70 rounds is below 0.1%.
-const ROUNDS_UNASKED: u64 = 70;
+const UNPROBED_ROUNDS_MAX: u64 = 70;
 
 impl Bounds {
     /// Computes the deadlines for a cluster of `nodes` nodes that was disturbed for at most `disturbed`.
@@ -46,7 +46,7 @@ impl Bounds {
         let round = Duration::from_micros(round.as_micros() / 100) + network.latency.longest() * 4;
         let rounds =
             round * (8 + 4 * log) * Self::slowed_by_limit(tuning, nodes)? * Self::slowed_by_loss(network);
-        let members = LONELY.min(disturbed * 2) + TIMEOUTS + detection(tuning, nodes) + rounds * 2;
+        let members = JOIN_BACKOFF_MAX.min(disturbed * 2) + TIMEOUTS + detection(tuning, nodes) + rounds * 2;
         Some(Self { members, equal: members + rounds })
     }
 
@@ -88,5 +88,5 @@ pub(crate) fn suspicion_longest(tuning: &Tuning, nodes: u32) -> Duration {
 /// timeouts at the worst local health, and the suspicion timeout.
 fn detection(tuning: &Tuning, nodes: u32) -> Duration {
     let patience = tuning.probe_us * (u64::from(tuning.local_health_max) + 1);
-    tuning.interval_us * ROUNDS_UNASKED + patience * 2 + suspicion_longest(tuning, nodes)
+    tuning.interval_us * UNPROBED_ROUNDS_MAX + patience * 2 + suspicion_longest(tuning, nodes)
 }

@@ -13,7 +13,7 @@ impl Checker for Convergence {
         Property::Convergence
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         if !view.is_due(|bounds| bounds.equal) {
             return Ok(());
         }

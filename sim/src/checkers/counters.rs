@@ -12,7 +12,7 @@ impl Checker for Counters {
         Property::Counters
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         view.mismatch(|mismatch| match mismatch {
             Mismatch::Miscounted(what) => Some(what),
             _ => None,

@@ -10,7 +10,7 @@ impl Checker for Dead {
         Property::Dead
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         if !view.is_due(|bounds| bounds.members) {
             return Ok(());
         }

@@ -11,7 +11,7 @@ impl Checker for Deleted {
         Property::Deleted
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         view.mismatch(|mismatch| match mismatch {
             Mismatch::Undead(what) => Some(what),
             _ => None,

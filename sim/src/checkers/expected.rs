@@ -13,7 +13,7 @@
 //! to the values that it had replaced.
 
 use super::bits::Bits;
-use super::ledger::{Did, Ledger, Op};
+use super::ledger::{Effect, Ledger, Op};
 use rumormill_core::store::{Key, Kind, Reading, Store, Value};
 use rumormill_core::{Duration, Instant, Writer};
 use std::collections::BTreeSet;
@@ -47,22 +47,22 @@ pub(crate) fn compare(
 ) -> Option<Mismatch> {
     let all: Vec<(u32, &Op)> = ops.iter().map(|&at| (at, &ledger.ops()[at as usize])).collect();
     let held = all.iter().filter(|(at, _)| holds.contains(*at as usize)).copied().collect();
-    let books = Books { all, held, forgetful: false };
+    let books = KeyWrites { all, held, forgetful: false };
     let readings: Vec<Reading<'_>> = store.get(key).collect();
     let mismatch = books.compare(&readings, moment)?;
-    let forgetful = Books { forgetful: true, ..books };
+    let forgetful = KeyWrites { forgetful: true, ..books };
     forgetful.compare(&readings, moment).map(|_| mismatch)
 }
 
 /// All writes to one key (`all`), and those that a store has seen (`held`).
-struct Books<'a> {
+struct KeyWrites<'a> {
     all: Vec<(u32, &'a Op)>,
     held: Vec<(u32, &'a Op)>,
     /// Whether to apply the relaxed rules for purged tombstones and expired values.
     forgetful: bool,
 }
 
-impl<'a> Books<'a> {
+impl<'a> KeyWrites<'a> {
     fn compare(&self, readings: &[Reading<'_>], moment: Moment) -> Option<Mismatch> {
         let of = |kind: Kind| readings.iter().find(|reading| reading.kind() == kind);
         self.register(of(Kind::Register), moment)
@@ -72,14 +72,14 @@ impl<'a> Books<'a> {
     }
 
     /// Returns `true` if the write `by` supersedes the write with index `at`.
-    fn strikes(&self, by: &Op, at: u32) -> bool {
+    fn supersedes(&self, by: &Op, at: u32) -> bool {
         let is_silent = |(number, gone): &(u32, &Op)| {
             let not_yet =
                 || gone.seen.contains(at as usize) && !self.held.iter().any(|(held, _)| held == number);
             // A value that expired by the clock of the later writer may not have expired on any other node.
             by.forgot.contains(*number as usize)
                 && gone.place == by.place
-                && (not_yet() || (gone.did != Did::Deleted && *number == at))
+                && (not_yet() || (gone.effect != Effect::Deleted && *number == at))
         };
         by.seen.contains(at as usize) && !(self.forgetful && self.all.iter().any(is_silent))
     }
@@ -88,14 +88,15 @@ impl<'a> Books<'a> {
     fn standing(&self, kind: Kind) -> impl Iterator<Item = &'a Op> {
         let same = |a: &Op, b: &Op| a.place == b.place;
         let stands = move |(at, op): &&(u32, &'a Op)| {
-            op.place.kind() == kind && !self.held.iter().any(|(_, by)| same(op, by) && self.strikes(by, *at))
+            op.place.kind() == kind
+                && !self.held.iter().any(|(_, by)| same(op, by) && self.supersedes(by, *at))
         };
         self.held.iter().filter(stands).map(|(_, op)| *op)
     }
 
     fn register(&self, found: Option<&Reading<'_>>, moment: Moment) -> Option<Mismatch> {
-        let written = self.standing(Kind::Register).filter_map(|op| match &op.did {
-            Did::Wrote { value, stamp, ends } => Some((*stamp, &op.dot, value, *ends)),
+        let written = self.standing(Kind::Register).filter_map(|op| match &op.effect {
+            Effect::Wrote { value, stamp, ends } => Some((*stamp, &op.dot, value, *ends)),
             _ => None,
         });
         let written: Vec<_> = written.collect();
@@ -127,7 +128,7 @@ impl<'a> Books<'a> {
     fn multi_value(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
         let mut expected: Vec<(&Value, &Writer)> = Vec::new();
         for op in self.standing(Kind::MultiValue) {
-            if let Did::Wrote { value, .. } = &op.did {
+            if let Effect::Wrote { value, .. } = &op.effect {
                 expected.push((value, &op.dot.writer));
             }
         }
@@ -140,17 +141,17 @@ impl<'a> Books<'a> {
         if expected == found {
             return None;
         }
-        let say = |values: &[(&Value, &Writer)]| {
+        let describe = |values: &[(&Value, &Writer)]| {
             let each = values.iter().map(|(value, writer)| format!("{value:?} from {}", writer.node));
             if values.is_empty() { "nothing".into() } else { each.collect::<Vec<_>>().join(" and ") }
         };
-        let text = format!("contains {}, expected {}", say(&found), say(&expected));
+        let text = format!("contains {}, expected {}", describe(&found), describe(&expected));
         let lost = expected.iter().any(|value| !found.contains(value));
         Some(if lost { Mismatch::Lost(text) } else { Mismatch::Undead(text) })
     }
 
     fn set(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
-        let added = self.standing(Kind::Set).filter(|op| op.did == Did::Added);
+        let added = self.standing(Kind::Set).filter(|op| op.effect == Effect::Added);
         let expected: BTreeSet<Value> = added.filter_map(|op| op.place.element()).collect();
         let found: BTreeSet<Value> = match found {
             Some(Reading::Set { elements }) => elements.iter().cloned().collect(),
@@ -170,11 +171,11 @@ impl<'a> Books<'a> {
     fn counter(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
         let held = || self.held.iter().filter(|(_, op)| op.place.kind() == Kind::Counter);
         let is_deleted = |at: u32, op: &Op| {
-            let mut deletes = held().filter(|(_, by)| by.did == Did::Deleted && by.place == op.place);
-            deletes.any(|(_, by)| self.strikes(by, at))
+            let mut deletes = held().filter(|(_, by)| by.effect == Effect::Deleted && by.place == op.place);
+            deletes.any(|(_, by)| self.supersedes(by, at))
         };
-        let counted = held().filter_map(|(at, op)| match op.did {
-            Did::Counted(by) if !is_deleted(*at, op) => Some(i128::from(by)),
+        let counted = held().filter_map(|(at, op)| match op.effect {
+            Effect::Counted(by) if !is_deleted(*at, op) => Some(i128::from(by)),
             _ => None,
         });
         let expected = counted.reduce(|sum, by| sum + by);

@@ -91,9 +91,9 @@ impl Checker for Falsely {
         Ok(())
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         let mut held = core::mem::take(&mut self.held);
-        if !view.calm.loses_only_by_cuts() {
+        if !view.fault_history.loses_only_by_cuts() {
             return Ok(());
         }
         self.note_cuts(view.sim);

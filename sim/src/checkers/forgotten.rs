@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Forgotten {
     /// For each node, the members that it has marked as down or left, including those that it has since
     /// removed.
-    nodes: Vec<Graveyard>,
+    nodes: Vec<DownMembers>,
     /// The time at which each stopped node was first observed to be stopped.
     down_since: BTreeMap<u32, Instant>,
 }
 
 #[derive(Default)]
-struct Graveyard {
+struct DownMembers {
     generation: Generation,
     gone: BTreeMap<NodeId, Incarnation>,
     /// The members that were marked as down at the previous check. A partitioned node may have marked them
@@ -35,16 +35,16 @@ impl Checker for Forgotten {
         Property::Forgotten
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         self.note_down(view);
-        self.nodes.resize_with(view.sim.nodes() as usize, Graveyard::default);
+        self.nodes.resize_with(view.sim.nodes() as usize, DownMembers::default);
         for (node, graveyard) in view.sim.iter().zip(&mut self.nodes) {
             let Some(engine) = node.engine else { continue };
             if graveyard.generation != node.generation {
-                *graveyard = Graveyard { generation: node.generation, ..Graveyard::default() };
+                *graveyard = DownMembers { generation: node.generation, ..DownMembers::default() };
             }
             for member in engine.members().iter() {
-                if !view.calm.is_faultless()
+                if !view.fault_history.is_faultless()
                     && graveyard.down.contains(&member.id)
                     && member.status.is_active()
                 {
@@ -71,10 +71,10 @@ impl Forgotten {
     }
 
     fn all_in_time(&self, view: &View<'_>) -> Result<(), String> {
-        let Some((since, bounds)) = view.calm.of(view.sim) else { return Ok(()) };
+        let Some((since, bounds)) = view.fault_history.of(view.sim) else { return Ok(()) };
         let now = view.sim.now();
         for (&dead, &down_since) in &self.down_since {
-            let due = since.max(down_since) + bounds.members + LEAVING + view.calm.forget() + COARSE;
+            let due = since.max(down_since) + bounds.members + LEAVING + view.fault_history.forget() + COARSE;
             let id = view.sim.node(dead).id;
             let holder = view
                 .sim
@@ -89,7 +89,7 @@ impl Forgotten {
     }
 }
 
-impl Graveyard {
+impl DownMembers {
     fn look(&mut self, member: &Member) -> Result<(), String> {
         let Member { id, incarnation, status, .. } = member;
         if status.is_gone() {

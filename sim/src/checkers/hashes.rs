@@ -13,7 +13,7 @@ impl Checker for Hashes {
         Property::Hashes
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         let mut first: BTreeMap<u64, (&NodeId, &Store)> = BTreeMap::new();
         for node in view.sim.iter() {
             let Some(engine) = node.engine else { continue };

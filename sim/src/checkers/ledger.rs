@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The effect of a write on its entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Did {
+pub(crate) enum Effect {
     /// A value was written to a register.
     Wrote {
         value: Value,
@@ -46,7 +46,7 @@ pub(crate) struct Op {
     pub(crate) dot: Dot,
     /// The entry key. Deleting a counter or a set produces one write for each of its entry keys.
     pub(crate) place: Place,
-    pub(crate) did: Did,
+    pub(crate) effect: Effect,
     /// The causal context: ledger indices of the writes to the same key that the writer had seen.
     pub(crate) seen: Bits,
     /// The tombstones and expired values in `seen` that the writer may already have purged. This write does
@@ -140,8 +140,8 @@ impl Ledger {
                 return Err(format!("write {sequence} of {} has no entry in the store", dot.writer.node));
             };
             let (seen, forgot) = Default::default();
-            let Some(did) = done(act, store, &key, sim.now()) else { continue };
-            self.enter(Op { node, at: sim.now(), dot, place, did, seen, forgot }, &key, store);
+            let Some(effect) = done(act, store, &key, sim.now()) else { continue };
+            self.enter(Op { node, at: sim.now(), dot, place, effect, seen, forgot }, &key, store);
         }
         self.look(node, sim)
     }
@@ -187,20 +187,20 @@ impl Ledger {
     }
 
     /// Describes a write for use in a violation message.
-    pub(crate) fn say(&self, at: usize, sim: &Sim) -> String {
+    pub(crate) fn describe(&self, at: usize, sim: &Sim) -> String {
         let Some(op) = self.ops.get(at) else { return "a write".into() };
         let key = self.by_key.iter().find(|(_, ops)| ops.contains(&(at as u32)));
         let key = key.map_or("?", |(key, _)| key.as_str());
         let element = op.place.element().map(|element| format!(" of {element:?}")).unwrap_or_default();
-        let did = match &op.did {
-            Did::Wrote { value, .. } => format!("write of {value:?} to"),
-            Did::Deleted => format!("delete{element} in"),
-            Did::Added => format!("add{element} to"),
-            Did::Counted(by) => format!("increment by {by} of"),
+        let effect = match &op.effect {
+            Effect::Wrote { value, .. } => format!("write of {value:?} to"),
+            Effect::Deleted => format!("delete{element} in"),
+            Effect::Added => format!("add{element} to"),
+            Effect::Counted(by) => format!("increment by {by} of"),
         };
         let (node, at) = (sim.node(op.node).id, op.at.since(Instant::ZERO));
         format!(
-            "the {did} the {} '{key}' on {node} at {at} (sequence number {})",
+            "the {effect} the {} '{key}' on {node} at {at} (sequence number {})",
             op.place.kind(),
             op.dot.sequence
         )
@@ -231,14 +231,14 @@ impl Ledger {
         }
         op.forgot.remove_all(holds);
         for &other in ops.iter().filter(|&&other| op.seen.contains(other as usize)) {
-            let Op { dot, did, .. } = &self.ops[other as usize];
-            let goes = matches!(did, Did::Deleted | Did::Wrote { ends: Some(_), .. });
+            let Op { dot, effect, .. } = &self.ops[other as usize];
+            let goes = matches!(effect, Effect::Deleted | Effect::Wrote { ends: Some(_), .. });
             if goes && store.purged(&dot.writer) >= dot.sequence {
                 op.forgot.insert(other as usize);
             }
         }
         ops.push(at as u32);
-        if matches!(op.did, Did::Wrote { ends: Some(_), .. }) {
+        if matches!(op.effect, Effect::Wrote { ends: Some(_), .. }) {
             self.expiring.insert(key.clone());
         }
         self.ops.push(op);
@@ -249,15 +249,15 @@ impl Ledger {
 }
 
 /// Returns the effect of an accepted write action.
-fn done(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<Did> {
-    let wrote = |value, stamp, ends| Some(Did::Wrote { value: Value::json(value).ok()?, stamp, ends });
+fn done(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<Effect> {
+    let wrote = |value, stamp, ends| Some(Effect::Wrote { value: Value::json(value).ok()?, stamp, ends });
     match act {
         Act::Set { value, .. } => wrote(value, stamp(store, key), None),
         Act::SetFor { value, ttl_us, .. } => wrote(value, stamp(store, key), Some(now + *ttl_us)),
         Act::Put { value, .. } => wrote(value, None, None),
-        Act::Increment { by, .. } => Some(Did::Counted(*by)),
-        Act::Add { .. } => Some(Did::Added),
-        _ => Some(Did::Deleted),
+        Act::Increment { by, .. } => Some(Effect::Counted(*by)),
+        Act::Add { .. } => Some(Effect::Added),
+        _ => Some(Effect::Deleted),
     }
 }
 

@@ -29,8 +29,8 @@ impl Checker for Left {
         Ok(())
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
-        if !view.calm.is_faultless() || !view.is_due(|bounds| bounds.members) {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
+        if !view.fault_history.is_faultless() || !view.is_due(|bounds| bounds.members) {
             return Ok(());
         }
         for node in view.sim.iter() {

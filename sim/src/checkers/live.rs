@@ -15,7 +15,7 @@ impl Checker for Live {
         Property::Live
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         if !view.is_due(|bounds| bounds.members) {
             self.0.clear();
             return Ok(());
@@ -31,7 +31,7 @@ impl Checker for Live {
                     continue;
                 }
                 let since = *self.0.entry(pair).or_insert(now);
-                if now.since(since) >= view.calm.mistakes_last(view.sim.nodes()) {
+                if now.since(since) >= view.fault_history.false_positive_duration(view.sim.nodes()) {
                     let held = held.map_or("does not list it".into(), |held| format!("lists it as {held}"));
                     return Err(format!("{} is running, but {} {held}", other.id, node.id));
                 }

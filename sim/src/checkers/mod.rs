@@ -8,7 +8,7 @@ pub mod agreement;
 pub mod bounds;
 pub mod limit;
 mod bits;
-mod calm;
+mod fault_history;
 mod ledger;
 mod expected;
 mod acknowledged;
@@ -33,8 +33,8 @@ pub use run::{Checked, check, check_on, check_until_settled};
 
 use crate::scenario::Act;
 use crate::sim::Sim;
-use calm::Calm;
 use expected::Mismatch;
+use fault_history::FaultHistory;
 use ledger::Ledger;
 use rumormill_core::Duration;
 use rumormill_core::event::TraceRecord;
@@ -151,7 +151,7 @@ impl fmt::Display for Violation {
 struct View<'a> {
     sim: &'a Sim,
     ledger: &'a Ledger,
-    calm: &'a Calm,
+    fault_history: &'a FaultHistory,
     /// Reads that differ from the reference model, with their node and key.
     mismatches: &'a [(u32, Key, Mismatch)],
     /// Treat all deadlines as passed. Used to test whether the cluster has already settled.
@@ -168,8 +168,8 @@ impl View<'_> {
 
     /// Returns `true` if the cluster has been undisturbed for at least the bound selected by `due`.
     fn is_due(&self, due: impl Fn(&Bounds) -> Duration) -> bool {
-        let calm = self.calm.of(self.sim);
-        self.due || calm.is_some_and(|(since, bounds)| self.sim.now().since(since) >= due(&bounds))
+        let fault_history = self.fault_history.of(self.sim);
+        self.due || fault_history.is_some_and(|(since, bounds)| self.sim.now().since(since) >= due(&bounds))
     }
 }
 
@@ -193,7 +193,7 @@ trait Checker {
     }
 
     /// Called once per simulated second and at the end of the scenario.
-    fn on_look(&mut self, _view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, _view: &View<'_>) -> Result<(), String> {
         Ok(())
     }
 

@@ -6,13 +6,13 @@
 use super::acknowledged::Acknowledged;
 use super::backwards::Backwards;
 use super::bounded::Bounded;
-use super::calm::Calm;
 use super::convergence::Convergence;
 use super::counters::Counters;
 use super::dead::Dead;
 use super::deleted::Deleted;
 use super::expected::{self, Mismatch, Moment};
 use super::falsely::Falsely;
+use super::fault_history::FaultHistory;
 use super::forgotten::Forgotten;
 use super::hashes::Hashes;
 use super::ledger::Ledger;
@@ -33,7 +33,7 @@ use rumormill_core::{Duration, Generation, Instant, State, Tuning};
 use serde::{Deserialize, Serialize};
 
 /// Interval between periodic checks, in simulated time.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum number of events to handle before the trace is processed.
 const EVENTS_MAX: u32 = 4_096;
@@ -80,9 +80,9 @@ struct Run {
     sim: Sim,
     acts: std::iter::Peekable<std::vec::IntoIter<Timed>>,
     end: Instant,
-    look_at: Instant,
+    check_at: Instant,
     ledger: Ledger,
-    calm: Calm,
+    fault_history: FaultHistory,
     checkers: Vec<Box<dyn Checker>>,
     /// For each node, the hash, tombstone count and generation of its store at the last comparison.
     compared: Vec<Option<(StateHash, usize, Generation)>>,
@@ -103,23 +103,29 @@ impl Run {
         };
         let (clocks, mut acts): (Vec<Timed>, Vec<Timed>) = scenario.acts.iter().cloned().partition(at_start);
         acts.sort_by_key(|timed| timed.at_us);
-        let mut calm = Calm::new(scenario);
+        let mut fault_history = FaultHistory::new(scenario);
         let mut checkers = checkers(&scenario.tuning);
         let storage = scenario.has_power_cuts().then_some(storage);
         let mut sim = Sim::with_storage(Scenario { acts: clocks.clone(), ..scenario.clone() }, storage)?;
         let ledger = Ledger::new(scenario.nodes);
         for timed in &clocks {
-            calm.on_act(&timed.act, Instant::ZERO);
-            let view = View { sim: &sim, ledger: &ledger, calm: &calm, mismatches: &[], due: false };
+            fault_history.on_act(&timed.act, Instant::ZERO);
+            let view = View {
+                sim: &sim,
+                ledger: &ledger,
+                fault_history: &fault_history,
+                mismatches: &[],
+                due: false,
+            };
             checkers.iter_mut().for_each(|checker| checker.on_act(&timed.act, &view));
         }
         sim.set_hashing(false);
         sim.keep_trace(u32::MAX);
         Ok(Self {
             end: Instant::ZERO + scenario.until_us,
-            look_at: Instant::ZERO + LOOK_EVERY,
+            check_at: Instant::ZERO + CHECK_INTERVAL,
             ledger,
-            calm,
+            fault_history,
             checkers,
             compared: vec![None; scenario.nodes as usize],
             recovered_at: None,
@@ -133,8 +139,8 @@ impl Run {
     fn checked(mut self, early: bool) -> Checked {
         let violation = self.play(early).err();
         let Totals { events, messages, .. } = self.sim.totals();
-        let calm = self.calm.of(&self.sim);
-        let quiet = calm.is_some_and(|(since, bounds)| self.sim.now().since(since) >= bounds.equal);
+        let fault_history = self.fault_history.of(&self.sim);
+        let quiet = fault_history.is_some_and(|(since, bounds)| self.sim.now().since(since) >= bounds.equal);
         let settled = quiet || self.settled_at.is_some();
         Checked { violation, settled, writes: self.ledger.ops().len() as u32, events, messages }
     }
@@ -146,7 +152,7 @@ impl Run {
         self.take_records()?;
         loop {
             let act_at = self.acts.peek().map(|timed| Instant::ZERO + timed.at_us);
-            let next = act_at.unwrap_or(self.end).min(self.look_at).min(self.end);
+            let next = act_at.unwrap_or(self.end).min(self.check_at).min(self.end);
             let storm = STORM.0 + STORM.1 * u64::from(self.sim.nodes()).pow(2);
             let before = self.sim.totals().events;
             while self.sim.run_until(next, EVENTS_MAX) == EVENTS_MAX {
@@ -166,7 +172,7 @@ impl Run {
                 self.act()?;
             } else {
                 self.look()?;
-                self.look_at = next + LOOK_EVERY;
+                self.check_at = next + CHECK_INTERVAL;
                 if next == self.end || (self.has_stayed_settled() && early) {
                     return self.is_quiet();
                 }
@@ -177,12 +183,17 @@ impl Run {
     /// Updates `settled_at`, and returns `true` if all liveness properties have held for long enough.
     fn has_stayed_settled(&mut self) -> bool {
         let now = self.sim.now();
-        let calm = self.calm.of(&self.sim).filter(|_| self.acts.peek().is_none());
-        let view =
-            View { sim: &self.sim, ledger: &self.ledger, calm: &self.calm, mismatches: &[], due: true };
+        let fault_history = self.fault_history.of(&self.sim).filter(|_| self.acts.peek().is_none());
+        let view = View {
+            sim: &self.sim,
+            ledger: &self.ledger,
+            fault_history: &self.fault_history,
+            mismatches: &[],
+            due: true,
+        };
         // Repeating a check does not change the state of a checker.
-        let since = calm.map(|(since, _)| since).filter(|since| now >= *since);
-        let since = since.filter(|_| self.checkers.iter_mut().all(|checker| checker.on_look(&view).is_ok()));
+        let since = fault_history.map(|(since, _)| since).filter(|since| now >= *since);
+        let since = since.filter(|_| self.checkers.iter_mut().all(|checker| checker.on_check(&view).is_ok()));
         let settled = since.is_some();
         self.settled_at = self.settled_at.filter(|at| since.is_some_and(|since| since <= *at));
         if settled && self.settled_at.is_none() {
@@ -194,15 +205,16 @@ impl Run {
     /// Returns `true` if the cluster has been settled long enough for delayed effects of earlier faults to
     /// appear.
     fn has_rested(&self) -> bool {
-        let lull = self.calm.lull(self.sim.nodes()) + self.calm.forgets_within();
-        self.settled_at.is_some_and(|since| self.sim.now().since(since) >= lull)
+        let observation_period =
+            self.fault_history.observation_period(self.sim.nodes()) + self.fault_history.forgets_within();
+        self.settled_at.is_some_and(|since| self.sim.now().since(since) >= observation_period)
     }
 
     /// Checks that the settled cluster sent no more messages than its gossip rounds require.
     fn is_quiet(&self) -> Result<(), Violation> {
         let Some(since) = self.settled_at.filter(|_| self.has_rested()) else { return Ok(()) };
         let sent = self.sim.totals().messages - self.sent_by_then;
-        let most = self.calm.messages_at_rest(self.sim.up(), self.sim.now().since(since));
+        let most = self.fault_history.messages_at_rest(self.sim.up(), self.sim.now().since(since));
         if sent <= most {
             return Ok(());
         }
@@ -217,15 +229,20 @@ impl Run {
         let Some(Timed { act, .. }) = self.acts.next() else { return Ok(()) };
         let before = self.ledger.before(&act, &self.sim);
         let done = self.sim.apply(act.clone()).is_ok();
-        self.calm.on_act(&act, self.sim.now());
+        self.fault_history.on_act(&act, self.sim.now());
         if let Act::Network(_) = act {
             // Frames queued under the previous network conditions keep their arrival times and delay later
             // frames.
             let arrivals = self.sim.in_flight().map(|flight| flight.arrives_at);
-            self.calm.wait_for(arrivals.max().unwrap_or_default());
+            self.fault_history.wait_for(arrivals.max().unwrap_or_default());
         }
-        let view =
-            View { sim: &self.sim, ledger: &self.ledger, calm: &self.calm, mismatches: &[], due: false };
+        let view = View {
+            sim: &self.sim,
+            ledger: &self.ledger,
+            fault_history: &self.fault_history,
+            mismatches: &[],
+            due: false,
+        };
         self.checkers.iter_mut().for_each(|checker| checker.on_act(&act, &view));
         if let (Some(before), true) = (before, done) {
             let outcome = self.ledger.after(before, &act, &self.sim);
@@ -237,7 +254,7 @@ impl Run {
     fn take_records(&mut self) -> Result<(), Violation> {
         let mut stopped = Vec::new();
         for record in self.sim.take_trace() {
-            self.calm.on_record(&record);
+            self.fault_history.on_record(&record);
             for checker in &mut self.checkers {
                 let property = checker.property();
                 let at_us = record.at.since(Instant::ZERO);
@@ -275,7 +292,13 @@ impl Run {
         mismatches: &[(u32, Key, Mismatch)],
         hook: impl Fn(&mut dyn Checker, &View<'_>) -> Result<(), String>,
     ) -> Result<(), Violation> {
-        let view = View { sim: &self.sim, ledger: &self.ledger, calm: &self.calm, mismatches, due: false };
+        let view = View {
+            sim: &self.sim,
+            ledger: &self.ledger,
+            fault_history: &self.fault_history,
+            mismatches,
+            due: false,
+        };
         let at_us = self.sim.now().since(Instant::ZERO);
         for checker in &mut self.checkers {
             let property = checker.property();
@@ -291,13 +314,13 @@ impl Run {
 
     fn look(&mut self) -> Result<(), Violation> {
         let mismatches = self.compare();
-        self.run_hook(&mismatches, |checker, view| checker.on_look(view))
+        self.run_hook(&mismatches, |checker, view| checker.on_check(view))
     }
 
     /// Compares each store that may have changed with the reference model.
     fn compare(&mut self) -> Vec<(u32, Key, Mismatch)> {
         let mut mismatches = Vec::new();
-        let (now, slack) = (self.sim.now(), self.calm.ends_within(self.sim.nodes()));
+        let (now, slack) = (self.sim.now(), self.fault_history.expiry_error_max(self.sim.nodes()));
         // After a node restarts with its data, expired values may stay readable for a while, on that node and
         // on peers that it syncs with. The node does not trust its own clock to expire them until peers
         // confirm it.

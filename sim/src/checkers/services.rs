@@ -13,7 +13,7 @@ impl Checker for Services {
         Property::Services
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         if !view.is_due(|bounds| bounds.members) {
             return Ok(());
         }

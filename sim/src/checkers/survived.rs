@@ -6,7 +6,7 @@
 //! replicated writes after a crash.
 
 use super::bits::Bits;
-use super::ledger::{Did, Op};
+use super::ledger::{Effect, Op};
 use super::{Checker, Property, View};
 use crate::scenario::Act;
 use crate::sim::Sim;
@@ -22,7 +22,7 @@ pub(super) struct Survived {
     /// The writes that all ready nodes had at the previous check.
     had_by_all: Bits,
     /// For each node that is not ready yet, the writes that it must have when it becomes ready.
-    owed: BTreeMap<NodeId, Bits>,
+    required: BTreeMap<NodeId, Bits>,
     /// The nodes that are leaving.
     leaving: BTreeMap<u32, Departure>,
     /// The last time at which a node started to leave or crashed.
@@ -42,7 +42,7 @@ struct Departure {
     /// The writes that the node had.
     had: Bits,
     /// Possible handoff targets: the ready members that the node knew.
-    takers: Vec<NodeId>,
+    handoff_targets: Vec<NodeId>,
 }
 
 impl Survived {
@@ -64,14 +64,14 @@ impl Checker for Survived {
     fn on_act(&mut self, act: &Act, view: &View<'_>) {
         let (Act::Leave { node }, sim) = (act, view.sim) else { return };
         self.last_gone_at = sim.now();
-        let mut takers = self.ready(sim);
+        let mut handoff_targets = self.ready(sim);
         let knows =
             |id: &NodeId| sim.node(*node).engine.is_some_and(|engine| engine.members().member(id).is_some());
-        takers.retain(knows);
+        handoff_targets.retain(knows);
         self.leaving.entry(*node).or_insert(Departure {
             at: sim.now(),
             had: view.ledger.keeps(*node).clone(),
-            takers,
+            handoff_targets,
         });
     }
 
@@ -84,11 +84,11 @@ impl Checker for Survived {
                 self.up.insert(node.clone(), up);
                 // If two nodes start concurrently, one may mistake the other's incomplete store for the full
                 // state.
-                self.owed.remove(node);
-                self.owed.values_mut().for_each(|owed| *owed = Bits::default());
-                let is_back = *generation > Generation(1) && self.owed.is_empty();
-                let owed = if is_back { self.had_by_all.clone() } else { Bits::default() };
-                self.owed.insert(node.clone(), owed);
+                self.required.remove(node);
+                self.required.values_mut().for_each(|required| *required = Bits::default());
+                let is_back = *generation > Generation(1) && self.required.is_empty();
+                let required = if is_back { self.had_by_all.clone() } else { Bits::default() };
+                self.required.insert(node.clone(), required);
             }
             TraceEvent::Node(Event::Member { id, .. }) if id != node => {
                 // A node that was alone for this long has already become ready as the first node of a
@@ -97,7 +97,7 @@ impl Checker for Survived {
                     && !std::mem::replace(&mut up.has_met, true)
                     && record.at.since(up.since) >= ALONE_MIN
                 {
-                    self.owed.insert(node.clone(), Bits::default());
+                    self.required.insert(node.clone(), Bits::default());
                 }
             }
             TraceEvent::Crashed => {
@@ -109,7 +109,7 @@ impl Checker for Survived {
         Ok(())
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         let ready = self.ready(view.sim);
         let node = |id: &NodeId| view.sim.index_of(id).map(|index| view.sim.node(index));
         let holds = |id: &NodeId| node(id).map(|node| view.ledger.holds(node.index));
@@ -118,14 +118,15 @@ impl Checker for Survived {
             node(id).and_then(|node| node.engine).is_none_or(|engine| engine.members().active_count() <= 1)
         };
         for id in &ready {
-            let owed = self.owed.remove(id).filter(|_| view.calm.is_faultless() && !is_alone(id));
+            let required =
+                self.required.remove(id).filter(|_| view.fault_history.is_faultless() && !is_alone(id));
             // Writes that were lost with a crashed node cannot be recovered.
             let is_there = |at: &usize| ready.iter().filter_map(holds).any(|holds| holds.contains(*at));
-            if let (Some(owed), Some(holds)) = (owed, holds(id))
+            if let (Some(required), Some(holds)) = (required, holds(id))
                 && let Some(lacks) = (0..view.ledger.ops().len())
-                    .find(|at| owed.contains(*at) && !holds.contains(*at) && is_there(at))
+                    .find(|at| required.contains(*at) && !holds.contains(*at) && is_there(at))
             {
-                let lacks = view.ledger.say(lacks, view.sim);
+                let lacks = view.ledger.describe(lacks, view.sim);
                 return Err(format!("{id} reports that it is ready, but is missing {lacks}"));
             }
         }
@@ -148,32 +149,32 @@ impl Checker for Survived {
         let had = || (0..ops.len()).filter(|at| told.had.contains(*at));
         let is_replaced = |at: usize| {
             let replaces = |by: &Op| {
-                let is_all = by.did == Did::Deleted || by.place.kind() != Kind::Counter;
+                let is_all = by.effect == Effect::Deleted || by.place.kind() != Kind::Counter;
                 is_all && by.place == ops[at].place && by.seen.contains(at)
             };
             had().any(|by| replaces(&ops[by]))
         };
-        let slack = view.calm.ends_within(view.sim.nodes());
-        let matters = |at: &usize| match ops[*at].did {
+        let slack = view.fault_history.expiry_error_max(view.sim.nodes());
+        let matters = |at: &usize| match ops[*at].effect {
             // A lost tombstone is harmless if no other node has the deleted value.
-            Did::Deleted => had().any(|gone| ops[*at].seen.contains(gone) && others.contains(gone)),
-            Did::Wrote { ends: Some(ends), .. } if ends.since(view.sim.now()) <= slack => false,
+            Effect::Deleted => had().any(|gone| ops[*at].seen.contains(gone) && others.contains(gone)),
+            Effect::Wrote { ends: Some(ends), .. } if ends.since(view.sim.now()) <= slack => false,
             _ => !is_replaced(*at),
         };
         let Some(lost) = had().filter(|at| !others.contains(*at)).find(matters) else { return Ok(()) };
-        let lost = view.ledger.say(lost, view.sim);
+        let lost = view.ledger.describe(lost, view.sim);
         let left_behind = view.sim.left_behind(node);
         // The handoff target may have stopped just afterwards. If no peer responds at all, the node does not
         // count its tombstones as unreplicated.
-        if left_behind == 0 && self.last_gone_at <= told.at && view.calm.loses_only_by_cuts() {
+        if left_behind == 0 && self.last_gone_at <= told.at && view.fault_history.loses_only_by_cuts() {
             return Err(format!("{id} reported a complete handoff, but no other node has {lost}"));
         }
         let stays = |id: &&NodeId| {
             let is_same = self.up.get(*id).is_some_and(|up| up.since <= told.at);
             is_same && view.sim.index_of(id).is_some_and(|index| !self.leaving.contains_key(&index))
         };
-        match told.takers.iter().find(stays) {
-            Some(taker) if left_behind > 0 && view.calm.is_faultless() => Err(format!(
+        match told.handoff_targets.iter().find(stays) {
+            Some(taker) if left_behind > 0 && view.fault_history.is_faultless() => Err(format!(
                 "{id} left without handing off {lost}, although {taker} was ready and kept running"
             )),
             _ => Ok(()),

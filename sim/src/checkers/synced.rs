@@ -119,7 +119,7 @@ impl Checker for Synced {
             self.checked.insert(node.id.clone());
             let offered = self.offered.get(&(node.id.clone(), source.clone()));
             if let Some(missing) = offered.and_then(|writes| first_missing(writes, &node, view)) {
-                let missing = view.ledger.say(missing, view.sim);
+                let missing = view.ledger.describe(missing, view.sim);
                 return Err(format!(
                     "{} reports synced without {missing}, which its source {source} had",
                     node.id
@@ -130,7 +130,7 @@ impl Checker for Synced {
         Ok(())
     }
 
-    fn on_look(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         if self.is_disorderly {
             return Ok(());
         }
@@ -140,7 +140,7 @@ impl Checker for Synced {
             .filter(|node| node.up)
             .for_each(|node| remaining.extend(view.ledger.holds(node.index)));
         match self.replicated.first_beyond(&remaining) {
-            Some(lost) => Err(format!("a rolling restart lost {}", view.ledger.say(lost, view.sim))),
+            Some(lost) => Err(format!("a rolling restart lost {}", view.ledger.describe(lost, view.sim))),
             None => Ok(()),
         }
     }

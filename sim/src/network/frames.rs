@@ -1,8 +1,8 @@
 //! Frame transmission on the simulated network: departure and arrival times, loss, duplication, reordering
 //! and backpressure.
 
-use super::Wires;
-use crate::queue::{Queue, What};
+use super::Connections;
+use crate::queue::{Queue, Scheduled};
 use crate::sim::ActError;
 use bytes::Bytes;
 use rumormill_core::event::Fate;
@@ -49,7 +49,7 @@ pub(crate) struct Tag {
     pub(crate) writes: u32,
 }
 
-impl Wires {
+impl Connections {
     /// Sends a frame from one end of a link. Returns `None` if the link does not exist.
     pub(crate) fn send(
         &mut self,
@@ -62,13 +62,13 @@ impl Wires {
         let end = 1 - from_end;
         let ends = self.links.get(&link)?.ends;
         let (from, to) = (ends[usize::from(from_end)].node, ends[usize::from(end)].node);
-        let late = self.paths.late(to).map(|by| by.draw(&mut self.latency_dice));
+        let late = self.paths.late(to).map(|by| by.draw(&mut self.latency_rng));
         let travel = self.latency(from, to) + late.unwrap_or_default();
         let is_gossip = tag.kind != MessageKind::Hello;
         let happens = |dice: &mut Rng, ppm: u32| ppm > 0 && is_gossip && dice.chance(ppm);
-        let unlucky = happens(&mut self.loss_dice, self.network.loss_ppm);
-        let late = happens(&mut self.reorder_dice, self.network.reorder_ppm);
-        let twice = happens(&mut self.duplicate_dice, self.network.duplicate_ppm);
+        let unlucky = happens(&mut self.loss_rng, self.network.loss_ppm);
+        let late = happens(&mut self.reorder_rng, self.network.reorder_ppm);
+        let twice = happens(&mut self.duplicate_rng, self.network.duplicate_ppm);
         let lost = match (self.paths.is_cut(from, to), unlucky) {
             (true, _) => Some(Fate::Cut),
             (false, true) => Some(Fate::Loss),
@@ -77,7 +77,7 @@ impl Wires {
         let (leaves_at, written_at) = self.write(link, end, frame.len() as u64, now);
         let arrives_at = if late {
             let network = self.network.latency;
-            leaves_at + travel + network.draw(&mut self.reorder_dice) + network.draw(&mut self.reorder_dice)
+            leaves_at + travel + network.draw(&mut self.reorder_rng) + network.draw(&mut self.reorder_rng)
         } else {
             self.arrival(link, end, leaves_at + travel, lost.is_some())
         };
@@ -95,7 +95,7 @@ impl Wires {
             frame,
         };
         if twice && lost.is_none() {
-            let arrives_at = arrives_at + self.network.latency.draw(&mut self.duplicate_dice);
+            let arrives_at = arrives_at + self.network.latency.draw(&mut self.duplicate_rng);
             let frame = flight.frame.clone();
             self.fly(Flight { frame, ..flight }, queue);
             self.fly(Flight { arrives_at, copy: true, ..flight }, queue);
@@ -110,7 +110,7 @@ impl Wires {
 
     fn fly(&mut self, flight: Flight, queue: &mut Queue) {
         self.flights_made += 1;
-        queue.push(flight.arrives_at, What::Frame { flight: self.flights_made });
+        queue.push(flight.arrives_at, Scheduled::Frame { flight: self.flights_made });
         self.flights.insert(self.flights_made, flight);
     }
 
@@ -146,7 +146,7 @@ impl Wires {
         made.unread_bytes[at] = made.unread_bytes[at].saturating_sub(bytes as u64);
         if made.unread_bytes[at] < RECEIVE_BUFFER_BYTES {
             for _ in 0..core::mem::take(&mut made.held_up[at]) {
-                queue.push(now.max(made.busy_until[at]), What::Written { link, end: 1 - end });
+                queue.push(now.max(made.busy_until[at]), Scheduled::Written { link, end: 1 - end });
             }
         }
     }

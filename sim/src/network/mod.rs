@@ -26,7 +26,7 @@ mod paths;
 pub(crate) use frames::{Flight, Tag};
 
 use crate::latency::Latency;
-use crate::queue::{Queue, What, Why};
+use crate::queue::{CloseReason, Queue, Scheduled};
 use crate::scenario::{Act, Network};
 use paths::Paths;
 use rumormill_core::event::Fate;
@@ -75,20 +75,20 @@ pub(crate) struct Link {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Wires {
+pub(crate) struct Connections {
     pub(crate) network: Network,
     pub(crate) paths: Paths,
-    latency_dice: Rng,
-    loss_dice: Rng,
-    duplicate_dice: Rng,
-    reorder_dice: Rng,
+    latency_rng: Rng,
+    loss_rng: Rng,
+    duplicate_rng: Rng,
+    reorder_rng: Rng,
     links: BTreeMap<u64, Link>,
     links_made: u64,
     flights: BTreeMap<u64, Flight>,
     flights_made: u64,
 }
 
-impl Wires {
+impl Connections {
     /// Creates a network without cuts. Each kind of random decision has its own generator, so that changing
     /// the loss rate does not change the sampled latencies.
     pub(crate) fn new(network: Network, seed: u64) -> Self {
@@ -96,10 +96,10 @@ impl Wires {
         Self {
             network,
             paths: Paths::default(),
-            latency_dice: dice("latency"),
-            loss_dice: dice("loss"),
-            duplicate_dice: dice("duplicate"),
-            reorder_dice: dice("reorder"),
+            latency_rng: dice("latency"),
+            loss_rng: dice("loss"),
+            duplicate_rng: dice("duplicate"),
+            reorder_rng: dice("reorder"),
             links: BTreeMap::new(),
             links_made: 0,
             flights: BTreeMap::new(),
@@ -147,9 +147,9 @@ impl Wires {
         };
         self.links.insert(link, made);
         match to {
-            None => queue.push(arrives, What::Refused { link, timed_out: false }),
+            None => queue.push(arrives, Scheduled::Refused { link, timed_out: false }),
             Some(to) if self.paths.is_cut(from, to) => self.time_out(link, now, queue),
-            Some(_) => queue.push(arrives, What::Dialed { link }),
+            Some(_) => queue.push(arrives, Scheduled::Dialed { link }),
         }
         link
     }
@@ -163,9 +163,9 @@ impl Wires {
             Some(id) => {
                 (made.ends[1].id, made.ends[1].open) = (id, true);
                 made.last_arrival[0] = back;
-                queue.push(back, What::Accepted { link });
+                queue.push(back, Scheduled::Accepted { link });
             }
-            None => queue.push(back, What::Refused { link, timed_out: false }),
+            None => queue.push(back, Scheduled::Refused { link, timed_out: false }),
         }
     }
 
@@ -180,7 +180,7 @@ impl Wires {
     pub(crate) fn time_out(&mut self, link: u64, now: Instant, queue: &mut Queue) {
         let Some(made) = self.links.get(&link) else { return };
         let at = (made.dialed_at + CONNECT_TIMEOUT).max(now);
-        queue.push(at, What::Refused { link, timed_out: true });
+        queue.push(at, Scheduled::Refused { link, timed_out: true });
     }
 
     /// Closes one end of a link immediately and schedules the notification of the other end. `said` is the
@@ -195,10 +195,10 @@ impl Wires {
         let other = 1 - end;
         let Some(ends) = self.links.get(&link).map(|made| made.ends) else { return };
         let travel = self.latency(ends[usize::from(end)].node, ends[usize::from(other)].node);
-        let why = if said.is_some() { Why::Closed } else { Why::Reset };
+        let why = if said.is_some() { CloseReason::Closed } else { CloseReason::Reset };
         let Some(made) = self.links.get_mut(&link) else { return };
         made.closed = said;
-        if why == Why::Reset {
+        if why == CloseReason::Reset {
             // A reset does not wait for unwritten frames.
             let sent = self.flights.values().filter(|flight| flight.link == link && flight.end == other);
             let written = sent.filter(|flight| flight.written_at <= now).map(|flight| flight.arrives_at);
@@ -207,7 +207,7 @@ impl Wires {
         // The other end needs no notification if it has not accepted the link.
         if made.ends[usize::from(other)].open {
             let at = self.arrival(link, other, now + travel, false);
-            queue.push(at, What::Broken { link, end: other, why });
+            queue.push(at, Scheduled::Broken { link, end: other, why });
         }
         self.end(link, end);
     }
@@ -216,7 +216,7 @@ impl Wires {
     /// `None` if the end is already closed, or if a cut path delays the notification.
     pub(crate) fn break_end(
         &mut self,
-        (link, end, why): (u64, u8, Why),
+        (link, end, why): (u64, u8, CloseReason),
         now: Instant,
         queue: &mut Queue,
     ) -> Option<(End, Option<Refusal>)> {
@@ -225,11 +225,11 @@ impl Wires {
         if !told.open {
             return None;
         }
-        if why != Why::Cut && self.paths.is_cut(other.node, told.node) {
-            queue.push(now + LINK_TIMEOUT, What::Broken { link, end, why: Why::Cut });
+        if why != CloseReason::Cut && self.paths.is_cut(other.node, told.node) {
+            queue.push(now + LINK_TIMEOUT, Scheduled::Broken { link, end, why: CloseReason::Cut });
             return None;
         }
-        let said = made.closed.clone().filter(|_| why == Why::Closed);
+        let said = made.closed.clone().filter(|_| why == CloseReason::Closed);
         self.end(link, end);
         Some((told, said))
     }
@@ -323,12 +323,12 @@ impl Wires {
 
     fn break_both(link: u64, at: Instant, queue: &mut Queue) {
         for end in 0..2 {
-            queue.push(at, What::Broken { link, end, why: Why::Cut });
+            queue.push(at, Scheduled::Broken { link, end, why: CloseReason::Cut });
         }
     }
 
     fn latency(&mut self, a: u32, b: u32) -> Duration {
         let latency = self.paths.latency(a, b).unwrap_or(self.network.latency);
-        latency.draw(&mut self.latency_dice) + self.paths.away(a) + self.paths.away(b)
+        latency.draw(&mut self.latency_rng) + self.paths.away(a) + self.paths.away(b)
     }
 }

@@ -98,7 +98,7 @@ impl Sim {
             }
             Act::Pause { node } => self.pause(*node),
             Act::Resume { node } => self.resume(*node),
-            Act::Drop { frame } => self.wires.drop_frame(*frame),
+            Act::Drop { frame } => self.connections.drop_frame(*frame),
             Act::Publish { node, service, health, reason, ttl_ms } => {
                 let service =
                     Service { ttl_ms: *ttl_ms, ..Service::new(service) }.with_health(*health, reason);
@@ -130,7 +130,7 @@ impl Sim {
 
     /// Sets the zone tag of a running node.
     fn set_zone_tag(&mut self, node: u32) {
-        if let Some(zone) = self.wires.paths.zone(node) {
+        if let Some(zone) = self.connections.paths.zone(node) {
             let tags = Tags::from([(ZONE_TAG.into(), format!("z{zone}"))]);
             // A stopped node sets the tag when it restarts.
             let _ = self.ask(node, |engine, now| engine.set_tags(tags, now));
@@ -141,27 +141,27 @@ impl Sim {
     fn change(&mut self, act: &Act) {
         match act {
             Act::Slow { node, delay_us } => self.slow(*node, *delay_us),
-            Act::Move { node, away_us } => self.wires.paths.move_away(*node, *away_us),
-            Act::ReadLate { node, by } => self.wires.read_late(*node, *by),
+            Act::Move { node, away_us } => self.connections.paths.move_away(*node, *away_us),
+            Act::ReadLate { node, by } => self.connections.read_late(*node, *by),
             Act::Clock { node, skew_us } => self.set_clock(*node, *skew_us),
             Act::Drift { node, ppm } => self.drift(*node, *ppm),
-            Act::DelayLink { a, b, latency } => self.wires.delay(*a, *b, *latency),
+            Act::DelayLink { a, b, latency } => self.connections.delay(*a, *b, *latency),
             Act::Zones { sizes, latency } => {
-                self.wires.paths.part_zones(sizes, *latency);
+                self.connections.paths.part_zones(sizes, *latency);
                 (0..self.scenario.nodes).for_each(|node| self.set_zone_tag(node));
             }
-            Act::Distances { min_us, max_us } => self.wires.paths.part_nodes(*min_us, *max_us),
+            Act::Distances { min_us, max_us } => self.connections.paths.part_nodes(*min_us, *max_us),
             Act::Flap { .. } | Act::Churn { .. } => self.plan(act),
             Act::Heal => {
                 self.plans.stop_flapping();
-                self.wires.heal(self.now, &mut self.queue);
+                self.connections.heal(self.now, &mut self.queue);
                 self.tracer.record(self.now, None, TraceEvent::Healed);
             }
             Act::Tune(tuning) => {
                 self.tuning = *tuning;
                 (0..self.scenario.nodes).for_each(|node| self.tune_in_turn(node, *tuning));
             }
-            Act::Network(network) => self.wires.network = *network,
+            Act::Network(network) => self.connections.network = *network,
             _ => self.cut(act),
         }
     }
@@ -267,9 +267,9 @@ impl Sim {
     /// Stops a node and resets its remaining links.
     pub(super) fn stop(&mut self, node: u32) {
         let ends = self.hosts[node].stop();
-        self.wires.lose_frames_of(node, self.now);
+        self.connections.lose_frames_of(node, self.now);
         for end in ends {
-            self.wires.shut(end, None, self.now, &mut self.queue);
+            self.connections.shut(end, None, self.now, &mut self.queue);
         }
         self.empty_inbox(node);
         for watch in &mut self.watches {
@@ -332,7 +332,7 @@ impl Sim {
     }
 
     pub(super) fn cut(&mut self, act: &Act) {
-        self.wires.cut(act, self.scenario.nodes, self.now, &mut self.queue);
+        self.connections.cut(act, self.scenario.nodes, self.now, &mut self.queue);
         self.record_cut(act);
     }
 
@@ -387,7 +387,7 @@ impl Sim {
 
     /// Returns `true` if the running nodes are not all connected through member lists, seeds or saved
     /// contacts. Such a cluster cannot merge without an operator.
-    pub(crate) fn has_strangers(&self) -> bool {
+    pub(crate) fn is_disconnected(&self) -> bool {
         !self.leads_to_all(|one, other| {
             lists(one, other)
                 || self.joins(one.index).contains(&other.index)

@@ -42,7 +42,7 @@ impl Sim {
     }
 
     fn deltas(&self, id: u64) -> Option<Option<Delta>> {
-        let (kind, frame) = match self.wires.flight(id) {
+        let (kind, frame) = match self.connections.flight(id) {
             Some(flight) => (flight.tag.kind, Some(&flight.frame)),
             None => {
                 let landed = self.landed.iter().rev().find(|landed| landed.flight.id == id)?;

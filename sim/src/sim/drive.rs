@@ -4,7 +4,7 @@
 use super::Sim;
 use crate::host::{BACKLOG_MAX, Waiting};
 use crate::network::{End, Flight, Tag};
-use crate::queue::{What, Why};
+use crate::queue::{CloseReason, Scheduled};
 use bytes::Bytes;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::event::{Event, Fate, TraceEvent};
@@ -20,9 +20,9 @@ const REFUSED: (LinkFailure, &str) = (LinkFailure::Refused, "connection refused"
 const RESET: (LinkFailure, &str) = (LinkFailure::Reset, "connection reset by peer");
 
 impl Sim {
-    pub(super) fn happen(&mut self, what: What) {
+    pub(super) fn dispatch(&mut self, what: Scheduled) {
         match what {
-            What::Timer { node, .. } => {
+            Scheduled::Timer { node, .. } => {
                 let host = &mut self.hosts[node];
                 host.timer_at = None;
                 host.timed_out = !host.is_prompt();
@@ -32,25 +32,25 @@ impl Sim {
                 }
                 self.hand(node, Input::Timeout);
             }
-            What::Dialed { link } => self.on_dialed(link),
-            What::Accepted { link } => self.on_accepted(link),
-            What::Refused { link, timed_out } => {
-                if let Some(end) = self.wires.refuse(link) {
+            Scheduled::Dialed { link } => self.on_dialed(link),
+            Scheduled::Accepted { link } => self.on_accepted(link),
+            Scheduled::Refused { link, timed_out } => {
+                if let Some(end) = self.connections.refuse(link) {
                     self.unlink(end, None, if timed_out { TIMED_OUT } else { REFUSED });
                 }
             }
-            What::Broken { link, end, why } => {
-                let reason = if why == Why::Reset { RESET } else { TIMED_OUT };
-                let told = self.wires.break_end((link, end, why), self.now, &mut self.queue);
+            Scheduled::Broken { link, end, why } => {
+                let reason = if why == CloseReason::Reset { RESET } else { TIMED_OUT };
+                let told = self.connections.break_end((link, end, why), self.now, &mut self.queue);
                 if let Some((end, said)) = told {
                     self.unlink(end, said, reason);
                 }
             }
-            What::Frame { flight } => self.on_frame(flight),
-            What::Written { link, end } => self.on_written(link, end),
-            What::Inbox { node } => self.handle_due(node),
-            What::Turn { plan } => self.turn(plan),
-            What::Act { index } => {
+            Scheduled::Frame { flight } => self.on_frame(flight),
+            Scheduled::Written { link, end } => self.on_written(link, end),
+            Scheduled::Inbox { node } => self.handle_due(node),
+            Scheduled::Turn { plan } => self.turn(plan),
+            Scheduled::Act { index } => {
                 let timed = self.scenario.acts[index as usize].clone();
                 if let Err(error) = self.perform(&timed.act) {
                     self.acts_refused.push((timed, error));
@@ -61,7 +61,7 @@ impl Sim {
 
     /// Removes superseded timers from the front of the queue, so that they do not count as events.
     pub(super) fn drop_stale_timers(&mut self) {
-        while let Some((_, What::Timer { node, generation })) = self.queue.peek()
+        while let Some((_, Scheduled::Timer { node, generation })) = self.queue.peek()
             && self.hosts[node].timer_generation != generation
         {
             self.queue.pop();
@@ -107,7 +107,7 @@ impl Sim {
                 }
                 Output::Close { link, refusal } => {
                     if let Some(end) = self.hosts[node].links.remove(&link) {
-                        self.wires.shut(end, Some(refusal), now, &mut self.queue);
+                        self.connections.shut(end, Some(refusal), now, &mut self.queue);
                     }
                 }
             }
@@ -150,13 +150,13 @@ impl Sim {
         host.timer_at = deadline;
         host.timer_generation += 1;
         if let Some(at) = deadline {
-            self.queue.push(at, What::Timer { node, generation: host.timer_generation });
+            self.queue.push(at, Scheduled::Timer { node, generation: host.timer_generation });
         }
     }
 
     fn dial(&mut self, node: u32, id: LinkId, address: &Address) {
         let to = self.resolve(address);
-        let link = self.wires.dial(node, id, to, self.now, &mut self.queue);
+        let link = self.connections.dial(node, id, to, self.now, &mut self.queue);
         self.hosts[node].links.insert(id, (link, 0));
     }
 
@@ -169,12 +169,14 @@ impl Sim {
         let tally = &mut self.sent[tag.kind as usize][tag.cause as usize];
         tally.messages += 1;
         tally.bytes += frame.len() as u64;
-        let Some(sent) = self.wires.send(at, tag, frame, self.now, &mut self.queue) else { return true };
+        let Some(sent) = self.connections.send(at, tag, frame, self.now, &mut self.queue) else {
+            return true;
+        };
         self.payloads_in_flight += if tag.kind.is_payload() { sent.copies } else { 0 };
         match sent.written_at {
             Some(written_at) if written_at <= self.now => true,
             Some(written_at) => {
-                self.queue.push(written_at, What::Written { link: at.0, end: at.1 });
+                self.queue.push(written_at, Scheduled::Written { link: at.0, end: at.1 });
                 false
             }
             None => false,
@@ -182,24 +184,24 @@ impl Sim {
     }
 
     fn on_written(&mut self, link: u64, end: u8) {
-        let end = self.wires.link(link).map(|made| made.ends[usize::from(end)]);
+        let end = self.connections.link(link).map(|made| made.ends[usize::from(end)]);
         if let Some(End { node, id, .. }) = end.filter(|end| end.open) {
             self.hand(node, Input::Sent { link: id });
         }
     }
 
     fn on_dialed(&mut self, link: u64) {
-        let Some(made) = self.wires.link(link) else { return };
+        let Some(made) = self.connections.link(link) else { return };
         let [from, to] = made.ends.map(|end| end.node);
         let host = &mut self.hosts[to];
-        if self.wires.paths.is_cut(from, to) {
-            self.wires.time_out(link, self.now, &mut self.queue);
+        if self.connections.paths.is_cut(from, to) {
+            self.connections.time_out(link, self.now, &mut self.queue);
         } else if host.engine.is_none() {
-            self.wires.answer(link, None, self.now, &mut self.queue);
+            self.connections.answer(link, None, self.now, &mut self.queue);
         } else if host.is_prompt() {
             self.accept(to, link);
         } else {
-            self.wires.time_out(link, self.now, &mut self.queue);
+            self.connections.time_out(link, self.now, &mut self.queue);
             if host.backlog < BACKLOG_MAX {
                 host.backlog += 1;
                 self.wait(to, Waiting::Dialed { link });
@@ -209,24 +211,24 @@ impl Sim {
 
     /// Accepts a connection request, unless the dialling end has abandoned it.
     pub(super) fn accept(&mut self, node: u32, link: u64) {
-        if self.wires.link(link).is_none() {
+        if self.connections.link(link).is_none() {
             return;
         }
         let host = &mut self.hosts[node];
         let id = host.next_accepted();
         host.links.insert(id, (link, 1));
-        self.wires.answer(link, Some(id), self.now, &mut self.queue);
+        self.connections.answer(link, Some(id), self.now, &mut self.queue);
         self.handle(node, Input::LinkUp { link: id, codec: Codec::Postcard });
     }
 
     fn on_accepted(&mut self, link: u64) {
-        let Some(made) = self.wires.link(link) else { return };
+        let Some(made) = self.connections.link(link) else { return };
         let [dialer, other] = made.ends;
-        if self.wires.paths.is_cut(other.node, dialer.node) {
-            return self.wires.time_out(link, self.now, &mut self.queue);
+        if self.connections.paths.is_cut(other.node, dialer.node) {
+            return self.connections.time_out(link, self.now, &mut self.queue);
         }
         if dialer.open {
-            self.wires.accept(link);
+            self.connections.accept(link);
             self.hand(dialer.node, Input::LinkUp { link: dialer.id, codec: Codec::Postcard });
         }
     }
@@ -246,14 +248,14 @@ impl Sim {
     }
 
     fn on_frame(&mut self, id: u64) {
-        let Some((flight, link)) = self.wires.land(id) else { return };
+        let Some((flight, link)) = self.connections.land(id) else { return };
         self.remember(id, &flight);
         if let Some(fate) = flight.lost {
             self.lose(&flight, fate);
         } else if self.hosts[flight.to].is_prompt() {
             self.receive(flight, link);
         } else {
-            self.wires.leave_unread(flight.link, flight.end, flight.frame.len());
+            self.connections.leave_unread(flight.link, flight.end, flight.frame.len());
             self.wait(flight.to, Waiting::Frame(flight, link));
         }
     }

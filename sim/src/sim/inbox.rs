@@ -3,7 +3,7 @@
 use super::Sim;
 use super::acts::ActError;
 use crate::host::Waiting;
-use crate::queue::What;
+use crate::queue::Scheduled;
 use rumormill_core::event::{Fate, TraceEvent};
 use rumormill_core::{Duration, Input, Tuning};
 
@@ -15,7 +15,7 @@ impl Sim {
         }
         let due = host.wait(waiting, self.now);
         if !host.paused {
-            self.queue.push(due, What::Inbox { node });
+            self.queue.push(due, Scheduled::Inbox { node });
         }
     }
 
@@ -29,7 +29,7 @@ impl Sim {
                 }
                 Waiting::Frame(flight, link) => {
                     let (at, end, bytes) = (flight.link, flight.end, flight.frame.len());
-                    self.wires.read(at, end, bytes, self.now, &mut self.queue);
+                    self.connections.read(at, end, bytes, self.now, &mut self.queue);
                     self.receive(flight, link);
                 }
                 Waiting::Input(input) => {
@@ -49,7 +49,7 @@ impl Sim {
         host.backlog = 0;
         for (_, waiting) in core::mem::take(&mut host.inbox) {
             match waiting {
-                Waiting::Dialed { link } => self.wires.answer(link, None, self.now, &mut self.queue),
+                Waiting::Dialed { link } => self.connections.answer(link, None, self.now, &mut self.queue),
                 Waiting::Frame(flight, _) => self.lose(&flight, Fate::Gone),
                 Waiting::Input(_) | Waiting::Tune(_) => {}
             }
@@ -77,7 +77,7 @@ impl Sim {
             return Err(ActError::NotPaused(node));
         }
         for (due, _) in &host.inbox {
-            self.queue.push((*due).max(self.now), What::Inbox { node });
+            self.queue.push((*due).max(self.now), Scheduled::Inbox { node });
         }
         self.record(node, TraceEvent::Resumed);
         Ok(())

@@ -18,8 +18,8 @@ pub use memory::Step;
 use crate::disk::{self, Storage};
 use crate::host::{Host, Hosts};
 use crate::latency::Latency;
-use crate::network::{Flight, Wires};
-use crate::queue::{Queue, What};
+use crate::network::{Connections, Flight};
+use crate::queue::{Queue, Scheduled};
 use crate::scenario::{Act, Scenario, ScenarioError, Start, Timed};
 use crate::trace::Tracer;
 use crate::watch::Watch;
@@ -134,7 +134,7 @@ pub struct Sim {
     scenario: Scenario,
     now: Instant,
     queue: Queue,
-    wires: Wires,
+    connections: Connections,
     hosts: Hosts,
     /// The disk recovery function. `None` if the scenario has no power cuts.
     storage: Option<Storage>,
@@ -189,7 +189,7 @@ impl Sim {
         let mut sim = Self {
             now: Instant::ZERO,
             queue: Queue::default(),
-            wires: Wires::new(scenario.network, scenario.seed),
+            connections: Connections::new(scenario.network, scenario.seed),
             hosts,
             storage,
             tuning: scenario.tuning,
@@ -214,7 +214,7 @@ impl Sim {
             scenario,
         };
         for (index, timed) in (0..).zip(&sim.scenario.acts) {
-            sim.queue.push(Instant::ZERO + timed.at_us, What::Act { index });
+            sim.queue.push(Instant::ZERO + timed.at_us, Scheduled::Act { index });
         }
         for node in 0..sim.scenario.nodes {
             sim.start(node, None);
@@ -247,7 +247,7 @@ impl Sim {
         let Some((at, what)) = self.queue.pop() else { return false };
         self.now = at;
         self.totals.events += 1;
-        self.happen(what);
+        self.dispatch(what);
         self.drop_stale_timers();
         true
     }
@@ -361,7 +361,7 @@ impl Sim {
     /// Returns the frames in flight, in the order in which they were sent. A lost frame is included until its
     /// arrival time.
     pub fn in_flight(&self) -> impl Iterator<Item = InFlight> {
-        self.wires.flights().map(|(id, flight)| InFlight::of(id, flight))
+        self.connections.flights().map(|(id, flight)| InFlight::of(id, flight))
     }
 
     /// Returns the hash of the trace so far. Identical runs have the same hash on every target.
@@ -387,24 +387,24 @@ impl Sim {
 
     /// Returns `true` if the path between two nodes is blocked in either direction.
     pub fn is_cut(&self, a: u32, b: u32) -> bool {
-        self.wires.paths.is_cut(a, b) || self.wires.paths.is_cut(b, a)
+        self.connections.paths.is_cut(a, b) || self.connections.paths.is_cut(b, a)
     }
 
     /// Returns `true` if there is a partition or any cut path.
     pub fn has_cuts(&self) -> bool {
-        self.wires.paths.has_cuts()
+        self.connections.paths.has_cuts()
     }
 
     /// Returns the blocked directions as sorted pairs of sender and receiver, excluding those blocked only by
     /// a partition. A path that is cut in both directions appears twice.
     #[doc(alias = "blocked_paths")]
     pub fn cut_ways(&self) -> impl Iterator<Item = (u32, u32)> {
-        self.wires.paths.cuts()
+        self.connections.paths.cuts()
     }
 
     /// Returns the latency overrides as the lower node index, the higher node index and the latency.
     pub fn delayed_links(&self) -> impl Iterator<Item = (u32, u32, Latency)> {
-        self.wires.paths.delayed()
+        self.connections.paths.delayed()
     }
 
     /// Returns `true` if all running nodes have the same store hash.

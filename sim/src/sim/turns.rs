@@ -4,7 +4,7 @@
 //! and the nodes concerned. Its timing is therefore independent of all other events.
 
 use super::Sim;
-use crate::queue::What;
+use crate::queue::Scheduled;
 use crate::scenario::Act;
 use rumormill_core::event::TraceEvent;
 use rumormill_core::ordered::Map;
@@ -106,9 +106,9 @@ impl Sim {
         let Some(plan) = self.plans.plans.get_mut(&number) else { return };
         let next = self.now + plan.draw();
         if plan.is_down {
-            self.queue.push(next.min(plan.until).max(self.now), What::Turn { plan: number });
+            self.queue.push(next.min(plan.until).max(self.now), Scheduled::Turn { plan: number });
         } else if next < plan.until {
-            self.queue.push(next, What::Turn { plan: number });
+            self.queue.push(next, Scheduled::Turn { plan: number });
         } else {
             self.plans.remove(number);
         }
@@ -140,7 +140,7 @@ impl Sim {
     }
 
     fn restore(&mut self, a: u32, b: u32) {
-        self.wires.restore(a, b, self.now, &mut self.queue);
+        self.connections.restore(a, b, self.now, &mut self.queue);
         let other = self.hosts[b].id.clone();
         self.record(a, TraceEvent::Mended(other));
     }

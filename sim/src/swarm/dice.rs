@@ -3,9 +3,9 @@
 use rumormill_core::hash;
 use rumormill_core::rng::Rng;
 
-pub(super) struct Dice(Rng);
+pub(super) struct Picker(Rng);
 
-impl Dice {
+impl Picker {
     pub(super) fn new(swarm: &str, seed: u64) -> Self {
         Self(Rng::new(hash::part(swarm, &[seed])))
     }

@@ -14,7 +14,7 @@ mod work;
 
 use crate::checkers::Bounds;
 use crate::scenario::{Act, Network, Scenario, Start, Timed};
-use dice::Dice;
+use dice::Picker;
 use rumormill_core::{Duration, Strategy, Tuning};
 
 /// A scenario under construction.
@@ -37,28 +37,28 @@ impl Plan {
 
 /// Generates a scenario with a few writes to a few keys.
 pub fn scenario(seed: u64) -> Scenario {
-    let mut dice = Dice::new("rolling", seed);
+    let mut dice = Picker::new("rolling", seed);
     if dice.chance(8) {
         return rolling::scenario(seed, &mut dice);
     }
-    draw(seed, Dice::new("swarm", seed), false)
+    draw(seed, Picker::new("swarm", seed), false)
 }
 
 /// Generates a scenario with thousands of keys, which takes seconds to run.
 pub fn large_scenario(seed: u64) -> Scenario {
-    draw(seed, Dice::new("large", seed), true)
+    draw(seed, Picker::new("large", seed), true)
 }
 
 /// Generates a scenario in which all nodes lose power at about the same time and restart from their disks.
 pub fn power_scenario(seed: u64) -> Scenario {
-    let mut scenario = draw(seed, Dice::new("power", seed), false);
-    trouble::power_cuts(&mut scenario, &mut Dice::new("cuts", seed));
+    let mut scenario = draw(seed, Picker::new("power", seed), false);
+    trouble::power_cuts(&mut scenario, &mut Picker::new("cuts", seed));
     Scenario { name: format!("power-{seed}"), ..scenario }
 }
 
 /// Generates a scenario whose only fault is one temporary partition.
 pub fn cut_scenario(seed: u64) -> Scenario {
-    let mut dice = Dice::new("cut", seed);
+    let mut dice = Picker::new("cut", seed);
     let nodes = dice.small(6, 50);
     let count = dice.small(1, nodes / 2);
     let (at, lasts) = (Duration::from_secs(5), Duration::from_millis(dice.between(5_000, 200_000)));
@@ -74,7 +74,7 @@ pub fn cut_scenario(seed: u64) -> Scenario {
     }
 }
 
-fn draw(seed: u64, mut dice: Dice, is_large: bool) -> Scenario {
+fn draw(seed: u64, mut dice: Picker, is_large: bool) -> Scenario {
     let nodes = setup::nodes(&mut dice);
     let network = setup::network(&mut dice);
     let tuning = setup::tuning(&mut dice, nodes, network);
@@ -88,7 +88,7 @@ fn draw(seed: u64, mut dice: Dice, is_large: bool) -> Scenario {
         work::many_writes(&mut plan, &mut dice);
     }
     trouble::faults(&mut plan, &mut dice);
-    trouble::zones(&mut plan, &mut Dice::new("zones", seed));
+    trouble::zones(&mut plan, &mut Picker::new("zones", seed));
     let limits = setup::limits(&mut dice, is_large);
     let ahead = if dice.chance(15) { dice.small(1, nodes - 1) } else { 0 };
     let start = if dice.chance(30) { Start::Join } else { Start::Known };
@@ -115,7 +115,7 @@ fn draw(seed: u64, mut dice: Dice, is_large: bool) -> Scenario {
 }
 
 /// Ends all faults and ensures that repair is enabled. Returns the time of the last action.
-fn quieten(plan: &mut Plan, dice: &mut Dice) -> Duration {
+fn quieten(plan: &mut Plan, dice: &mut Picker) -> Duration {
     let at = plan.troubled_until;
     trouble::end(plan, dice, at);
     let tuned = plan.acts.iter().any(|timed| matches!(timed.act, Act::Tune(_)));

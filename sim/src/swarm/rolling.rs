@@ -4,7 +4,7 @@
 //! actions, so this module plays the operator in a simulation and records what it did. The result replays and
 //! shrinks like any other scenario.
 
-use super::dice::Dice;
+use super::dice::Picker;
 use crate::checkers::Bounds;
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario, Timed};
@@ -43,7 +43,7 @@ impl Operator {
     }
 
     /// Restarts one node, and stalls its sync. Returns `None` if the node does not become synced.
-    fn restart(&mut self, node: u32, dice: &mut Dice) -> Option<()> {
+    fn restart(&mut self, node: u32, dice: &mut Picker) -> Option<()> {
         self.act(Act::Leave { node });
         self.wait_for(|sim| !sim.node(node).up)?;
         self.act(Act::Restart { node, data: false, moved: false });
@@ -74,7 +74,7 @@ fn is_synced(sim: &Sim, node: u32) -> bool {
     sim.node(node).engine.is_some_and(|engine| engine.sync_status().state == SyncState::Synced)
 }
 
-pub(super) fn scenario(seed: u64, dice: &mut Dice) -> Scenario {
+pub(super) fn scenario(seed: u64, dice: &mut Picker) -> Scenario {
     let (nodes, keys) = (dice.small(2, 4), dice.between(20, 80));
     let strategy = dice.pick(&[Strategy::Hybrid, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree]);
     let network =

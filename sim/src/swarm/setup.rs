@@ -1,6 +1,6 @@
 //! Generates the cluster size, gossip settings, store limits and network conditions of a scenario.
 
-use super::dice::Dice;
+use super::dice::Picker;
 use crate::latency::Latency;
 use crate::scenario::Network;
 use rumormill_core::store::Limits;
@@ -8,12 +8,12 @@ use rumormill_core::{Duration, LimiterConfig, Mode, Strategy, Tuning};
 
 /// Chooses a cluster size. Small sizes are preferred, because most bugs need few nodes and small runs are
 /// cheap.
-pub(super) fn nodes(dice: &mut Dice) -> u32 {
+pub(super) fn nodes(dice: &mut Picker) -> u32 {
     let (least, most) = dice.weighed(&[(20, (2, 3)), (72, (4, 8)), (7, (9, 16)), (1, (20, 40))]);
     dice.small(least, most)
 }
 
-pub(super) fn tuning(dice: &mut Dice, nodes: u32, network: Network) -> Tuning {
+pub(super) fn tuning(dice: &mut Picker, nodes: u32, network: Network) -> Tuning {
     let interval_us = Duration::from_millis(dice.pick(&[100, 250, 500, 1_000, 1_000, 2_000]));
     // The probe timeout must exceed the round-trip time, or members would be suspected permanently.
     let probe_us = (interval_us * dice.pick(&[1, 1, 2])).max(network.latency.longest() * 5);
@@ -44,7 +44,7 @@ pub(super) fn tuning(dice: &mut Dice, nodes: u32, network: Network) -> Tuning {
 
 /// Returns settings and a network without loss or late responses, so that any wrong member status is a bug.
 /// The member retention is often short.
-pub(super) fn plain(dice: &mut Dice, tuning: Tuning) -> (Tuning, Network) {
+pub(super) fn plain(dice: &mut Picker, tuning: Tuning) -> (Tuning, Network) {
     let longest = tuning.probe_us.as_micros().min(tuning.interval_us.as_micros()) / 12;
     let latency = Latency::Fixed(Duration::from_micros(dice.between(1, longest)));
     let forget_us = if dice.chance(70) { tuning.probe_us * dice.between(10, 20) } else { tuning.forget_us };
@@ -52,7 +52,7 @@ pub(super) fn plain(dice: &mut Dice, tuning: Tuning) -> (Tuning, Network) {
     (Tuning { forget_us, limiter, ..tuning }, Network { latency, ..Network::default() })
 }
 
-fn limiter(dice: &mut Dice, interval_us: Duration) -> LimiterConfig {
+fn limiter(dice: &mut Picker, interval_us: Duration) -> LimiterConfig {
     let per_interval = dice.small(12, 40);
     let reserve = dice.small(1, 6);
     let window = LimiterConfig::Window { tokens: per_interval * 2, period_us: interval_us * 2, reserve };
@@ -69,7 +69,7 @@ fn limiter(dice: &mut Dice, interval_us: Duration) -> LimiterConfig {
 
 /// Chooses store limits that are small enough for a few writes to reach them. Large scenarios get higher
 /// limits, because repairing an empty store would otherwise take minutes.
-pub(super) fn limits(dice: &mut Dice, is_large: bool) -> Limits {
+pub(super) fn limits(dice: &mut Picker, is_large: bool) -> Limits {
     let usual = Limits::default();
     if dice.chance(40) {
         return usual;
@@ -91,7 +91,7 @@ pub(super) fn limits(dice: &mut Dice, is_large: bool) -> Limits {
     }
 }
 
-pub(super) fn network(dice: &mut Dice) -> Network {
+pub(super) fn network(dice: &mut Picker) -> Network {
     let ms = Duration::from_millis;
     let even = Latency::Uniform { min_us: ms(1), max_us: ms(dice.between(5, 200)) };
     let tail = Latency::LongTail { median_us: ms(dice.between(1, 40)), p99_us: ms(dice.between(50, 300)) };
@@ -104,7 +104,7 @@ pub(super) fn network(dice: &mut Dice) -> Network {
 }
 
 /// Returns degraded network conditions for a temporary fault.
-pub(super) fn bad_network(dice: &mut Dice, usual: Network) -> Network {
+pub(super) fn bad_network(dice: &mut Picker, usual: Network) -> Network {
     let slow = Latency::Fixed(Duration::from_millis(dice.between(100, 2_000)));
     Network {
         latency: if dice.chance(40) { slow } else { usual.latency },

@@ -1,7 +1,7 @@
 //! Generates the faults of a scenario and the actions that end them.
 
 use super::Plan;
-use super::dice::Dice;
+use super::dice::Picker;
 use super::setup;
 use crate::latency::Latency;
 use crate::scenario::{Act, Scenario, TURN_MIN, Timed};
@@ -48,7 +48,7 @@ const FAULTS: [(u64, Fault); 16] = [
     (2, Fault::Tune),
 ];
 
-pub(super) fn faults(plan: &mut Plan, dice: &mut Dice) {
+pub(super) fn faults(plan: &mut Plan, dice: &mut Picker) {
     for _ in 0..dice.weighed(&[(10, 0), (40, 2), (35, 5), (15, 10)]) {
         let at = moment(plan, dice);
         let faults = if plan.plain { &FAULTS[..4] } else { &FAULTS[..] };
@@ -66,7 +66,7 @@ pub(super) fn faults(plan: &mut Plan, dice: &mut Dice) {
 }
 
 /// Divides some clusters into two or three zones with a separate latency between them.
-pub(super) fn zones(plan: &mut Plan, dice: &mut Dice) {
+pub(super) fn zones(plan: &mut Plan, dice: &mut Picker) {
     if plan.plain || !dice.chance(15) {
         return;
     }
@@ -80,7 +80,7 @@ pub(super) fn zones(plan: &mut Plan, dice: &mut Dice) {
 }
 
 /// Adds a fault that affects individual nodes or the whole cluster.
-fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
+fn within(plan: &mut Plan, dice: &mut Picker, fault: Fault, at: Duration) {
     let node = dice.small(0, plan.nodes - 1);
     let ends = at + span(plan, dice);
     let most = silence(plan) * 2;
@@ -162,7 +162,7 @@ fn within(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
 }
 
 /// Adds a fault that affects the paths between nodes.
-fn between(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
+fn between(plan: &mut Plan, dice: &mut Picker, fault: Fault, at: Duration) {
     let (a, b) = dice.two(plan.nodes);
     let ends = at + span(plan, dice);
     match fault {
@@ -186,7 +186,7 @@ fn between(plan: &mut Plan, dice: &mut Dice, fault: Fault, at: Duration) {
 }
 
 /// Ends all active faults at `at`. Some stopped nodes are not restarted.
-pub(super) fn end(plan: &mut Plan, dice: &mut Dice, at: Duration) {
+pub(super) fn end(plan: &mut Plan, dice: &mut Picker, at: Duration) {
     for timed in &mut plan.acts {
         timed.at_us = timed.at_us.min(at);
         if let Act::Flap { until_us, .. } | Act::Churn { until_us, .. } = &mut timed.act {
@@ -222,7 +222,7 @@ pub(super) fn end(plan: &mut Plan, dice: &mut Dice, at: Duration) {
 }
 
 /// Turns most crashes into power cuts, and adds one power failure of all nodes.
-pub(super) fn power_cuts(scenario: &mut Scenario, dice: &mut Dice) {
+pub(super) fn power_cuts(scenario: &mut Scenario, dice: &mut Picker) {
     for Timed { act, .. } in &mut scenario.acts {
         match act {
             Act::Crash { node } if dice.chance(70) => *act = Act::PowerCut { node: *node },
@@ -255,7 +255,7 @@ fn pairs_delayed(plan: &Plan) -> Vec<(u32, u32)> {
     delayed.collect()
 }
 
-fn restart(plan: &Plan, dice: &mut Dice, node: u32) -> Act {
+fn restart(plan: &Plan, dice: &mut Picker, node: u32) -> Act {
     // Node 0 is the seed and must keep its address, or nodes that have not joined yet could not find it.
     Act::Restart { node, data: dice.chance(50), moved: dice.chance(10) && !plan.plain && node > 0 }
 }
@@ -266,23 +266,23 @@ fn silence(plan: &Plan) -> u64 {
 }
 
 /// Chooses the mean duration of an up or down phase for flapping or churn.
-fn turn(plan: &Plan, dice: &mut Dice) -> Duration {
+fn turn(plan: &Plan, dice: &mut Picker) -> Duration {
     let silence = silence(plan);
     TURN_MIN.max(Duration::from_micros(dice.between(silence / 10, silence * 2)))
 }
 
-fn moment(plan: &Plan, dice: &mut Dice) -> Duration {
+fn moment(plan: &Plan, dice: &mut Picker) -> Duration {
     Duration::from_micros(dice.between(0, plan.troubled_until.as_micros()))
 }
 
 /// Chooses the duration of a fault, from too short to be detected to the whole fault period.
-fn span(plan: &Plan, dice: &mut Dice) -> Duration {
+fn span(plan: &Plan, dice: &mut Picker) -> Duration {
     let longest = dice.pick(&[100_000, 2_000_000, plan.troubled_until.as_micros()]);
     Duration::from_micros(dice.between(1, longest))
 }
 
 /// Chooses a partition into two or three groups. The unlisted nodes form the last group.
-fn split(nodes: u32, dice: &mut Dice) -> Vec<Vec<u32>> {
+fn split(nodes: u32, dice: &mut Picker) -> Vec<Vec<u32>> {
     let mut shuffled = dice.sample(nodes, nodes);
     let first = dice.small(1, nodes - 1);
     let second = if dice.chance(25) { dice.small(0, nodes - first) } else { 0 };

@@ -2,12 +2,12 @@
 //! service updates.
 
 use super::Plan;
-use super::dice::Dice;
+use super::dice::Picker;
 use crate::scenario::Act;
 use rumormill_core::Duration;
 use rumormill_core::Health;
 
-pub(super) fn writes(plan: &mut Plan, dice: &mut Dice) {
+pub(super) fn writes(plan: &mut Plan, dice: &mut Picker) {
     let bursts = dice.between(2, 12);
     let keys = dice.between(1, 3);
     let mut value = 0;
@@ -26,7 +26,7 @@ pub(super) fn writes(plan: &mut Plan, dice: &mut Dice) {
 
 /// Adds writes to thousands of registers, more than fit in one repair batch. Many are overwritten by other
 /// nodes, and some are deleted.
-pub(super) fn many_writes(plan: &mut Plan, dice: &mut Dice) {
+pub(super) fn many_writes(plan: &mut Plan, dice: &mut Picker) {
     let keys = dice.between(500, 3_000);
     let writes = keys + dice.between(0, keys);
     let writers = dice.small(1, plan.nodes);
@@ -43,7 +43,7 @@ pub(super) fn many_writes(plan: &mut Plan, dice: &mut Dice) {
 }
 
 /// In some scenarios, publishes, updates and withdraws services on a few nodes.
-pub(super) fn services(plan: &mut Plan, dice: &mut Dice) {
+pub(super) fn services(plan: &mut Plan, dice: &mut Picker) {
     if !dice.chance(40) {
         return;
     }
@@ -77,7 +77,7 @@ enum Write {
     Delete,
 }
 
-fn write(dice: &mut Dice, nodes: u32, keys: u64, value: u64) -> Act {
+fn write(dice: &mut Picker, nodes: u32, keys: u64, value: u64) -> Act {
     let node = dice.small(0, nodes - 1);
     let nth = dice.between(1, keys);
     let key = |kind: &str| format!("{kind}-{nth}");

@@ -10,7 +10,7 @@ use rumormill_core::{Duration, Instant, Strategy, Tuning};
 const SPAN: Duration = Duration::from_secs(4);
 
 /// Interval at which deliveries are sampled.
-const LOOK: Duration = Duration::from_millis(20);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Returns the latency of each write to each other node, in ascending order.
 fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
@@ -29,7 +29,7 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
         && sim.now().since(start) < SPAN * 60
     {
         let now = sim.now();
-        let due = (now.since(start) + LOOK).as_micros() * u64::from(nodes) / SPAN.as_micros();
+        let due = (now.since(start) + SAMPLE_INTERVAL).as_micros() * u64::from(nodes) / SPAN.as_micros();
         for node in written.len() as u32..due.min(nodes.into()) as u32 {
             let key = format!("of-{node}");
             let write = Act::Set { node, key: key.clone(), value: "x".repeat(48).into() };
@@ -38,7 +38,7 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
             (0..nodes).filter(|other| *other != node).for_each(|other| lacking[other as usize].push(number));
             written.push((Key::new(&key).expect("a short key"), now));
         }
-        sim.run_until(now + LOOK, u32::MAX);
+        sim.run_until(now + SAMPLE_INTERVAL, u32::MAX);
         for (node, lacks) in sim.iter().zip(&mut lacking) {
             let state = node.engine.expect("no node stops").state();
             lacks.retain(|write| {

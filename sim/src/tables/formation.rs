@@ -23,7 +23,7 @@ pub struct Formation {
 }
 
 /// Interval at which links are counted and progress is reported.
-const LOOK: Duration = Duration::from_millis(100);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts `nodes` nodes simultaneously, with the first as the only seed. Calls `progress` periodically with
 /// the simulated time and the mean number of active members that a node knows.
@@ -34,7 +34,7 @@ pub fn run(nodes: u32, seed: u64, mut progress: impl FnMut(Instant, u64)) -> For
     sim.keep_trace(0);
     sim.set_hashing(false);
     let mut links = vec![0; nodes as usize];
-    let mut look_at = Instant::ZERO;
+    let mut check_at = Instant::ZERO;
     let mut look = |sim: &Sim| {
         let mut known = 0;
         for (most, engine) in links.iter_mut().zip(sim.iter().filter_map(|node| node.engine)) {
@@ -44,8 +44,8 @@ pub fn run(nodes: u32, seed: u64, mut progress: impl FnMut(Instant, u64)) -> For
         progress(sim.now(), known / u64::from(nodes));
     };
     let took = until(&mut sim, Duration::from_secs(120), |sim| {
-        if sim.now() >= look_at {
-            look_at = sim.now() + LOOK;
+        if sim.now() >= check_at {
+            check_at = sim.now() + SAMPLE_INTERVAL;
             look(sim);
         }
         let knows_all = |engine: &rumormill_core::Engine<_>| engine.members().active_count() == nodes;

@@ -36,7 +36,7 @@ struct ModelWrite {
     /// `None` for a delete.
     value: Option<Content>,
     replaced: Vec<Name>,
-    is_mortal: bool,
+    has_ttl: bool,
     /// For counters, the increment. `past` contains the writes to the share that were in effect on the
     /// writer's replica.
     by: i64,
@@ -197,7 +197,7 @@ impl Attack {
                 name: (store.writer().clone(), dot.sequence),
                 value: (!content.is_delete()).then(|| content.clone()),
                 replaced: if kind == Kind::Counter { Vec::new() } else { replaced },
-                is_mortal: ttl.is_some() && !is_delete && !is_conflict && kind != Kind::Counter,
+                has_ttl: ttl.is_some() && !is_delete && !is_conflict && kind != Kind::Counter,
                 by: number,
                 past,
                 place,
@@ -260,7 +260,7 @@ impl Attack {
                 let values = store.entry(place).iter().filter(|write| !write.content.is_delete());
                 let read: BTreeMap<Name, Content> =
                     values.map(|write| (name(store, write.dot), write.content.clone())).collect();
-                for over in standing.filter(|wrote| wrote.is_mortal && !read.contains_key(&wrote.name)) {
+                for over in standing.filter(|wrote| wrote.has_ttl && !read.contains_key(&wrote.name)) {
                     expected.remove(&over.name);
                 }
                 let read: BTreeMap<&Name, &Content> = read.iter().collect();
@@ -299,14 +299,14 @@ impl Attack {
                 self.deliver(at, again, loss);
             }
             60..80 => {
-                let question = self.stores[node].ask_with(None, self.leaves_out);
+                let question = self.stores[node].request_with(None, self.leaves_out);
                 self.in_flight.push((node, other, Message::Question(question)));
             }
             80..84 => {
-                let mortal: Vec<&ModelWrite> = self.written.iter().filter(|wrote| wrote.is_mortal).collect();
-                if !mortal.is_empty() {
+                let expiring: Vec<&ModelWrite> = self.written.iter().filter(|wrote| wrote.has_ttl).collect();
+                if !expiring.is_empty() {
                     let (writer, sequence) =
-                        mortal[self.rng.below(mortal.len() as u64) as usize].name.clone();
+                        expiring[self.rng.below(expiring.len() as u64) as usize].name.clone();
                     self.end(node, &writer, sequence);
                 }
             }
@@ -366,7 +366,7 @@ impl Attack {
                 self.stores[to].on_heard(false, self.now);
                 self.stores[to].on_compared(Some(&question));
                 if self.rng.chance(500_000) {
-                    let answer = self.stores[to].ask_with(Some(&question), self.leaves_out);
+                    let answer = self.stores[to].request_with(Some(&question), self.leaves_out);
                     self.in_flight.push((to, from, Message::Question(answer)));
                 }
                 // There is no response if the request is ambiguous.
@@ -390,8 +390,8 @@ impl Attack {
                 for peer in (0..self.stores.len()).filter(|peer| *peer != node) {
                     let mut pages = 0;
                     loop {
-                        let theirs = self.stores[peer].ask_with(None, self.leaves_out);
-                        let question = self.stores[node].ask_with(Some(&theirs), self.leaves_out);
+                        let theirs = self.stores[peer].request_with(None, self.leaves_out);
+                        let question = self.stores[node].request_with(Some(&theirs), self.leaves_out);
                         let page = self.stores[peer]
                             .delta(&question, self.now)
                             .expect("the request is unambiguous")
@@ -407,9 +407,9 @@ impl Attack {
             }
             self.check(true);
         }
-        let mortal: Vec<Name> = self.written.iter().filter(|w| w.is_mortal).map(|w| w.name.clone()).collect();
+        let expiring: Vec<Name> = self.written.iter().filter(|w| w.has_ttl).map(|w| w.name.clone()).collect();
         for node in 0..self.stores.len() {
-            mortal.iter().for_each(|(writer, sequence)| self.end(node, writer, *sequence));
+            expiring.iter().for_each(|(writer, sequence)| self.end(node, writer, *sequence));
         }
         let first = &self.stores[0];
         let read = |store: &Store| -> Vec<_> {

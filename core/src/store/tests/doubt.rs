@@ -151,7 +151,7 @@ fn store_keeps_its_writer_after_partition() {
     assert!(a.on_heard(true, START) && !a.may_tell());
     assert_sound(&a);
     assert_eq!((a.version().writes, a.seen_up_to(&writer("a", 1))), (4, 4));
-    a.on_compared(Some(&b.ask(None)));
+    a.on_compared(Some(&b.request(None)));
     a.set(&key("m"), number(5), None, START).expect("unused key");
     repair(&mut a, &mut b, START);
     assert!(a.may_tell());
@@ -196,7 +196,7 @@ fn write_count_never_decreases_while_expiry_is_unconfirmed() {
     b.doubt_ends(START);
     other.doubt_ends(START);
     for from in [&mut a, &mut other] {
-        let page = answer(from, &b.ask(None));
+        let page = answer(from, &b.request(None));
         b.merge(page, None, START).expect("a valid delta");
         assert_eq!((b.version().writes, has_lock(&b)), (4, true));
     }

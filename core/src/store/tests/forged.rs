@@ -96,7 +96,7 @@ fn short(name: &str, seconds: u64) -> (Place, Sent) {
 
 /// Merges a forged repair batch that contains `writes` as writes of node `m`.
 fn take_page(store: &mut Store, writes: &[(Place, Sent)]) {
-    let mut delta = answer(&super::store("b"), &store.ask(None));
+    let mut delta = answer(&super::store("b"), &store.request(None));
     let m = delta.writers.len() as u32;
     delta.writers.push(writer("m", 1));
     let page = delta.page.as_mut().expect("the response has a batch");
@@ -198,7 +198,7 @@ proptest! {
         a.delete(&key("k1"), second(1));
         a.delete(&key("c1"), second(1));
         let mut b = store("b");
-        let question = b.ask(None);
+        let question = b.request(None);
         let mut bytes = postcard::to_allocvec(&answer(&a, &question)).expect("encoding to memory does not fail");
         let saved = a.encode();
         for (at, value) in flips {
@@ -209,7 +209,7 @@ proptest! {
             let _ = b.merge(delta, None, second(1));
             b.set(&key("k"), number(1), None, second(1)).ok();
             b.expire(second(10_000_000));
-            let _ = (readings(&b), b.ask(None), b.encode());
+            let _ = (readings(&b), b.request(None), b.encode());
         }
         prop_assert!(Store::decode(&saved[..saved.len() - 1], writer("a", 2), Limits::default()).is_err());
     }
@@ -229,7 +229,7 @@ fn overly_fragmented_context_is_rejected() {
     let mut take = |runs: u32, places: u32| {
         let from = (0..places).map(|n| (format!("{n:06}"), vec![(1 + n % 2, 0)])).collect::<Vec<_>>();
         let seen = postcard::to_allocvec(&(vec![(2, 0); runs as usize], from)).expect("it encodes");
-        let question = a.ask(None);
+        let question = a.request(None);
         let mut delta = answer(&store("b"), &question);
         delta.writers.push(writer("x", 1));
         let context = &mut delta.page.as_mut().expect("the response has a batch").context;
@@ -245,7 +245,7 @@ fn overly_fragmented_context_is_rejected() {
 fn purge_mark_is_clamped_to_last_seen_write() {
     let (mut a, mut b) = (store("a"), store("b"));
     b.set(&key("k"), number(1), None, second(1)).expect("unused key");
-    let mut delta = answer(&b, &a.ask(None));
+    let mut delta = answer(&b, &a.request(None));
     for (.., purged) in &mut delta.page.as_mut().expect("the response has a batch").context {
         *purged = u32::MAX;
     }

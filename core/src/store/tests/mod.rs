@@ -59,15 +59,15 @@ fn deliver(merged: &Merged, to: &mut Store, now: Instant) -> usize {
 
 /// Runs a complete repair of `to` from `from`. Returns the encoded size of each batch.
 fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
-    let (mut sizes, mut theirs) = (vec![], from.ask(None));
+    let (mut sizes, mut theirs) = (vec![], from.request(None));
     loop {
-        let question = to.ask(Some(&theirs));
+        let question = to.request(Some(&theirs));
         let (bytes, page) = travel(&answer(from, &question));
         sizes.push(bytes);
         if to.merge(page, None, now).expect("a valid delta").more.is_none() {
             return sizes;
         }
-        theirs = from.ask(None);
+        theirs = from.request(None);
     }
 }
 
@@ -106,7 +106,7 @@ fn assert_sound(store: &Store) {
         listed.map(|(_, write)| (write.ends, write.dot)).collect()
     };
     let is_taken = |write: &Write| matches!(write.content, Content::Taken(_));
-    assert_eq!(*store.mortal, ending(|it| !it.content.is_delete() && it.ends != NEVER), "3: expiry index");
+    assert_eq!(*store.expiring, ending(|it| !it.content.is_delete() && it.ends != NEVER), "3: expiry index");
     assert_eq!(*store.deletes, ending(|it| it.content == Content::Deleted), "3: tombstone index");
     assert_eq!(*store.taken, ending(is_taken), "3: counter tombstone index");
     let is_seen = |(place, write): (&Place, &Write)| {

@@ -6,7 +6,7 @@ mod help;
 mod key;
 
 pub(crate) use ask::{
-    Ask, BackupArgs, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
+    BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
 };
 pub(crate) use key::KeyArgs;
 
@@ -71,7 +71,7 @@ pub(crate) enum Command {
     /// Run as a Maelstrom node on stdin and stdout
     Maelstrom(MaelstromArgs),
     #[command(flatten)]
-    Ask(Ask),
+    ClientCommand(ClientCommand),
     /// Generate a cluster key
     Keygen(KeygenArgs),
     /// Create an access token for a client that should not have the cluster key

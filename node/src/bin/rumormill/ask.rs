@@ -1,7 +1,7 @@
 //! The commands that send requests to a running node. They print a table or, with `--json`, the node's JSON
 //! response.
 
-use crate::args::{Ask, Target};
+use crate::args::{ClientCommand, Target};
 use crate::connect::{Method, client, explain, plain, print_json};
 use crate::exit::Exit;
 use crate::table::{print, table, unread};
@@ -35,35 +35,35 @@ const REPORT_CONCURRENCY: usize = 16;
 /// Maximum number of characters of a value that a table shows.
 const VALUE_CHARS_MAX: usize = 60;
 
-pub(crate) async fn run(ask: Ask) -> anyhow::Result<()> {
+pub(crate) async fn run(ask: ClientCommand) -> anyhow::Result<()> {
     match ask {
-        Ask::Status(target) => status(&target).await,
-        Ask::Members(target) => members(&target).await,
-        Ask::Keys { prefix, target } => keys(&prefix, &target).await,
-        Ask::Get { key, no_newline, target } => get(&key, no_newline, &target).await,
-        Ask::Set { key, value, value_json, ttl_ms, target } => {
+        ClientCommand::Status(target) => status(&target).await,
+        ClientCommand::Members(target) => members(&target).await,
+        ClientCommand::Keys { prefix, target } => keys(&prefix, &target).await,
+        ClientCommand::Get { key, no_newline, target } => get(&key, no_newline, &target).await,
+        ClientCommand::Set { key, value, value_json, ttl_ms, target } => {
             let value = if value == "-" { input::value().map_err(Exit::usage)? } else { value };
             set(&key, &value, value_json, ttl_ms, &target).await
         }
-        Ask::Del { key, target } => delete(&key, &target).await,
-        Ask::Incr { counter, by, target } => increment(&counter, by, &target).await,
-        Ask::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
-        Ask::Watch(args) => tokio::select! {
+        ClientCommand::Del { key, target } => delete(&key, &target).await,
+        ClientCommand::Incr { counter, by, target } => increment(&counter, by, &target).await,
+        ClientCommand::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
+        ClientCommand::Watch(args) => tokio::select! {
             ended = watch(&args.prefix, &args.target) => ended,
             () = unread() => Ok(()),
         },
-        Ask::Render(args) => render::run(&args).await,
-        Ask::Service(command) => service::run(command).await,
-        Ask::Owners(args) => owners::run(&args).await,
-        Ask::Revoke { revoked, target } => revoke(revoked, &target).await,
-        Ask::Backup(args) => backup::backup(&args).await,
-        Ask::AcceptLoss(target) => accept_loss(&target).await,
-        Ask::Restore(args) => backup::restore(&args).await,
-        Ask::Keyring(target) => keyring::run(&target).await,
-        Ask::Forget { node, target } => forget(&node, &target).await,
-        Ask::Report(target) => report(&target).await,
-        Ask::Leave(target) => leave(&target).await,
-        Ask::Join { other, target } => join(other, &target).await,
+        ClientCommand::Render(args) => render::run(&args).await,
+        ClientCommand::Service(command) => service::run(command).await,
+        ClientCommand::Owners(args) => owners::run(&args).await,
+        ClientCommand::Revoke { revoked, target } => revoke(revoked, &target).await,
+        ClientCommand::Backup(args) => backup::backup(&args).await,
+        ClientCommand::AcceptLoss(target) => accept_loss(&target).await,
+        ClientCommand::Restore(args) => backup::restore(&args).await,
+        ClientCommand::Keyring(target) => keyring::run(&target).await,
+        ClientCommand::Forget { node, target } => forget(&node, &target).await,
+        ClientCommand::Report(target) => report(&target).await,
+        ClientCommand::Leave(target) => leave(&target).await,
+        ClientCommand::Join { other, target } => join(other, &target).await,
     }
 }
 
@@ -327,15 +327,15 @@ async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
             Ok(None) => format!("{} closed the watch stream", target.url),
             Err(error) => error.to_string(),
         };
-        follow::tell_outage(&why);
+        follow::log_outage(&why);
         while let Err(error) = changes.resume().await {
             if matches!(error, ClientError::Refused(ref problem) if problem.status < 500) {
                 return Err(explain(error));
             }
-            follow::tell_outage(&error.to_string());
+            follow::log_outage(&error.to_string());
             sleep(RECONNECT_DELAY).await;
         }
-        follow::tell_return();
+        follow::log_recovery();
     }
 }
 

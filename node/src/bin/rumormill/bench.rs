@@ -9,7 +9,7 @@
 use crate::args::{BenchSpreadArgs, LogArgs, PageArgs};
 use crate::config::Pages;
 use crate::exit::Exit;
-use crate::stage::{self, Place, Stage};
+use crate::stage::{self, DemoCluster, NodeSpec};
 use crate::{keyfile, processes, table};
 use anyhow::{Context, bail};
 use rumormill_api::{EntryView, SetBody, SetKind, StatusView};
@@ -37,7 +37,7 @@ const JOIN_LIMIT: Duration = Duration::from_secs(300);
 const UPDATE_LIMIT: Duration = Duration::from_secs(30);
 
 /// Polling interval while waiting for membership to converge.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Clock ticks per second in `/proc/PID/stat` (Linux's `USER_HZ`).
 const TICKS_PER_S: f64 = 100.0;
@@ -166,32 +166,32 @@ impl Cluster {
         let (tuning, pages) = (args.tuning.tuning()?, Pages::default());
         let found = args.key_file.as_deref().map(|path| keyfile::find(Some(path))).transpose()?.flatten();
         let (key_file, keys) = found.unzip();
-        let mut stage = Stage { places: Vec::new(), tuning, pages, keys, nodes: Vec::new() };
+        let mut stage = DemoCluster { specs: Vec::new(), tuning, pages, keys, nodes: Vec::new() };
         for at in 0..count {
             let port = if args.processes { port(args, at)? } else { 0 };
-            let place = Place { name: name(at), listen: SocketAddr::new(args.listen.ip(), port) };
-            stage.places.push(place);
+            let place = NodeSpec { name: name(at), listen: SocketAddr::new(args.listen.ip(), port) };
+            stage.specs.push(place);
         }
         for at in 0..count {
-            cluster.names.push(stage.places[at].name.clone());
+            cluster.names.push(stage.specs[at].name.clone());
             if args.processes {
-                let (place, first) = (&stage.places[at], &stage.places[0]);
+                let (place, first) = (&stage.specs[at], &stage.specs[0]);
                 let mut command = processes::command(place, first, &args.tuning, key_file.as_deref())?;
-                processes::tell(&mut command, &PageArgs::default(), &LogArgs::default());
+                processes::add_options(&mut command, &PageArgs::default(), &LogArgs::default());
                 let child = processes::spawn(place, command)?;
                 cluster.children.push((place.name.clone(), child));
                 if at == 0 {
-                    processes::answers(place, stage.keys.as_ref(), &mut cluster.children).await?;
+                    processes::wait_for_response(place, stage.keys.as_ref(), &mut cluster.children).await?;
                 }
             } else {
                 // Join in a binary tree, two new nodes per existing node. A single seed would reach its
                 // connection limit.
                 let node = stage.start(at, at / 2).await?;
                 // Record the port that the system assigned, so that later nodes can join through it.
-                stage.places[at].listen = node.local_addr();
+                stage.specs[at].listen = node.local_addr();
                 cluster.handles.push(node);
             }
-            cluster.clients.push(stage::client(&stage.places[at], stage.keys.as_ref())?);
+            cluster.clients.push(stage::client(&stage.specs[at], stage.keys.as_ref())?);
         }
         Ok(cluster)
     }
@@ -226,7 +226,7 @@ impl Cluster {
                     bail!("{name} exited ({status}); see its output above");
                 }
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::args::{DemoArgs, Scenario};
 use crate::exit::Exit;
-use crate::stage::{Place, Stage, client};
+use crate::stage::{DemoCluster, NodeSpec, client};
 use crate::{config, connect, dashboard, keyfile, room, scenarios, signals, table};
 use rumormill_api::Role;
 use rumormill_node::NodeHandle;
@@ -16,38 +16,38 @@ const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     let pages = config::pages(&args.pages, std::env::vars_os()).map_err(config::Invalid::into_error)?;
-    let (places, tuning) = (places(&args)?, args.tuning.tuning()?);
+    let (specs, tuning) = (specs(&args)?, args.tuning.tuning()?);
     let keys = keyfile::for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
-    let mut stage = Stage { places, tuning, pages, keys, nodes: Vec::new() };
-    for at in 0..stage.places.len() {
-        match stage.start(at, 0).await {
-            Ok(node) => stage.nodes.push(node),
+    let mut cluster = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
+    for at in 0..cluster.specs.len() {
+        match cluster.start(at, 0).await {
+            Ok(node) => cluster.nodes.push(node),
             Err(error) => {
-                end(&stage.nodes).await;
+                end(&cluster.nodes).await;
                 return Err(error);
             }
         }
     }
     let pid = std::process::id();
-    print_places(&stage.places, |_| pid);
+    print_nodes(&cluster.specs, |_| pid);
     let _room = match args.room {
-        Some(address) => Some(room::open(address, &stage).await?),
+        Some(address) => Some(room::open(address, &cluster).await?),
         None => None,
     };
-    announce(&args, &stage.places, stage.keys.as_ref()).await?;
+    announce(&args, &cluster.specs, cluster.keys.as_ref()).await?;
     let outcome = tokio::select! {
         () = signals::end() => Ok(()),
-        outcome = play_on(args.scenario, &mut stage) => outcome,
+        outcome = play_on(args.scenario, &mut cluster) => outcome,
     };
     println!("stopping");
-    end(&stage.nodes).await;
+    end(&cluster.nodes).await;
     outcome
 }
 
 /// Runs the scenario, if any, and then keeps the cluster running. Returns only if the scenario fails.
-pub(crate) async fn play_on(scenario: Option<Scenario>, stage: &mut Stage) -> anyhow::Result<()> {
+pub(crate) async fn play_on(scenario: Option<Scenario>, cluster: &mut DemoCluster) -> anyhow::Result<()> {
     if let Some(scenario) = scenario {
-        scenarios::play(scenario, stage).await?;
+        scenarios::play(scenario, cluster).await?;
     }
     std::future::pending().await
 }
@@ -62,7 +62,7 @@ async fn end(nodes: &[NodeHandle]) {
 }
 
 /// Assigns a name and a consecutive port to each node. Names are zero-padded so that they sort numerically.
-pub(crate) fn places(args: &DemoArgs) -> anyhow::Result<Vec<Place>> {
+pub(crate) fn specs(args: &DemoArgs) -> anyhow::Result<Vec<NodeSpec>> {
     let (first, count) = (args.listen, args.nodes);
     let why = if first.port() == 0 {
         Some("uses port 0, but a demo needs consecutive ports; choose a fixed port".to_owned())
@@ -78,24 +78,24 @@ pub(crate) fn places(args: &DemoArgs) -> anyhow::Result<Vec<Place>> {
     }
     let digits = count.to_string().len();
     Ok((0..count)
-        .map(|at| Place {
+        .map(|at| NodeSpec {
             name: format!("n{:0digits$}", at + 1),
             listen: SocketAddr::new(first.ip(), first.port() + at),
         })
         .collect())
 }
 
-pub(crate) fn print_places(places: &[Place], pid: impl Fn(usize) -> u32) {
-    let row = |(at, place): (usize, &Place)| {
+pub(crate) fn print_nodes(specs: &[NodeSpec], pid: impl Fn(usize) -> u32) {
+    let row = |(at, place): (usize, &NodeSpec)| {
         [place.name.clone(), place.url(), format!("ws://{}/gossip", place.listen), pid(at).to_string()]
     };
-    let rows: Vec<_> = places.iter().enumerate().map(row).collect();
+    let rows: Vec<_> = specs.iter().enumerate().map(row).collect();
     print!("{}", table::table(["NODE", "DASHBOARD AND API", "GOSSIP", "PID"], &rows));
 }
 
 /// Prints the dashboard link, and opens it in a browser if stdout is a terminal.
-pub(crate) async fn announce(args: &DemoArgs, places: &[Place], keys: Option<&Keys>) -> anyhow::Result<()> {
-    let client = client(&places[0], keys)?;
+pub(crate) async fn announce(args: &DemoArgs, specs: &[NodeSpec], keys: Option<&Keys>) -> anyhow::Result<()> {
+    let client = client(&specs[0], keys)?;
     // Login codes are single-use, so the printed link and the browser each get their own.
     let link =
         async || dashboard::link(&client, Role::Admin, Some(LINK_LIFETIME)).await.map_err(connect::explain);

@@ -98,7 +98,7 @@ async fn events<T: DeserializeOwned>(
         let why = match open(path, &client).await {
             Ok(Ok(mut stream)) => {
                 was_connected = true;
-                tell_return();
+                log_recovery();
                 loop {
                     match stream.next_as().await {
                         Ok(Some(event)) => tell(event, &stream),
@@ -112,7 +112,7 @@ async fn events<T: DeserializeOwned>(
             Err(error) if error.status().is_some_and(|it| it.is_client_error()) => return explain(error),
             Err(error) => error.to_string(),
         };
-        tell_outage(&why);
+        log_outage(&why);
         sleep(RECONNECT_PAUSE).await;
     }
 }
@@ -129,15 +129,15 @@ async fn open(path: &str, client: &Client) -> Result<Result<WatchStream, String>
 
 /// Logs why the node is unavailable. Each distinct reason is logged once per outage, regardless of the number
 /// of watches.
-pub(crate) fn tell_outage(why: &str) {
-    if told_reasons().insert(why.to_owned()) {
+pub(crate) fn log_outage(why: &str) {
+    if logged_reasons().insert(why.to_owned()) {
         warn!("{why}; waiting for the node");
     }
 }
 
 /// Logs the end of the current outage, if there is one.
-pub(crate) fn tell_return() {
-    if !std::mem::take(&mut *told_reasons()).is_empty() {
+pub(crate) fn log_recovery() {
+    if !std::mem::take(&mut *logged_reasons()).is_empty() {
         // Use the same level as for the outage, so that a log filter shows both messages or neither.
         warn!("reconnected to the node");
     }
@@ -145,7 +145,7 @@ pub(crate) fn tell_return() {
 
 /// Returns the reasons logged during the current outage. The set is global because a process watches only one
 /// node.
-fn told_reasons() -> MutexGuard<'static, BTreeSet<String>> {
-    static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    TOLD.lock().unwrap_or_else(PoisonError::into_inner)
+fn logged_reasons() -> MutexGuard<'static, BTreeSet<String>> {
+    static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    LOGGED.lock().unwrap_or_else(PoisonError::into_inner)
 }

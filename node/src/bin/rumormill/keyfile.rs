@@ -12,7 +12,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 
 /// Polling interval for the key file. It is short enough for an operator to wait for, and its cost is
 /// negligible.
-const LOOK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Reads the keys from `named`, or from the default location. Returns `None` if no path is given and the
 /// default file does not exist.
@@ -31,7 +31,7 @@ pub(crate) struct Watched {
     path: Option<PathBuf>,
     keys: Option<Keys>,
     /// The last error that was reported, used to suppress repeats.
-    mistake: Option<String>,
+    last_error: Option<String>,
     look: Interval,
 }
 
@@ -39,9 +39,9 @@ impl Watched {
     /// Creates a watcher from a path and the keys that were already read from it.
     pub(crate) fn new(found: Option<(PathBuf, Keys)>) -> Self {
         let (path, keys) = found.unzip();
-        let mut look = interval(LOOK);
+        let mut look = interval(POLL_INTERVAL);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Self { path, keys, mistake: None, look }
+        Self { path, keys, last_error: None, look }
     }
 
     /// Waits until the file contains different keys, or until reading it fails with a new error.
@@ -52,14 +52,14 @@ impl Watched {
             match file::read_again(path) {
                 Ok(keys) if self.keys.as_ref() == Some(&keys) => {}
                 Ok(keys) => {
-                    (self.keys, self.mistake) = (Some(keys.clone()), None);
+                    (self.keys, self.last_error) = (Some(keys.clone()), None);
                     return Ok(keys);
                 }
                 // Report an error only if it differs from the previous one.
                 Err(error) => {
                     self.keys = None;
-                    let mistake = error.to_string();
-                    if self.mistake.replace(mistake.clone()) != Some(mistake) {
+                    let last_error = error.to_string();
+                    if self.last_error.replace(last_error.clone()) != Some(last_error) {
                         return Err(error);
                     }
                 }
@@ -68,7 +68,7 @@ impl Watched {
     }
 
     /// Makes the next poll happen immediately.
-    pub(crate) fn hurry(&mut self) {
+    pub(crate) fn poll_now(&mut self) {
         self.look.reset_immediately();
     }
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// Usage of one cluster key across the members.
 #[derive(Debug, Default, Serialize)]
-struct Held {
+struct KeyUsage {
     /// Public identifier of the key. It does not reveal the secret.
     key: String,
     nodes: usize,
@@ -23,7 +23,7 @@ struct Held {
 pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
     let client = client(target)?;
     let MemberList { members } = client.get("members").await.map_err(explain)?;
-    let (mut held, mut unknown) = (BTreeMap::<String, Held>::new(), Vec::new());
+    let (mut held, mut unknown) = (BTreeMap::<String, KeyUsage>::new(), Vec::new());
     for member in members.iter().filter(|member| member.status.is_active()) {
         // A member without an address is a browser client, which has no cluster key.
         let Some(address) = &member.address else { continue };
@@ -33,8 +33,9 @@ pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
             continue;
         };
         for key in &keys {
-            let entry =
-                held.entry(key.clone()).or_insert_with(|| Held { key: key.clone(), ..Held::default() });
+            let entry = held
+                .entry(key.clone())
+                .or_insert_with(|| KeyUsage { key: key.clone(), ..KeyUsage::default() });
             entry.nodes += 1;
             if keys.len() == 1 {
                 entry.only_key_of.push(member.id.to_string());
@@ -44,7 +45,7 @@ pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
     unknown.extend(
         members.iter().filter(|member| !member.status.is_active()).map(|member| member.id.to_string()),
     );
-    let held: Vec<Held> = held.into_values().collect();
+    let held: Vec<KeyUsage> = held.into_values().collect();
     if target.json {
         return print_json(&serde_json::json!({ "keys": held, "unknown": unknown }));
     }

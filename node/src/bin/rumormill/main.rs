@@ -101,13 +101,13 @@ fn run(args: Args) -> anyhow::Result<()> {
         Command::Sim(SimArgs { command: Sim::Run(args) }) => sim::run(&args),
         Command::Sim(SimArgs { command: Sim::Swarm(args) }) => sim::swarm(&args),
         Command::Bench(BenchArgs { command: Bench::Spread(args) }) => on(Threads::Many, bench::spread(args)),
-        Command::Maelstrom(args) => play_maelstrom(args),
+        Command::Maelstrom(args) => run_maelstrom(args),
         Command::Keygen(args) => keygen::run(args),
         Command::Token(args) => token::run(args),
         Command::Dashboard(args) => on(Threads::One, dashboard::run(args)),
         Command::Completions(args) => pages::completions(&args),
         Command::Man(args) => pages::man(&args),
-        Command::Ask(ask) => on(Threads::One, ask::run(ask)),
+        Command::ClientCommand(ask) => on(Threads::One, ask::run(ask)),
     }
 }
 
@@ -128,7 +128,7 @@ fn run_node(mut args: RunArgs, given: LogArgs) -> anyhow::Result<()> {
     on(Threads::One, run::run(args, settings, log))
 }
 
-fn play_maelstrom(args: MaelstromArgs) -> anyhow::Result<()> {
+fn run_maelstrom(args: MaelstromArgs) -> anyhow::Result<()> {
     let tuning = args.tuning.tuning_over(Tuning { arity: maelstrom::ARITY, ..Tuning::default() })?;
     tuning.check().map_err(|error| exit::Exit::usage(error.to_string()))?;
     let (input, output) = (BufReader::new(std::io::stdin()), std::io::stdout().lock());

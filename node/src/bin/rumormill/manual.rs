@@ -2,7 +2,7 @@
 //! one peer.
 
 use crate::args::DemoArgs;
-use crate::demo::places;
+use crate::demo::specs;
 use crate::{signals, start, table};
 use anyhow::Context;
 use rumormill_core::{Event, MessageKind, NodeId};
@@ -17,8 +17,8 @@ q Enter      quit
 ";
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
-    let places = places(&args)?;
-    let named = places.iter().map(|place| Ok((NodeId::new(&place.name)?, place.listen)));
+    let specs = specs(&args)?;
+    let named = specs.iter().map(|place| Ok((NodeId::new(&place.name)?, place.listen)));
     let named = named.collect::<anyhow::Result<Vec<_>>>()?;
     let mut cluster = ManualCluster::start(&named).await.map_err(start::explain)?;
     let rows: Vec<_> =

@@ -5,8 +5,8 @@
 
 use crate::args::{DemoArgs, LogArgs, LogFormat, PageArgs, TuningArgs};
 use crate::config::Pages;
-use crate::demo::{announce, places, play_on, print_places};
-use crate::stage::{Place, Stage, client};
+use crate::demo::{announce, play_on, print_nodes, specs};
+use crate::stage::{DemoCluster, NodeSpec, client};
 use crate::{keyfile, signals};
 use anyhow::{Context, bail};
 use rumormill_api::StatusView;
@@ -22,28 +22,28 @@ use tokio::time::{Instant, sleep, timeout};
 const START_LIMIT: Duration = Duration::from_secs(30);
 
 /// Polling interval while waiting for a new node to respond.
-const ASK_PAUSE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Time that the nodes have to exit before they are killed.
-const END_LIMIT: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
-    let places = places(&args)?;
+    let specs = specs(&args)?;
     let found = keyfile::for_demo(&args.key, args.insecure)?;
     let (key_file, keys) = found.unzip();
     let mut children = Vec::new();
-    for place in &places {
-        let mut command = command(place, &places[0], &args.tuning, key_file.as_deref())?;
-        tell(&mut command, &args.pages, &log);
+    for place in &specs {
+        let mut command = command(place, &specs[0], &args.tuning, key_file.as_deref())?;
+        add_options(&mut command, &args.pages, &log);
         children.push((place.name.clone(), spawn(place, command)?));
-        if let Err(error) = answers(place, keys.as_ref(), &mut children).await {
+        if let Err(error) = wait_for_response(place, keys.as_ref(), &mut children).await {
             end(children).await;
             return Err(error);
         }
     }
     let pids: Vec<u32> = children.iter().map(|(_, child)| child.id().unwrap_or_default()).collect();
-    print_places(&places, |at| pids[at]);
-    announce(&args, &places, keys.as_ref()).await?;
+    print_nodes(&specs, |at| pids[at]);
+    announce(&args, &specs, keys.as_ref()).await?;
 
     let mut ended = JoinSet::new();
     let mut pipes = Vec::new();
@@ -52,7 +52,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
         ended.spawn(async move { (name, child.id(), child.wait().await) });
     }
     let (tuning, pages) = (args.tuning.tuning()?, Pages::default());
-    let mut stage = Stage { places, tuning, pages, keys, nodes: Vec::new() };
+    let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
     let (signal, play) = (signals::end(), play_on(args.scenario, &mut stage));
     tokio::pin!(signal, play);
     loop {
@@ -71,7 +71,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     println!("stopping");
     drop(pipes);
     let all = async { while ended.join_next().await.is_some() {} };
-    if timeout(END_LIMIT, all).await.is_err() {
+    if timeout(EXIT_TIMEOUT, all).await.is_err() {
         // Dropping the `JoinSet` drops the children, which kills them.
         println!("some nodes did not stop in time and were killed");
     }
@@ -80,8 +80,8 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
 
 /// Builds the command that starts the node at `place` and joins it through `first`.
 pub(crate) fn command(
-    place: &Place,
-    first: &Place,
+    place: &NodeSpec,
+    first: &NodeSpec,
     tuning: &TuningArgs,
     key_file: Option<&Path>,
 ) -> anyhow::Result<Command> {
@@ -114,7 +114,7 @@ pub(crate) fn command(
 }
 
 /// Adds the logging and dashboard options to a node's command line.
-pub(crate) fn tell(command: &mut Command, pages: &PageArgs, log: &LogArgs) {
+pub(crate) fn add_options(command: &mut Command, pages: &PageArgs, log: &LogArgs) {
     command.args(["--log", log.log.as_deref().unwrap_or("warn")]);
     if log.log_format == Some(LogFormat::Json) {
         command.args(["--log-format", "json"]);
@@ -127,15 +127,15 @@ pub(crate) fn tell(command: &mut Command, pages: &PageArgs, log: &LogArgs) {
     }
 }
 
-pub(crate) fn spawn(place: &Place, mut command: Command) -> anyhow::Result<Child> {
+pub(crate) fn spawn(place: &NodeSpec, mut command: Command) -> anyhow::Result<Child> {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true);
     command.spawn().with_context(|| format!("failed to start the process for {}", place.name))
 }
 
 /// Waits until the most recently started node responds. If the node exits instead, it prints the cause to the
 /// inherited stderr.
-pub(crate) async fn answers(
-    place: &Place,
+pub(crate) async fn wait_for_response(
+    place: &NodeSpec,
     keys: Option<&Keys>,
     children: &mut [(String, Child)],
 ) -> anyhow::Result<()> {
@@ -157,7 +157,7 @@ pub(crate) async fn answers(
         if Instant::now() > limit {
             bail!("{name} did not respond at {} within {} s", place.url(), START_LIMIT.as_secs());
         }
-        sleep(ASK_PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -165,7 +165,7 @@ pub(crate) async fn end(children: Vec<(String, Child)>) {
     for (_, mut child) in children {
         drop(child.stdin.take());
         // If the child does not exit in time, dropping it kills it.
-        let _ = timeout(END_LIMIT, child.wait()).await;
+        let _ = timeout(EXIT_TIMEOUT, child.wait()).await;
     }
 }
 

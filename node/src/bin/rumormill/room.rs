@@ -2,7 +2,7 @@
 //! prints its QR code and a security notice.
 
 use crate::exit::Exit;
-use crate::stage::Stage;
+use crate::stage::DemoCluster;
 use anstyle::{Ansi256Color, Style};
 use anyhow::Context;
 use qrcode::render::unicode::Dense1x2;
@@ -17,8 +17,8 @@ const CODE_STYLE: Style =
 
 /// Opens the listener at `address`. The default is this machine's network address and the port after the last
 /// node's.
-pub(crate) async fn open(address: Option<SocketAddr>, stage: &Stage) -> anyhow::Result<Room> {
-    let next_port = stage.places.last().map_or(0, |last| last.listen.port().wrapping_add(1));
+pub(crate) async fn open(address: Option<SocketAddr>, cluster: &DemoCluster) -> anyhow::Result<Room> {
+    let next_port = cluster.specs.last().map_or(0, |last| last.listen.port().wrapping_add(1));
     let address = address.or_else(|| Some(SocketAddr::new(own_address()?, next_port)));
     let Some(address) = address.filter(|address| !address.ip().is_unspecified()) else {
         return Err(Exit::usage(format!(
@@ -29,7 +29,7 @@ pub(crate) async fn open(address: Option<SocketAddr>, stage: &Stage) -> anyhow::
         format!("failed to listen on {address} (use --room ADDRESS to choose another address)")
     })?;
     let address = listener.local_addr()?;
-    let room = Room::open(listener, &stage.nodes).await?;
+    let room = Room::open(listener, &cluster.nodes).await?;
     let link = format!("http://{address}/#room={}", room.token());
     let code = QrCode::with_error_correction_level(&link, EcLevel::L)?;
     println!();

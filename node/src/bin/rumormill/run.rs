@@ -9,7 +9,7 @@ use crate::checks::Checks;
 use crate::config::{self, Settings, known};
 use crate::keyfile::Watched;
 use crate::logs::Log;
-use crate::signals::{self, End};
+use crate::signals::{self, Termination};
 use crate::{keyfile, start, systemd};
 use anyhow::{Context, anyhow};
 use rumormill_core::Address;
@@ -31,7 +31,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         .tuning(settings.tuning)
         .store_bytes_max(settings.store_bytes_max)
         .log(log.clone());
-    builder = settings.pages.tell(builder);
+    builder = settings.pages.apply_to(builder);
     let keys = if settings.insecure { None } else { keyfile::find(settings.key_file.as_deref())? };
     let key_file = keys.as_ref().map_or_else(|| "none".to_owned(), |(path, _)| path.display().to_string());
     if let Some((_, keys)) = &keys {
@@ -69,7 +69,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         builder = builder.join(url);
     }
     // Install the signal handlers first, so that a signal during startup is not lost.
-    let (mut ends, mut hangups) = (signals::Ends::new()?, signals::Hangups::new()?);
+    let (mut ends, mut hangups) = (signals::Terminations::new()?, signals::Hangups::new()?);
     let node = start_with_dns(builder, &settings).await?;
     info!(node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
     let mut checks = Checks::default();
@@ -87,7 +87,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         tokio::select! {
             end = ends.next() => {
                 systemd::stops();
-                if end == End::System {
+                if end == Termination::System {
                     drain(&node, &settings, &mut ends).await;
                 }
                 leave(&node, &settings, &mut ends).await;
@@ -103,7 +103,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                 }
                 settings = reload(&args, settings, &node, &log).await;
                 checks.configure(&settings.services, &node).await;
-                watched.hurry();
+                watched.poll_now();
             }
             keys = watched.changed() => exchange(&node, keys).await,
             () = &mut parent => {
@@ -165,7 +165,7 @@ fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
 
 /// Reports the node as not ready and keeps serving for `drain_ms`, so that load balancers stop sending
 /// requests.
-async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends) {
+async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Terminations) {
     info!(for_ms = settings.drain_ms, "shutting down; reporting not ready while requests drain");
     // A node that has stopped is not ready anyway.
     let _ = node.drain().await;
@@ -176,7 +176,7 @@ async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends)
 }
 
 /// Leaves the cluster gracefully. Gives up after `leave_timeout_ms` or on a second signal.
-async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Ends) {
+async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Terminations) {
     info!("leaving the cluster");
     let limit = Duration::from_millis(settings.leave_timeout_ms);
     tokio::select! {

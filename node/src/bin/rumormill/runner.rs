@@ -4,7 +4,7 @@
 //! command and recording its result.
 
 use crate::locked_file::{LockedFile, try_lock};
-use crate::signals::Ends;
+use crate::signals::Terminations;
 use anyhow::{Context, bail, ensure};
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -27,7 +27,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) struct Runner {
-    ends: Ends,
+    ends: Terminations,
     is_stopping: bool,
     /// A file that is locked while a command runs. The command inherits the lock, so the lock is held even if
     /// this process is killed.
@@ -37,7 +37,11 @@ pub(crate) struct Runner {
 impl Runner {
     /// Creates a runner. Commands for the same `file` never run concurrently, even across restarts.
     pub(crate) fn new(file: Option<&LockedFile>) -> anyhow::Result<Self> {
-        Ok(Self { ends: Ends::new()?, is_stopping: false, lock: file.map(|file| file.helper("running")) })
+        Ok(Self {
+            ends: Terminations::new()?,
+            is_stopping: false,
+            lock: file.map(|file| file.helper("running")),
+        })
     }
 
     /// Awaits `work`. Returns `None` if a termination signal arrives first or was received earlier.

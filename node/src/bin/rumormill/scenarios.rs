@@ -5,7 +5,7 @@
 //! the CLI can be used while a scenario runs.
 
 use crate::args::Scenario;
-use crate::stage::Stage;
+use crate::stage::DemoCluster;
 use crate::table;
 use anyhow::{Context, bail};
 use rumormill_api::{CounterBody, CounterView, EntryView, ServiceBody, ServiceList, SetBody, SetKind};
@@ -34,23 +34,23 @@ const SERVICE: &str = "web";
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// Polling interval while waiting for the nodes to converge.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Maximum time for the nodes to converge: twice the longest suspicion timeout with the default tuning.
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// Runs a scenario and leaves the cluster in its final state.
-pub(crate) async fn play(scenario: Scenario, stage: &mut Stage) -> anyhow::Result<()> {
+pub(crate) async fn play(scenario: Scenario, cluster: &mut DemoCluster) -> anyhow::Result<()> {
     println!();
     match scenario {
-        Scenario::Counter => counter(stage).await,
-        Scenario::Config => config(stage).await,
-        Scenario::Health => health(stage).await,
+        Scenario::Counter => counter(cluster).await,
+        Scenario::Config => config(cluster).await,
+        Scenario::Health => health(cluster).await,
     }
 }
 
-async fn counter(stage: &Stage) -> anyhow::Result<()> {
-    let (clients, count) = (stage.clients()?, stage.places.len());
+async fn counter(cluster: &DemoCluster) -> anyhow::Result<()> {
+    let (clients, count) = (cluster.clients()?, cluster.specs.len());
     let expected = INCREMENTS * i64::try_from(count)?;
     println!(
         "{count} nodes increment '{COUNTER}' concurrently, {INCREMENTS} times each, without coordination."
@@ -79,16 +79,16 @@ async fn counter(stage: &Stage) -> anyhow::Result<()> {
         if begun.elapsed() > LIMIT {
             bail!("the counter did not converge: expected {expected}, but the nodes read {sums:?}");
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     let rows: Vec<_> =
-        stage.places.iter().zip(&sums).map(|(place, sum)| [place.name.clone(), sum.to_string()]).collect();
+        cluster.specs.iter().zip(&sums).map(|(place, sum)| [place.name.clone(), sum.to_string()]).collect();
     print!("{}", table::table(["NODE", "READS"], &rows));
     println!(
         "All nodes agree: {count} × {INCREMENTS} = {expected}. Written in {added_ms} ms, converged after {} ms.",
         begun.elapsed().as_millis()
     );
-    println!("Try it yourself: rumormill incr {COUNTER} 5 --url {}", stage.places[count - 1].url());
+    println!("Try it yourself: rumormill incr {COUNTER} 5 --url {}", cluster.specs[count - 1].url());
     Ok(())
 }
 
@@ -96,12 +96,12 @@ fn counter_path() -> String {
     format!("counters/{}", rumormill_node::client::key_path(COUNTER))
 }
 
-async fn config(stage: &Stage) -> anyhow::Result<()> {
-    let clients = stage.clients()?;
+async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
+    let clients = cluster.clients()?;
     println!("The nodes take turns writing settings. A watcher on each node reports when they arrive.");
     let (tell, mut told) = mpsc::channel(1_024);
     let mut watchers = JoinSet::new();
-    for (place, client) in stage.places.iter().zip(&clients) {
+    for (place, client) in cluster.specs.iter().zip(&clients) {
         let mut follow = client.watch(SETTINGS, None).await?;
         let (name, tell) = (place.name.clone(), tell.clone());
         watchers.spawn(async move {
@@ -123,7 +123,7 @@ async fn config(stage: &Stage) -> anyhow::Result<()> {
     for (number, (key, value)) in settings.into_iter().enumerate() {
         let at = number % clients.len();
         let path = format!("keys/{}", rumormill_node::client::key_path(&format!("{SETTINGS}{key}")));
-        println!("\n{} sets {SETTINGS}{key} = {value}", stage.places[at].name);
+        println!("\n{} sets {SETTINGS}{key} = {value}", cluster.specs[at].name);
         let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
         let begun = Instant::now();
         let entry: EntryView = send(&clients[at], hyper::Method::PUT, &path, &body).await?;
@@ -145,7 +145,7 @@ async fn config(stage: &Stage) -> anyhow::Result<()> {
         }
         sleep(PAUSE).await;
     }
-    println!("\nTry it yourself: rumormill set {SETTINGS}mode blue --url {}", stage.places[0].url());
+    println!("\nTry it yourself: rumormill set {SETTINGS}mode blue --url {}", cluster.specs[0].url());
     while let Some((name, _, event)) = told.recv().await {
         let value = event.entry.map_or_else(|| "(removed)".to_owned(), |entry| entry.value.to_string());
         println!("  {name}: {} = {value}", event.key);
@@ -153,8 +153,8 @@ async fn config(stage: &Stage) -> anyhow::Result<()> {
     bail!("all nodes have stopped")
 }
 
-async fn health(stage: &mut Stage) -> anyhow::Result<()> {
-    let clients = stage.clients()?;
+async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
+    let clients = cluster.clients()?;
     println!("Each node publishes the health of its service '{SERVICE}'; every node sees all of them.");
     println!("The dashboard shows the health in its member list.");
     for client in &clients {
@@ -162,41 +162,41 @@ async fn health(stage: &mut Stage) -> anyhow::Result<()> {
     }
     let everyone: Vec<usize> = (0..clients.len()).collect();
     for at in &everyone {
-        seen(stage, &clients, &everyone, *at, Health::Up).await?;
+        seen(cluster, &clients, &everyone, *at, Health::Up).await?;
     }
     println!("\nEvery node sees all {} instances as up.", clients.len());
     let last = clients.len() - 1;
     sleep(PAUSE).await;
-    step(stage, "reports its service as degraded");
+    step(cluster, "reports its service as degraded");
     publish(&clients[last], Health::Degraded, "the database is slow").await?;
-    seen(stage, &clients, &everyone, last, Health::Degraded).await?;
+    seen(cluster, &clients, &everyone, last, Health::Degraded).await?;
     sleep(PAUSE).await;
-    step(stage, "reports its service as healthy again");
+    step(cluster, "reports its service as healthy again");
     publish(&clients[last], Health::Up, "").await?;
-    seen(stage, &clients, &everyone, last, Health::Up).await?;
-    if stage.nodes.is_empty() || last == 0 {
+    seen(cluster, &clients, &everyone, last, Health::Up).await?;
+    if cluster.nodes.is_empty() || last == 0 {
         println!("\nStop a node's process (kill PID) to see its service marked as down.");
         return Ok(());
     }
     sleep(PAUSE).await;
-    step(stage, "crashes. Its peers suspect it and then mark it as down");
-    stage.nodes[last].shutdown().await;
-    seen(stage, &clients, &everyone[..last], last, Health::Down).await?;
+    step(cluster, "crashes. Its peers suspect it and then mark it as down");
+    cluster.nodes[last].shutdown().await;
+    seen(cluster, &clients, &everyone[..last], last, Health::Down).await?;
     sleep(PAUSE).await;
-    step(stage, "restarts and publishes its service again");
-    stage.nodes[last] = stage.start(last, 0).await?;
+    step(cluster, "restarts and publishes its service again");
+    cluster.nodes[last] = cluster.start(last, 0).await?;
     publish(&clients[last], Health::Up, "").await?;
-    seen(stage, &clients, &everyone, last, Health::Up).await?;
+    seen(cluster, &clients, &everyone, last, Health::Up).await?;
     println!(
         "\nTry it yourself: curl -X POST {}/api/v1/services -H 'content-type: application/json' \\",
-        stage.places[0].url()
+        cluster.specs[0].url()
     );
     println!("  -d '{{\"name\": \"{SERVICE}\", \"health\": \"degraded\", \"reason\": \"lunch\"}}'");
     Ok(())
 }
 
-fn step(stage: &Stage, what: &str) {
-    println!("\n{} {what}.", stage.places.last().map_or("", |place| &place.name));
+fn step(cluster: &DemoCluster, what: &str) {
+    println!("\n{} {what}.", cluster.specs.last().map_or("", |place| &place.name));
 }
 
 async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), ClientError> {
@@ -208,14 +208,14 @@ async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), Cl
 /// Waits until every node in `by` sees the service of node `of` with the given health, and prints how long
 /// each one took.
 async fn seen(
-    stage: &Stage,
+    cluster: &DemoCluster,
     clients: &[Client],
     by: &[usize],
     of: usize,
     health: Health,
 ) -> anyhow::Result<()> {
     let begun = Instant::now();
-    let whose = &stage.places[of].name;
+    let whose = &cluster.specs[of].name;
     let mut waiting = by.to_vec();
     while !waiting.is_empty() {
         let mut still = Vec::new();
@@ -230,7 +230,7 @@ async fn seen(
                         format!(" ({})", service.reason)
                     };
                     let ms = begun.elapsed().as_millis();
-                    println!("  {} sees {whose} {health}{reason} after {ms} ms", stage.places[at].name);
+                    println!("  {} sees {whose} {health}{reason} after {ms} ms", cluster.specs[at].name);
                 }
                 None => still.push(at),
             }
@@ -239,7 +239,7 @@ async fn seen(
         if begun.elapsed() > LIMIT {
             bail!("some nodes still do not see {whose} as {health} after {} s", LIMIT.as_secs());
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::io;
 
 /// The source of a termination request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum Termination {
     /// Ctrl-C (SIGINT), from a user who is waiting for the process to exit.
     Person,
     /// SIGTERM, from a supervisor. Requests may still be routed to the node.
@@ -13,7 +13,7 @@ pub(crate) enum End {
 
 /// Waits for Ctrl-C or SIGTERM.
 pub(crate) async fn end() {
-    match Ends::new() {
+    match Terminations::new() {
         Ok(mut ends) => drop(ends.next().await),
         Err(_) => std::future::pending().await,
     }
@@ -21,16 +21,16 @@ pub(crate) async fn end() {
 
 #[cfg(unix)]
 mod system {
-    use super::{End, io};
+    use super::{Termination, io};
     use tokio::signal::unix::{Signal, SignalKind, signal};
 
     /// A stream of termination signals: Ctrl-C and SIGTERM.
-    pub(crate) struct Ends {
+    pub(crate) struct Terminations {
         interrupts: Signal,
         terminations: Signal,
     }
 
-    impl Ends {
+    impl Terminations {
         pub(crate) fn new() -> io::Result<Self> {
             let (interrupts, terminations) =
                 (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -38,10 +38,10 @@ mod system {
         }
 
         /// Waits for the next signal.
-        pub(crate) async fn next(&mut self) -> End {
+        pub(crate) async fn next(&mut self) -> Termination {
             tokio::select! {
-                _ = self.interrupts.recv() => End::Person,
-                _ = self.terminations.recv() => End::System,
+                _ = self.interrupts.recv() => Termination::Person,
+                _ = self.terminations.recv() => Termination::System,
             }
         }
     }
@@ -63,22 +63,22 @@ mod system {
 
 #[cfg(not(unix))]
 mod system {
-    use super::{End, io};
+    use super::{Termination, io};
 
     /// A stream of termination signals: Ctrl-C only.
-    pub(crate) struct Ends;
+    pub(crate) struct Terminations;
 
-    impl Ends {
+    impl Terminations {
         pub(crate) fn new() -> io::Result<Self> {
             Ok(Self)
         }
 
         /// Waits for the next signal.
-        pub(crate) async fn next(&mut self) -> End {
+        pub(crate) async fn next(&mut self) -> Termination {
             if tokio::signal::ctrl_c().await.is_err() {
                 std::future::pending::<()>().await;
             }
-            End::Person
+            Termination::Person
         }
     }
 
@@ -97,4 +97,4 @@ mod system {
     }
 }
 
-pub(crate) use system::{Ends, Hangups};
+pub(crate) use system::{Hangups, Terminations};

@@ -12,12 +12,12 @@ use std::net::SocketAddr;
 
 /// The name and listen address of a demo node.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct NodeSpec {
     pub(crate) name: String,
     pub(crate) listen: SocketAddr,
 }
 
-impl Place {
+impl NodeSpec {
     pub(crate) fn url(&self) -> String {
         format!("http://{}", self.listen)
     }
@@ -25,40 +25,40 @@ impl Place {
 
 /// The cluster on which a scenario runs.
 #[derive(Debug)]
-pub(crate) struct Stage {
-    pub(crate) places: Vec<Place>,
+pub(crate) struct DemoCluster {
+    pub(crate) specs: Vec<NodeSpec>,
     pub(crate) tuning: Tuning,
     pub(crate) pages: Pages,
     /// The cluster keys, or `None` for an insecure cluster.
     pub(crate) keys: Option<Keys>,
-    /// The in-process nodes, in the same order as `places`. Empty if the nodes are child processes.
+    /// The in-process nodes, in the same order as `specs`. Empty if the nodes are child processes.
     pub(crate) nodes: Vec<NodeHandle>,
 }
 
-impl Stage {
+impl DemoCluster {
     pub(crate) fn clients(&self) -> Result<Vec<Client>, ClientError> {
-        self.places.iter().map(|place| client(place, self.keys.as_ref())).collect()
+        self.specs.iter().map(|place| client(place, self.keys.as_ref())).collect()
     }
 
     /// Starts the node at index `at` and joins it through the node at index `through`, unless the two are
     /// equal.
     pub(crate) async fn start(&self, at: usize, through: usize) -> anyhow::Result<NodeHandle> {
-        let Place { name, listen } = &self.places[at];
+        let NodeSpec { name, listen } = &self.specs[at];
         let mut builder = Node::builder().name(name.clone()).listen(listen.to_string());
-        builder = self.pages.tell(builder.tuning(self.tuning));
+        builder = self.pages.apply_to(builder.tuning(self.tuning));
         builder = match &self.keys {
             Some(keys) => builder.keys(keys.clone()),
             None => builder.insecure(),
         };
         if at != through {
-            builder = builder.join(self.places[through].url());
+            builder = builder.join(self.specs[through].url());
         }
         builder.start().await.map_err(start::explain)
     }
 }
 
 /// Creates an API client for a demo node.
-pub(crate) fn client(place: &Place, keys: Option<&Keys>) -> Result<Client, ClientError> {
+pub(crate) fn client(place: &NodeSpec, keys: Option<&Keys>) -> Result<Client, ClientError> {
     let client = Client::new(&place.url())?;
     Ok(match keys {
         Some(keys) => client.with_keys(keys, DEFAULT_CLUSTER),

@@ -15,8 +15,8 @@ fn cli_needs_no_client_certificate_and_reports_expiry() {
     let ca = ca.expect("CA file");
     let flags = ["--tls-cert", text(&cert), "--tls-key", text(&key), "--tls-ca", text(&ca)];
     let node = Process::start("certified", "127.0.0.1:0", &flags);
-    node.ask(&["set", "k", "v"]);
-    assert_eq!(node.ask(&["get", "k"])["value"], json!("v"));
+    node.request(&["set", "k", "v"]);
+    assert_eq!(node.request(&["get", "k"])["value"], json!("v"));
     let status = succeeds(&["status", "--url", &node.url]);
     assert!(status.contains("THE CERTIFICATE EXPIRES in 9 days; renew it"), "{status}");
     until("an expiry warning", || node.logged("the node's certificate expires in 9 days"));

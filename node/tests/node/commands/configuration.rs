@@ -73,12 +73,12 @@ fn print_config_shows_values_and_origins() {
 fn sighup_reloads_the_configuration() {
     let file = File::new("reloaded.yaml", "fanout: 2\n");
     let node = Process::start("reloaded", "127.0.0.1:0", &["--config", file.path()]);
-    let fanout = || node.ask(&["status"])["tuning"]["fanout"].as_u64();
+    let fanout = || node.request(&["status"])["tuning"]["fanout"].as_u64();
     assert_eq!(fanout(), Some(2));
     file.write("fanout: 3\nlog: debug\n");
     signal("-HUP", node.running.0.id());
     until("the new fanout", || (fanout() == Some(3)).then_some(()));
-    let config = || ask_http(&node.url, "GET", "/api/v1/config", "");
+    let config = || http_request(&node.url, "GET", "/api/v1/config", "");
     until("the new log", || (config()["log"] == "debug").then_some(()));
 
     file.write("fanout: many\n");
@@ -86,18 +86,18 @@ fn sighup_reloads_the_configuration() {
     until("the error in the log", || node.logged("'fanout' cannot be"));
     assert_eq!(fanout(), Some(3), "the previous value is kept");
 
-    let changed = ask_http(&node.url, "PATCH", "/api/v1/config", r#"{"log": "warn", "fanout": 1}"#);
+    let changed = http_request(&node.url, "PATCH", "/api/v1/config", r#"{"log": "warn", "fanout": 1}"#);
     assert_eq!((&changed["log"], &changed["fanout"]), (&json!("warn"), &json!(1)));
-    let refused = ask_http(&node.url, "PATCH", "/api/v1/config", r#"{"log": "a=shout", "fanout": 9}"#);
+    let refused = http_request(&node.url, "PATCH", "/api/v1/config", r#"{"log": "a=shout", "fanout": 9}"#);
     assert_eq!(refused["status"], 422);
-    let refused = ask_http(&node.url, "PATCH", "/api/v1/config", r#"{"log": "info", "fanout": 99}"#);
+    let refused = http_request(&node.url, "PATCH", "/api/v1/config", r#"{"log": "info", "fanout": 99}"#);
     assert_eq!(refused["status"], 422);
     assert_eq!(
         (&config()["log"], &config()["fanout"]),
         (&json!("warn"), &json!(1)),
         "a rejected request changes nothing"
     );
-    let refused = ask_http(&node.url, "PATCH", "/api/v1/config", r#"{"fanuot": 9}"#);
+    let refused = http_request(&node.url, "PATCH", "/api/v1/config", r#"{"fanuot": 9}"#);
     assert!(
         refused["detail"].as_str().is_some_and(|detail| detail.contains("did you mean 'fanout'?")),
         "{refused}"
@@ -107,7 +107,7 @@ fn sighup_reloads_the_configuration() {
     signal("-HUP", node.running.0.id());
     until("the fanout of the file", || (fanout() == Some(2)).then_some(()));
     until("the warning about the cluster name", || node.logged("take effect only after a restart"));
-    assert_eq!(node.ask(&["status"])["cluster"], "rumormill", "that needs a restart");
+    assert_eq!(node.request(&["status"])["cluster"], "rumormill", "that needs a restart");
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn rejected_origin_is_logged_once_with_working_advice() {
     let own = "https://gossip.example";
     let put = |node: &Process, origin: &str| {
         let headers = format!("origin: {origin}\r\nx-forwarded-host: gossip.example\r\n");
-        ask_http_with(&node.url, "PUT", "/api/v1/keys/k", &headers, r#"{"value": 1}"#)
+        http_request_with(&node.url, "PUT", "/api/v1/keys/k", &headers, r#"{"value": 1}"#)
     };
     let node = Process::start("proxied", "127.0.0.1:0", &["--insecure"]);
     for _ in 0..2 {
@@ -132,12 +132,12 @@ fn rejected_origin_is_logged_once_with_working_advice() {
 }
 
 /// Sends a request with an admin token and returns the JSON response.
-fn ask_http(url: &str, method: &str, path: &str, body: &str) -> Value {
+fn http_request(url: &str, method: &str, path: &str, body: &str) -> Value {
     let token = succeeds(&["token", "--role", "admin"]);
-    ask_http_with(url, method, path, &format!("authorization: Bearer {}\r\n", token.trim()), body)
+    http_request_with(url, method, path, &format!("authorization: Bearer {}\r\n", token.trim()), body)
 }
 
-fn ask_http_with(url: &str, method: &str, path: &str, headers: &str, body: &str) -> Value {
+fn http_request_with(url: &str, method: &str, path: &str, headers: &str, body: &str) -> Value {
     let address = url.trim_start_matches("http://");
     let mut stream = TcpStream::connect(address).expect("the node listens");
     let head = format!("{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n{headers}");

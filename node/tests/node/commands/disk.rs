@@ -111,7 +111,7 @@ fn durable_writes_survive_killing_all_nodes() {
         let (least, most) = acknowledged.added;
         until("all nodes to have everything", || {
             let has_all = |node: &Process| {
-                let entries = node.ask(&["keys"])["keys"].as_array().cloned().expect("a list");
+                let entries = node.request(&["keys"])["keys"].as_array().cloned().expect("a list");
                 let has = |key: &str| entries.iter().any(|entry| entry["key"] == key);
                 let sum =
                     entries.iter().find(|entry| entry["key"] == "visits").and_then(|it| it["value"].as_i64());
@@ -120,7 +120,7 @@ fn durable_writes_survive_killing_all_nodes() {
             };
             nodes.iter().all(has_all).then_some(())
         });
-        let hash = |node: &Process| node.ask(&["status"])["store"]["hash"].clone();
+        let hash = |node: &Process| node.request(&["status"])["store"]["hash"].clone();
         until("all nodes to converge", || {
             nodes.iter().all(|node| hash(node) == hash(&nodes[0])).then_some(())
         });
@@ -136,7 +136,7 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
     let b = start("b", &listen[1], &places[1], &["--join", &a.url]);
     a.holds("b", "alive");
     let token = succeeds(&["token", "--role", "write"]);
-    a.ask(&["revoke", token.trim()]);
+    a.request(&["revoke", token.trim()]);
     for mut node in [a, b] {
         super::terminate(&node.running.0);
         until("the node to exit", || node.running.0.try_wait().expect("waitable"));
@@ -153,8 +153,8 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
 fn data_directory_is_restricted_to_one_process_and_one_node() {
     let data = place("one");
     let node = start("a", "127.0.0.1:0", &data, &[]);
-    node.ask(&["set", "colour", "blue"]);
-    assert_eq!(node.ask(&["status"])["disk"]["refused"], Value::Null);
+    node.request(&["set", "colour", "blue"]);
+    assert_eq!(node.request(&["status"])["disk"]["refused"], Value::Null);
     let text = data.display().to_string();
     let run = ["run", "--listen", "127.0.0.1:0", "--data-dir", &text, "--name"];
     fails(&[&run[..], &["a"]].concat(), 1, &["in use by another process; stop that process", &text]);
@@ -163,7 +163,7 @@ fn data_directory_is_restricted_to_one_process_and_one_node() {
     until("the node to exit", || node.running.0.try_wait().expect("waitable"));
     fails(&[&run[..], &["b"]].concat(), 1, &["node 'a' of cluster 'rumormill'; start with these names"]);
     let node = start("a", "127.0.0.1:0", &data, &[]);
-    assert_eq!(node.ask(&["get", "colour"])["value"], "blue");
+    assert_eq!(node.request(&["get", "colour"])["value"], "blue");
 }
 
 /// The state file is removed while the node runs. Later durable writes must still reach the disk.
@@ -186,7 +186,7 @@ fn removed_state_file_is_rewritten() {
     drop(node);
     let node = start("a", "127.0.0.1:0", &data, &[]);
     for key in ["before", "after", "later"] {
-        assert_eq!(node.ask(&["get", key])["value"], 1, "{key}");
+        assert_eq!(node.request(&["get", key])["value"], 1, "{key}");
     }
     let file = data.join("state.redb").display().to_string();
     let run = ["run", "--listen", "127.0.0.1:0", "--data-dir", &file];
@@ -196,8 +196,8 @@ fn removed_state_file_is_rewritten() {
 #[test]
 fn backup_of_every_kind_restores_into_another_cluster() {
     let old = Process::start("old", "127.0.0.1:0", &[]);
-    old.ask(&["set", "colour", "blue"]);
-    old.ask(&["incr", "visits", "42"]);
+    old.request(&["set", "colour", "blue"]);
+    old.request(&["incr", "visits", "42"]);
     let send = |method, path: &str, body: Value| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         runtime
@@ -215,36 +215,39 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     let file = place("backup.jsonl");
     std::fs::create_dir_all(file.parent().expect("a parent directory")).expect("a writable directory");
     std::fs::write(&file, &backup).expect("a writable directory");
-    until("a value to expire", || (old.ask(&["keys"])["keys"].as_array()?.len() == 5).then_some(()));
+    until("a value to expire", || (old.request(&["keys"])["keys"].as_array()?.len() == 5).then_some(()));
 
     let new = Process::start("new", "127.0.0.1:0", &[]);
-    new.ask(&["set", "colour", "red"]);
+    new.request(&["set", "colour", "red"]);
     let file = file.display().to_string();
-    assert_eq!(new.ask(&["restore", &file]), json!({ "written": 4, "kept": 1, "ended": 1, "refused": 0 }));
+    assert_eq!(
+        new.request(&["restore", &file]),
+        json!({ "written": 4, "kept": 1, "ended": 1, "refused": 0 })
+    );
     let read = |node: &Process| {
-        let entries = node.ask(&["keys"])["keys"].as_array().cloned().expect("a list");
+        let entries = node.request(&["keys"])["keys"].as_array().cloned().expect("a list");
         let read = entries.into_iter().filter(|entry| entry["key"] != "colour");
         read.map(|entry| (entry["key"].clone(), entry["kind"].clone(), entry["value"].clone()))
             .collect::<Vec<_>>()
     };
     assert_eq!(read(&new), read(&old));
-    assert_eq!(new.ask(&["get", "colour"])["value"], "red", "an existing key is kept");
-    assert!(new.ask(&["get", "soon"])["expires_us"].is_u64());
+    assert_eq!(new.request(&["get", "colour"])["value"], "red", "an existing key is kept");
+    assert!(new.request(&["get", "soon"])["expires_us"].is_u64());
     assert_eq!(
-        new.ask(&["restore", &file]),
+        new.request(&["restore", &file]),
         json!({ "written": 0, "kept": 5, "ended": 1, "refused": 0 }),
         "a second time"
     );
     let forced = ["restore", &file, "--overwrite"];
     let replaced = json!({ "written": 0, "replaced": 3, "kept": 2, "ended": 1, "refused": 0 });
-    new.ask(&["incr", "visits", "8"]);
-    new.ask(&["del", "tags"]);
-    new.ask(&["set", "tags", "another kind"]);
-    assert_eq!(new.ask(&[&forced[..], &["--dry-run"]].concat()), replaced);
-    assert_eq!(new.ask(&["get", "visits"])["value"], 50, "nothing was written");
-    assert_eq!(new.ask(&forced), replaced);
-    assert_eq!((read(&new), new.ask(&["get", "colour"])["value"].clone()), (read(&old), json!("blue")));
-    assert_eq!(new.ask(&["get", "visits"])["value"], 42);
+    new.request(&["incr", "visits", "8"]);
+    new.request(&["del", "tags"]);
+    new.request(&["set", "tags", "another kind"]);
+    assert_eq!(new.request(&[&forced[..], &["--dry-run"]].concat()), replaced);
+    assert_eq!(new.request(&["get", "visits"])["value"], 50, "nothing was written");
+    assert_eq!(new.request(&forced), replaced);
+    assert_eq!((read(&new), new.request(&["get", "colour"])["value"].clone()), (read(&old), json!("blue")));
+    assert_eq!(new.request(&["get", "visits"])["value"], 42);
     let mixed = r#"{"key":"visits","kind":"set","value":["a"]}"#.to_owned()
         + "\n"
         + r#"{"key":"late","kind":"register","value":1}"#;
@@ -255,7 +258,7 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     for part in ["'visits'", "is a counter", "1 keys could not be written"] {
         assert!(said.contains(part), "{said}");
     }
-    assert_eq!(new.ask(&["get", "late"])["value"], 1, "the rest is restored");
+    assert_eq!(new.request(&["get", "late"])["value"], 1, "the rest is restored");
     std::fs::write(&file, "{}").expect("a writable directory");
     fails(&["restore", &file, "--url", &new.url], 2, &["line 1 is not a valid backup entry"]);
 }
@@ -294,10 +297,10 @@ fn node_with_a_full_disk_keeps_serving_and_reports_it() {
     };
     assert_eq!(refused.status().map(|status| status.as_u16()), Some(507), "{refused}");
     assert!(refused.to_string().contains("the write was applied and will be replicated"), "{refused}");
-    let why = |node: &Process| node.ask(&["status"])["disk"]["refused"].as_str().map(str::to_owned);
+    let why = |node: &Process| node.request(&["status"])["disk"]["refused"].as_str().map(str::to_owned);
     assert!(why(&node).is_some_and(|why| why.contains("No space left")), "{:?}", why(&node));
     assert_eq!(
-        node.ask(&["keys"])["keys"].as_array().map(Vec::len),
+        node.request(&["keys"])["keys"].as_array().map(Vec::len),
         Some(writes as usize),
         "the node keeps serving"
     );
@@ -365,12 +368,12 @@ fn deleting_keys_frees_a_disk_that_the_state_file_filled() {
     for (value_bytes, divisor) in [(50_000, 1), (20_000, 2)] {
         let keys = fill(&node, value_bytes);
         for key in 0..keys / divisor {
-            node.ask(&["del", &key.to_string()]);
+            node.request(&["del", &key.to_string()]);
         }
         until("a durable write", || write_durably(&node, "after", 10).then_some(()));
         assert!((0..3).all(|key| write_durably(&node, &key.to_string(), value_bytes)));
     }
-    let keys = |node: &Process| node.ask(&["status"])["store"]["keys"].clone();
+    let keys = |node: &Process| node.request(&["status"])["store"]["keys"].clone();
     let before = keys(&node);
     assert_eq!(exit_code_after_sigterm(&mut node), Some(0));
     assert_eq!(keys(&start("a", "127.0.0.1:0", &disk.path, &[])), before);

@@ -1,4 +1,4 @@
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::{free_ports, until};
 use crate::support::LIMIT;
 use hickory_proto::op::{Message, Query};
@@ -23,29 +23,29 @@ fn answers(response: &[u8]) -> Vec<String> {
 fn down_node_is_immediately_excluded_from_answers() {
     let dns = free_ports(1);
     let scene =
-        Scene::new("dns-1", &format!("dns: {dns}\nservices: [{{name: shop, port: 81}}, {{name: a/b}}]"));
+        Fixture::new("dns-1", &format!("dns: {dns}\nservices: [{{name: shop, port: 81}}, {{name: a/b}}]"));
     let peer = scene.peer("dns-2", "services: [{name: shop, port: 82}]");
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
     socket.set_read_timeout(Some(LIMIT)).expect("a time");
-    let ask = || {
+    let request = || {
         socket.send_to(&query("shop.service.rumormill.", RecordType::SRV), &dns).expect("sent");
         let mut response = [0; 512];
         let length = socket.recv(&mut response).expect("a response");
         answers(&response[..length])
     };
-    until("both instances", || (ask().len() == 2).then_some(()));
+    until("both instances", || (request().len() == 2).then_some(()));
     drop(peer);
     scene.node.holds("dns-2", "down");
-    assert_eq!(ask(), ["0 1 1 81 dns-1.node.rumormill."]);
+    assert_eq!(request(), ["0 1 1 81 dns-1.node.rumormill."]);
     assert!(scene.run("rumormill status").contains("not valid DNS names: service 'a/b'"));
-    assert_eq!(scene.node.ask(&["status"])["dns"]["listen"], dns);
+    assert_eq!(scene.node.request(&["status"])["dns"]["listen"], dns);
     scene.fails(&format!("rumormill run --listen 127.0.0.1:0 --dns {dns}"), 1, "--dns");
 }
 
 #[test]
 fn pipelined_tcp_queries_are_answered_despite_idle_connections() {
     let dns = free_ports(1);
-    let _scene = Scene::new("dns-tcp", &format!("dns: {dns}\ndns_ttl_s: 5"));
+    let _scene = Fixture::new("dns-tcp", &format!("dns: {dns}\ndns_ttl_s: 5"));
     let mut streams: Vec<_> = (0..130).map(|_| TcpStream::connect(&dns).expect("connect")).collect();
     let stream = streams.last_mut().expect("many");
     stream.set_read_timeout(Some(LIMIT)).expect("a time");

@@ -1,4 +1,4 @@
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::until;
 use serde_json::{Value, json};
 
@@ -8,26 +8,26 @@ const ACT: &str = r#"echo "$RUMORMILL_KEY=${RUMORMILL_VALUE-$RUMORMILL_EVENT}"
 while [ -e hold ]; do sleep 0.02; done
 [ "$RUMORMILL_VALUE" != bad ]"#;
 
-fn scene(name: &str) -> Scene {
-    let scene = Scene::new(name, "");
+fn scene(name: &str) -> Fixture {
+    let scene = Fixture::new(name, "");
     scene.write("act", ACT);
     scene
 }
 
 #[test]
 fn command_receives_arguments_environment_and_entry() {
-    let scene = Scene::new("exec-input", "");
+    let scene = Fixture::new("exec-input", "");
     scene.write("act", r#"rumormill run --print-config >/dev/null && cat >entry && echo "$* $RUMORMILL_EVENT $RUMORMILL_KIND ${RUMORMILL_VALUE-unset}""#);
     let entry = || serde_json::from_str::<Value>(&scene.read("entry")).expect("JSON");
     scene.run("rumormill set other 1; rumormill incr a/n 5");
     let _watcher = scene.spawn("rumormill watch a/ --exec sh act --json -- '$HOME' --help");
     scene.holds("out", "--json -- $HOME --help change counter 5\n");
-    assert_eq!(entry(), scene.node.ask(&["get", "a/n"]));
+    assert_eq!(entry(), scene.node.request(&["get", "a/n"]));
     scene.run("rumormill del a/n");
-    scene.says("out", "gone counter unset");
+    scene.wait_for_text("out", "gone counter unset");
     assert_eq!(entry(), json!({ "key": "a/n", "kind": "counter", "gone": true }));
     scene.run(r#"rumormill set a/n '"\u0000"' --value-json"#);
-    scene.says("out", "change register unset");
+    scene.wait_for_text("out", "change register unset");
     assert_eq!(entry()["value"], "\0");
 }
 
@@ -37,9 +37,9 @@ fn failed_command_is_retried_until_value_changes() {
     let _watcher = scene.spawn("rumormill set a good >/dev/null; rumormill watch --exec sh act");
     scene.holds("out", "a=good\n");
     scene.run("rumormill set a bad; rumormill set b 1");
-    scene.says("out", "b=1");
-    scene.says("log", "retrying in 250ms");
-    scene.says("log", "retrying in 500ms");
+    scene.wait_for_text("out", "b=1");
+    scene.wait_for_text("log", "retrying in 250ms");
+    scene.wait_for_text("log", "retrying in 500ms");
     scene.run("rumormill set a good");
     until("the failed run to be undone", || scene.read("out").ends_with("a=good\n").then_some(()));
 }
@@ -52,7 +52,7 @@ fn sigterm_lets_running_command_finish() {
     let mut watcher = scene.spawn(watch);
     scene.holds("out", "a=1\n");
     super::terminate(&watcher.0.0);
-    scene.says("log", "waiting for 'sh' to exit before stopping");
+    scene.wait_for_text("log", "waiting for 'sh' to exit before stopping");
     scene.run("rumormill set b 2; rm hold");
     assert!(until("the process to exit", || watcher.0.0.try_wait().expect("poll child")).success());
     let _watcher = scene.spawn(watch);
@@ -65,7 +65,7 @@ fn watcher_resumes_from_state_file() {
     let watch = "exec rumormill watch --only-new --state state --exec sh act";
     scene.run("for key in a b c; do rumormill set $key 1; done");
     let watcher = scene.spawn(watch);
-    scene.says("log", "watching");
+    scene.wait_for_text("log", "watching");
     scene.fails(watch, 1, "state is locked by another rumormill process");
     scene.run("rumormill set b 1; rumormill set a 2");
     scene.holds("out", "a=2\n");
@@ -87,7 +87,7 @@ fn orphaned_command_is_awaited_and_not_recorded_as_done() {
     killed.kill();
     scene.run("rumormill del a");
     let _watcher = scene.spawn(watch);
-    scene.says("log", "waiting for a command started before the restart");
+    scene.wait_for_text("log", "waiting for a command started before the restart");
     assert_eq!(scene.read("out"), "a=1\n");
     scene.run("rm hold");
     scene.holds("out", "a=1\na=gone\n");
@@ -95,7 +95,7 @@ fn orphaned_command_is_awaited_and_not_recorded_as_done() {
 
 #[test]
 fn restart_with_empty_store_is_not_reported_as_deletion() {
-    let other = Scene::new("exec-other", "");
+    let other = Fixture::new("exec-other", "");
     let mut scene = other.peer("exec-empty", "");
     scene.write("act", ACT);
     other.run("rumormill set a 1");
@@ -103,7 +103,7 @@ fn restart_with_empty_store_is_not_reported_as_deletion() {
     scene.holds("out", "a=1\n");
     super::signal("-STOP", other.node.running.0.id());
     scene.restart_node();
-    scene.says("log", "has not reached a peer yet");
+    scene.wait_for_text("log", "has not reached a peer yet");
     super::signal("-CONT", other.node.running.0.id());
     other.run("rumormill set b 1");
     scene.holds("out", "a=1\nb=1\n");

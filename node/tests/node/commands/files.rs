@@ -61,7 +61,7 @@ fn files_are_read_in_all_supported_encodings() {
         let path = save(file, &latin).display().to_string();
         fails(&[command, &[&path]].concat(), 2, &["save the file as UTF-8", &path]);
     }
-    assert_eq!(node.ask(&["get", "grün"])["value"], "日本");
+    assert_eq!(node.request(&["get", "grün"])["value"], "日本");
 }
 
 /// Runs a command with `bytes` on its stdin.
@@ -88,7 +88,7 @@ fn dash_reads_from_stdin() {
         assert_eq!(succeeds(&[&["get", "color", "--no-newline"][..], &url].concat()), expected);
     }
     let set = piped(&[&["set", "n", "-", "--value-json"][..], &url].concat(), b"[1,\n2]\n");
-    assert!(set.status.success() && node.ask(&["get", "n"])["value"] == json!([1, 2]), "{set:?}");
+    assert!(set.status.success() && node.request(&["get", "n"])["value"] == json!([1, 2]), "{set:?}");
     let listed = piped(&["run", "--config", "-", "--print-config"], b"fanout = 4\n");
     assert!(text(&listed.stdout).contains("fanout: 4 "), "{listed:?}");
 }
@@ -156,14 +156,14 @@ fn environment_values_are_parsed_leniently() {
 fn numbers_keep_every_digit() {
     let (digits, node) = ("12345678901234567890123", Process::start("counts", "127.0.0.1:0", &[]));
     let url = ["--url", &node.url];
-    let ask = |arguments: &[&str]| succeeds(&[arguments, &url].concat());
-    assert_eq!(ask(&["set", "id", digits, "--value-json"]), format!("id = {digits}\n"));
-    assert_eq!(ask(&["get", "id"]), format!("{digits}\n"));
-    assert!(ask(&["keys"]).contains(digits));
-    let backup = ask(&["backup"]);
+    let request = |arguments: &[&str]| succeeds(&[arguments, &url].concat());
+    assert_eq!(request(&["set", "id", digits, "--value-json"]), format!("id = {digits}\n"));
+    assert_eq!(request(&["get", "id"]), format!("{digits}\n"));
+    assert!(request(&["keys"]).contains(digits));
+    let backup = request(&["backup"]);
     assert!(backup.contains(&format!("\"value\":{digits}")), "{backup}");
-    ask(&["del", "id"]);
+    request(&["del", "id"]);
     let restored = piped(&[&["restore"][..], &url].concat(), backup.as_bytes());
     assert!(restored.status.success(), "{restored:?}");
-    assert!(ask(&["get", "id", "--json"]).contains(&format!("\"value\":{digits}")));
+    assert!(request(&["get", "id", "--json"]).contains(&format!("\"value\":{digits}")));
 }

@@ -2,7 +2,7 @@
 
 use super::mishaps::code;
 use super::{Process, fails, home, output, rumormill, signal, succeeds, terminate, text, until};
-use crate::support::{self, Answer, ask, check_problem, metric};
+use crate::support::{self, Response, check_problem, metric, request};
 use rumormill_api::Role;
 use rumormill_core::{LimiterConfig, Tuning};
 use rumormill_node::builder::DEFAULT_CLUSTER;
@@ -36,8 +36,8 @@ fn write_file(name: &str, content: &str) -> String {
     path.display().to_string()
 }
 
-async fn ask_with(node: &NodeHandle, token: &str, method: &str, path: &str) -> Answer {
-    ask(node, method, path, &[("authorization", &format!("Bearer {token}"))], "").await
+async fn request_with(node: &NodeHandle, token: &str, method: &str, path: &str) -> Response {
+    request(node, method, path, &[("authorization", &format!("Bearer {token}"))], "").await
 }
 
 async fn state(node: &NodeHandle) -> SyncState {
@@ -79,7 +79,7 @@ impl Stalled {
 #[tokio::test]
 async fn syncing_node_rejects_operations_that_need_a_complete_store() {
     let Stalled { source: _source, node, faults, .. } = Stalled::start(|builder| builder).await;
-    let probe = ask(&node, "GET", "/readyz", &[], "").await;
+    let probe = request(&node, "GET", "/readyz", &[], "").await;
     check_problem(&probe, 503, "not-ready", &format!("of {} entries", KEYS + 3));
     assert_eq!(probe.json()["sync"]["state"], "syncing");
     let requests: [(_, _, &[_], _); 7] = [
@@ -91,7 +91,7 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
         ("GET", "/api/v1/owners/k", &[], ""),
         ("GET", "/api/v1/watch/cluster", &[], ""),
     ];
-    let answers = requests.map(|(method, path, headers, body)| ask(&node, method, path, headers, body));
+    let answers = requests.map(|(method, path, headers, body)| request(&node, method, path, headers, body));
     let (answers, call) =
         tokio::join!(futures_util::future::join_all(answers), node.set_if("k39", 1, Condition::Absent));
     for answer in answers {
@@ -104,21 +104,21 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
     assert!(matches!(call, Err(ChangeError::NotReady(_))), "{call:?}");
 
     check_problem(
-        &ask(&node, "POST", "/api/v1/sync/accept-loss", &[], "").await,
+        &request(&node, "POST", "/api/v1/sync/accept-loss", &[], "").await,
         409,
         "syncing",
         "retry once",
     );
 
     for path in ["/healthz", "/api/v1/status", "/api/v1/keys/k00", "/api/v1/members"] {
-        assert_eq!(ask(&node, "GET", path, &[], "").await.status, 200, "{path}");
+        assert_eq!(request(&node, "GET", path, &[], "").await.status, 200, "{path}");
     }
-    assert_eq!(ask(&node, "PUT", "/api/v1/keys/new", &[], r#"{"value":1}"#).await.status, 200);
+    assert_eq!(request(&node, "PUT", "/api/v1/keys/new", &[], r#"{"value":1}"#).await.status, 200);
     assert_eq!(metric(&node, r#"rumormill_sync_state{state="syncing"}"#).await, 1);
 
     faults.heal();
     node.synced().await.expect("the node runs");
-    assert_eq!(ask(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
+    assert_eq!(request(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
     assert_eq!(node.delete("z-counter").await, Ok(true));
 }
 
@@ -126,17 +126,22 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
 async fn revoked_token_is_never_accepted_during_the_first_sync() {
     let Stalled { source: _source, node, faults, revoked } =
         Stalled::start(|builder| builder.keys(keys())).await;
-    check_problem(&ask_with(&node, &revoked, "GET", "/api/v1/keys/k00").await, 503, "not-ready", "syncing");
+    check_problem(
+        &request_with(&node, &revoked, "GET", "/api/v1/keys/k00").await,
+        503,
+        "not-ready",
+        "syncing",
+    );
     for path in ["/api/v1/status", "/metrics"] {
-        assert_eq!(ask_with(&node, &token(Role::Read), "GET", path).await.status, 200, "{path}");
+        assert_eq!(request_with(&node, &token(Role::Read), "GET", path).await.status, 200, "{path}");
     }
     faults.heal();
     let status = support::until("the gate to open", async || {
-        Some(ask_with(&node, &revoked, "GET", "/api/v1/keys/k00").await.status)
+        Some(request_with(&node, &revoked, "GET", "/api/v1/keys/k00").await.status)
             .filter(|status| *status != 503)
     });
     assert_eq!(status.await, 401);
-    assert_eq!(ask_with(&node, &token(Role::Read), "GET", "/api/v1/keys/k00").await.status, 200);
+    assert_eq!(request_with(&node, &token(Role::Read), "GET", "/api/v1/keys/k00").await.status, 200);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -158,8 +163,8 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
     let configure = |builder: NodeBuilder| builder.keys(keys()).sync_timeout(Duration::from_secs(1));
     let Stalled { source: _source, node, .. } = Stalled::start(configure).await;
     support::until("the timeout", async || (state(&node).await == SyncState::Incomplete).then_some(())).await;
-    assert_eq!(ask(&node, "GET", "/readyz", &[], "").await.status, 200);
-    check_problem(&ask(&node, "GET", "/readyz?complete", &[], "").await, 503, "not-ready", "incomplete");
+    assert_eq!(request(&node, "GET", "/readyz", &[], "").await.status, 200);
+    check_problem(&request(&node, "GET", "/readyz?complete", &[], "").await, 503, "not-ready", "incomplete");
     let (backup, url) = (write_file("forced", COUNTER_BACKUP), node.url());
     block_in_place(|| {
         assert!(succeeds(&["status", "--url", &url]).contains("DATA IS MISSING"));
@@ -169,14 +174,14 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
         assert!(succeeds(&["restore", &backup, "--force", "--url", &url]).starts_with("1 keys written"));
         assert_eq!(succeeds(&["accept-loss", "--url", &url]), "the node is synced\n");
     });
-    assert_eq!(ask(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
+    assert_eq!(request(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
 }
 
 #[test]
 fn revocations_are_exported_on_request_and_restored_by_an_admin() {
     let (old, revoked) = (Process::start("old", "127.0.0.1:0", &[]), token(Role::Write));
-    old.ask(&["set", "k", "v"]);
-    old.ask(&["revoke", &revoked]);
+    old.request(&["set", "k", "v"]);
+    old.request(&["revoke", &revoked]);
     let plain = output(&["backup", "--url", &old.url]);
     assert_eq!(text(&plain.stdout), "{\"key\":\"k\",\"kind\":\"register\",\"value\":\"v\"}\n");
     assert!(plain.status.success() && text(&plain.stderr).contains("--revocations"), "{plain:?}");
@@ -188,8 +193,8 @@ fn revocations_are_exported_on_request_and_restored_by_an_admin() {
         1,
         &["admin", "0 of 2 keys"],
     );
-    assert_eq!(new.ask(&["restore", &backup, "--token", &token(Role::Admin)])["written"], 2);
-    assert_eq!(new.ask(&["restore", &backup])["kept"], 2);
+    assert_eq!(new.request(&["restore", &backup, "--token", &token(Role::Admin)])["written"], 2);
+    assert_eq!(new.request(&["restore", &backup])["kept"], 2);
     fails(&["get", "k", "--url", &new.url, "--token", &revoked], 1, &["revoked"]);
 }
 
@@ -204,11 +209,12 @@ fn rolling_update_with_stalled_syncs_loses_nothing() {
         Process::start_by(rumormill(&[]), name, "127.0.0.1:0", &arguments)
     };
     let is_synced = |node: &Process| code(&node.url, "GET", "/readyz?complete", "") == Some(200);
-    let count = |node: &Process| node.ask(&["status"])["store"]["keys"].as_u64().expect("a number") as usize;
+    let count =
+        |node: &Process| node.request(&["status"])["store"]["keys"].as_u64().expect("a number") as usize;
     let line = |number| json!({ "key": format!("k{number}"), "kind": "register", "value": large_value() });
     let lines: String = (0..3 * KEYS).map(|number| format!("{}\n", line(number))).collect();
     let mut nodes = vec![start("a", &[])];
-    nodes[0].ask(&["restore", &write_file("rolling", &lines)]);
+    nodes[0].request(&["restore", &write_file("rolling", &lines)]);
     for name in ["b", "c"] {
         nodes.push(start(name, &nodes));
     }

@@ -40,8 +40,8 @@ fn key_file_is_reloaded_on_change() {
     let named = ["--key-file", path.to_str().expect("valid UTF-8")];
     succeeds(&[&["keygen"], &named[..]].concat());
     let node = Process::start("changing", "127.0.0.1:0", &named);
-    let ask = [&["status", "--url", &node.url], &named[..]].concat();
-    succeeds(&ask);
+    let request = [&["status", "--url", &node.url], &named[..]].concat();
+    succeeds(&request);
 
     fs::write(&path, "hunter2\n").expect("modify key file");
     signal("-HUP", node.running.0.id());
@@ -49,7 +49,7 @@ fn key_file_is_reloaded_on_change() {
     fs::remove_file(&path).expect("modify key file");
     succeeds(&[&["keygen"], &named[..]].concat());
     // Send no signal this time, so that only polling can detect the change.
-    until("the new key to take effect", || output(&ask).status.success().then_some(()));
+    until("the new key to take effect", || output(&request).status.success().then_some(()));
 }
 
 #[test]
@@ -97,14 +97,14 @@ fn watchers_do_not_starve_other_token_clients() {
     // With this limit the node accepts 64 connections, 48 of them from clients with tokens.
     let node = Process::start_by(with_files(256), "watched", "127.0.0.1:0", &named);
     let token = succeeds(&[&["token", "--role", "read"], &named[..]].concat());
-    let ask = |path: &str| {
+    let request = |path: &str| {
         let head = format!(
             "GET {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {}\r\n\r\n",
             token.trim()
         );
         begun(&node, &head)
     };
-    let watchers: Vec<_> = (0..60).map(|_| ask("/api/v1/watch")).collect();
+    let watchers: Vec<_> = (0..60).map(|_| request("/api/v1/watch")).collect();
     assert_eq!(watchers.iter().filter(|(status, _)| status.ends_with("200")).count(), 24);
-    assert!(ask("/api/v1/status").0.ends_with("200"), "other requests are still served");
+    assert!(request("/api/v1/status").0.ends_with("200"), "other requests are still served");
 }

@@ -122,7 +122,7 @@ fn join_fails_if_peer_is_unreachable() {
         &["has not succeeded yet", "keeps retrying"],
     );
     let other = Process::start("other", "127.0.0.1:0", &[]);
-    assert_eq!(node.ask(&["join", &other.url])["found"], "other");
+    assert_eq!(node.request(&["join", &other.url])["found"], "other");
 }
 
 /// See SUSE/rmt PR 220 and prometheus/alertmanager #2775.
@@ -269,7 +269,7 @@ fn watch_resumes_after_node_restart() {
     drop(node);
     written.join().expect("join writer thread");
     let again = Process::start("watched", &listen, &[]);
-    again.ask(&["set", "app/n", "after"]);
+    again.request(&["set", "app/n", "after"]);
     while next()["entry"]["value"] != "after" {}
 }
 
@@ -296,7 +296,7 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
     thread::scope(|scope| {
         scope.spawn(|| {
             while !is_seen.load(Ordering::Relaxed) {
-                silent.ask(&["set", "k", "before"]);
+                silent.request(&["set", "k", "before"]);
             }
         });
         changes.next().expect("a change").expect("valid UTF-8");
@@ -306,7 +306,7 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
     let complaint = complaints.next().expect("a warning").expect("valid UTF-8");
     assert!(complaint.contains("no data or keep-alive"), "{complaint}");
     signal("-CONT", silent.running.0.id());
-    silent.ask(&["set", "k", "after"]);
+    silent.request(&["set", "k", "after"]);
     while !changes.next().expect("a change").expect("valid UTF-8").contains("after") {}
 
     until("a free observer slot", || observe().0.ends_with("101").then_some(()));
@@ -406,7 +406,7 @@ fn report_covers_all_nodes_and_omits_secrets() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url]);
     first.holds("second", "alive");
-    second.ask(&["set", "password", "s3cret"]);
+    second.request(&["set", "password", "s3cret"]);
     let report = succeeds(&["report", "--url", &first.url]);
     assert!(!report.contains("s3cret") && !report.contains("rmk1"), "{report}");
     let report: Value = serde_json::from_str(&report).expect("JSON");

@@ -205,12 +205,12 @@ impl Process {
         self.url.trim_start_matches("http://")
     }
 
-    pub(super) fn ask(&self, arguments: &[&str]) -> Value {
+    pub(super) fn request(&self, arguments: &[&str]) -> Value {
         value(&[arguments, &["--json", "--url", &self.url]].concat())
     }
 
     pub(super) fn member(&self, name: &str) -> Option<String> {
-        let members = self.ask(&["members"])["members"].as_array().cloned().expect("a list");
+        let members = self.request(&["members"])["members"].as_array().cloned().expect("a list");
         let member = members.into_iter().find(|member| member["id"] == name)?;
         member["status"].as_str().map(str::to_owned)
     }

@@ -12,22 +12,22 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
     let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url]);
     first.holds("second", "alive");
 
-    let set = first.ask(&["set", "colour", "blue"]);
+    let set = first.request(&["set", "colour", "blue"]);
     assert_eq!(
         (&set["key"], &set["value"], &set["author"]),
         (&json!("colour"), &json!("blue"), &json!("first"))
     );
-    first.ask(&["set", "list", "[1, 2]", "--value-json"]);
-    assert_eq!(first.ask(&["incr", "hits"])["value"], 1);
-    assert_eq!(first.ask(&["incr", "hits", "41"])["value"], 42);
-    assert_eq!(first.ask(&["incr", "hits", "-2"])["value"], 40);
+    first.request(&["set", "list", "[1, 2]", "--value-json"]);
+    assert_eq!(first.request(&["incr", "hits"])["value"], 1);
+    assert_eq!(first.request(&["incr", "hits", "41"])["value"], 42);
+    assert_eq!(first.request(&["incr", "hits", "-2"])["value"], 40);
     until("the counter to arrive", || {
-        let keys = second.ask(&["keys"])["keys"].as_array().cloned().expect("a list");
+        let keys = second.request(&["keys"])["keys"].as_array().cloned().expect("a list");
         (keys.len() == 3 && keys.iter().any(|entry| entry["value"] == 40)).then_some(())
     });
-    assert_eq!(second.ask(&["get", "list"])["value"], json!([1, 2]));
-    assert_eq!(second.ask(&["keys", "co"])["keys"].as_array().map(Vec::len), Some(1));
-    let status = second.ask(&["status"]);
+    assert_eq!(second.request(&["get", "list"])["value"], json!([1, 2]));
+    assert_eq!(second.request(&["keys", "co"])["keys"].as_array().map(Vec::len), Some(1));
+    let status = second.request(&["status"]);
     assert_eq!((&status["node"], &status["members"]["alive"]), (&json!("second"), &json!(2)));
 
     // Repeat the commands with human-readable output.
@@ -52,12 +52,12 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
     let second = Process::start("second", &listen, &["--join", &first.url]);
     first.holds("second", "alive");
     until("the store to resynchronise", || {
-        let keys = second.ask(&["keys"])["keys"].as_array().map(Vec::len);
+        let keys = second.request(&["keys"])["keys"].as_array().map(Vec::len);
         (keys == Some(3)).then_some(())
     });
 
     let mut second = second;
-    assert_eq!(second.ask(&["leave"])["status"], "left");
+    assert_eq!(second.request(&["leave"])["status"], "left");
     first.holds("second", "left");
     let ended = until("the node that left to exit", || second.running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(0));
@@ -67,7 +67,7 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
 fn sigterm_triggers_graceful_leave() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let mut second = Process::start("second", "127.0.0.1:0", &[]);
-    let joining = second.ask(&["join", &first.url]);
+    let joining = second.request(&["join", &first.url]);
     assert_eq!(joining["found"], "first");
     first.holds("second", "alive");
     terminate(&second.running.0);
@@ -90,7 +90,7 @@ fn newer_node_exits_with_1_on_name_conflict() {
     second.0.stderr.take().expect("piped").read_to_string(&mut said).expect("valid UTF-8");
     assert_eq!(ended.code(), Some(1), "{said}");
     assert!(said.contains("error: the cluster has another node") && said.contains("--name"), "{said}");
-    assert_eq!(first.ask(&["status"])["status"], "alive", "the older node keeps running");
+    assert_eq!(first.request(&["status"])["status"], "alive", "the older node keeps running");
 }
 
 /// See hashicorp/consul #4879.
@@ -108,16 +108,16 @@ fn replaced_node_exits_when_it_resumes() {
     let ended = until("the replaced node to exit", || old.running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(1));
     thread::sleep(Duration::from_secs(3));
-    assert_eq!(new.ask(&["status"])["status"], "alive");
+    assert_eq!(new.request(&["status"])["status"], "alive");
     first.holds("twin", "alive");
 }
 
 #[test]
 fn del_removes_key_and_is_idempotent() {
     let node = Process::start("deleting", "127.0.0.1:0", &[]);
-    node.ask(&["set", "a key", "1"]);
-    assert_eq!(node.ask(&["del", "a key"]), json!({ "key": "a key", "deleted": true }));
-    assert_eq!(node.ask(&["del", "a key"])["deleted"], false, "deleting a missing key is not an error");
+    node.request(&["set", "a key", "1"]);
+    assert_eq!(node.request(&["del", "a key"]), json!({ "key": "a key", "deleted": true }));
+    assert_eq!(node.request(&["del", "a key"])["deleted"], false, "deleting a missing key is not an error");
     fails(&["get", "a key", "--url", &node.url], 3, &["a key"]);
 }
 
@@ -141,7 +141,7 @@ fn rolling_restart_loses_no_data() {
     };
     let mut nodes: Vec<Process> = (0..3).map(start).collect();
     for (at, node) in (0..).zip(&nodes) {
-        node.ask(&["set", &format!("from-{at}"), "words"]);
+        node.request(&["set", &format!("from-{at}"), "words"]);
     }
     for (at, node) in (0..).zip(&mut nodes) {
         terminate(&node.running.0);
@@ -149,7 +149,7 @@ fn rolling_restart_loses_no_data() {
         *node = start(at);
     }
     for node in &nodes {
-        until("all keys", || (node.ask(&["keys"])["keys"].as_array()?.len() == 3).then_some(()));
+        until("all keys", || (node.request(&["keys"])["keys"].as_array()?.len() == 3).then_some(()));
     }
     // The last node to stop has no handoff target and logs the number of unreplicated keys.
     for node in &mut nodes {

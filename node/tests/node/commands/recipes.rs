@@ -1,4 +1,4 @@
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::{free_ports, until};
 use std::io::{Write, read_to_string};
 use std::net::TcpStream;
@@ -16,7 +16,7 @@ fn recipe(heading: &str) -> [&'static str; 2] {
 #[test]
 fn feature_flags_recipe_renders_changes() {
     let [everywhere, anywhere] = recipe("Feature flags");
-    let here = Scene::new("flags-1", "");
+    let here = Fixture::new("flags-1", "");
     let there = here.peer("flags-2", "");
     let _render = here.spawn(everywhere);
     here.holds("flags.json", "{}\n");
@@ -27,7 +27,7 @@ fn feature_flags_recipe_renders_changes() {
 #[test]
 fn nginx_recipe_tracks_healthy_instances() {
     let [service, script] = recipe("An nginx");
-    let (proxy, front) = (Scene::new("proxy", ""), free_ports(1));
+    let (proxy, front) = (Fixture::new("proxy", ""), free_ports(1));
     proxy.run("nginx -v # `cargo xtask setup` installs it");
     proxy.run("rumormill service add shop # without a port");
     let _nginx = proxy.spawn(&script.replace("127.0.0.1:8000", &front));
@@ -41,10 +41,10 @@ fn nginx_recipe_tracks_healthy_instances() {
     answers("502");
     // Use nodes as the backend instances, since any HTTP server will do.
     let [(shop, _beside), (_other, other_node)] = [1, 2].map(|at| {
-        let shop = Scene::new(&format!("shop-{at}"), "");
+        let shop = Fixture::new(&format!("shop-{at}"), "");
         let port = shop.node.url.rsplit(':').next().expect("a port");
         let beside = proxy.peer(&format!("beside-{at}"), &service.replace("8080", port));
-        proxy.says("nginx.conf", shop.node.listen());
+        proxy.wait_for_text("nginx.conf", shop.node.listen());
         (shop, beside)
     });
     answers("200");
@@ -55,28 +55,28 @@ fn nginx_recipe_tracks_healthy_instances() {
     drop(other_node);
     answers("502");
     proxy.run("rumormill service add shop --address ::1 --port 81 --health down");
-    proxy.says("nginx.conf", "server [::1]:81;");
+    proxy.wait_for_text("nginx.conf", "server [::1]:81;");
 }
 
 #[test]
 fn certificate_recipe_installs_only_valid_pairs() {
     let [everywhere, renewal] = recipe("A certificate");
-    let here = Scene::new("certificate-1", "");
+    let here = Fixture::new("certificate-1", "");
     let there = here.peer("certificate-2", "");
     let _render = here.spawn(everywhere);
     there.run(
         "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=shop -keyout privkey.pem -out fullchain.pem",
     );
     there.run(renewal);
-    here.says("out", "reload");
+    here.wait_for_text("out", "reload");
     there.run("rumormill set certs/shop nonsense");
-    here.says("log", "the check failed");
+    here.wait_for_text("log", "the check failed");
     there.run("openssl genpkey -algorithm ed25519 -out other.pem");
     // Give each attempt its own directory and log, so that an earlier rejection cannot satisfy the assertion.
     for (folder, files) in [("no-key", "fullchain.pem"), ("wrong-key", "fullchain.pem other.pem")] {
         there.run(&format!("mkdir {folder}; cat {files} | rumormill set certs/shop -"));
         let _render = there.spawn(&format!("cd {folder}; exec 2>log\n{everywhere}"));
-        there.says(&format!("{folder}/log"), "the check failed");
+        there.wait_for_text(&format!("{folder}/log"), "the check failed");
     }
     assert_eq!(here.read("shop.pem"), there.run("cat fullchain.pem privkey.pem"));
     assert!(here.run("ls -l shop.pem").starts_with("-rw-------"));
@@ -85,7 +85,7 @@ fn certificate_recipe_installs_only_valid_pairs() {
 #[test]
 fn leader_recipe_fails_over() {
     let [job, watch] = recipe("A leader");
-    let first = Scene::new("leader-1", "");
+    let first = Fixture::new("leader-1", "");
     let mut nodes = [(first.peer("leader-2", ""), "leader-2\n"), (first, "leader-1\n")];
     until("one leader", || {
         nodes.sort_by_cached_key(|(scene, _)| scene.run(job));
@@ -93,19 +93,19 @@ fn leader_recipe_fails_over() {
     });
     let [(follower, next), (leader, name)] = nodes;
     let _watch = follower.spawn(watch);
-    follower.says("out", name);
+    follower.wait_for_text("out", name);
     drop(leader);
-    follower.says("out", &format!("{name}{next}"));
+    follower.wait_for_text("out", &format!("{name}{next}"));
     assert_eq!(follower.run(job), "writing the report\n");
 }
 
 #[test]
 fn presence_recipe_reports_arrival_and_departure() {
     let [client, watch] = recipe("Presence");
-    let here = Scene::new("presence_recipe_reports_arrival_and_departure-1", "");
+    let here = Fixture::new("presence_recipe_reports_arrival_and_departure-1", "");
     let there = here.peer("presence_recipe_reports_arrival_and_departure-2", "");
     let _both = (here.spawn(watch), there.spawn(client));
-    here.says("out", "online/ann is here\n");
+    here.wait_for_text("out", "online/ann is here\n");
     drop(there);
-    here.says("out", "online/ann is here\nonline/ann is gone\n");
+    here.wait_for_text("out", "online/ann is here\nonline/ann is gone\n");
 }

@@ -1,11 +1,11 @@
-use super::scene::Scene;
+use super::scene::Fixture;
 use std::fs;
 use std::io::read_to_string;
 use std::os::unix::fs::{MetadataExt, chown};
 
 #[test]
 fn template_reads_cluster_state_and_errors_quote_the_line() {
-    let scene = Scene::new("render-once", "tags: [rack=7]");
+    let scene = Fixture::new("render-once", "tags: [rack=7]");
     scene.run(
         r#"rumormill set at a/x; rumormill set a/x '<b>'; rumormill set a/y '[true,null]' --value-json"#,
     );
@@ -30,7 +30,7 @@ fn template_reads_cluster_state_and_errors_quote_the_line() {
 
 #[test]
 fn file_is_replaced_only_by_changed_and_valid_output() {
-    let scene = Scene::new("render-check", "");
+    let scene = Fixture::new("render-check", "");
     scene.write("t", "{{ key('a') | lower }}\n");
     scene.run("echo old >real; chmod 640 real; ln -s real file; rumormill set a one");
     let real = scene.folder.join("real");
@@ -42,7 +42,7 @@ fn file_is_replaced_only_by_changed_and_valid_output() {
     scene.holds("out", "one\n");
     assert_eq!(read_to_string(reader).expect("valid UTF-8"), "old\n", "the old file is never written to");
     scene.run("rumormill set a bad");
-    scene.says("log", "the check failed");
+    scene.wait_for_text("log", "the check failed");
     assert_eq!(scene.read("file"), "one\n");
     scene.run("rumormill set a two");
     scene.holds("out", "one\ntwo\n");
@@ -53,10 +53,10 @@ fn file_is_replaced_only_by_changed_and_valid_output() {
 
 #[test]
 fn pending_command_runs_after_restart() {
-    let scene = Scene::new("render-pending", "");
+    let scene = Fixture::new("render-pending", "");
     scene.write("t", "text");
     let mut render = scene.spawn("exec rumormill render t file --exec false");
-    scene.says("log", "retrying in 500ms");
+    scene.wait_for_text("log", "retrying in 500ms");
     render.kill();
     assert_eq!(
         scene.run("echo bad | rumormill render - file --once --check false --exec cat file || :"),
@@ -67,7 +67,7 @@ fn pending_command_runs_after_restart() {
 
 #[test]
 fn checked_file_has_extension_of_output() {
-    let scene = Scene::new("render-extension", "");
+    let scene = Fixture::new("render-extension", "");
     for (out, tried) in [("app.js", ".app.js.new.js\n"), ("app", ".app.new\n")] {
         assert_eq!(scene.run(&format!("echo 1 | rumormill render - {out} --once --check basename")), tried);
     }
@@ -75,7 +75,7 @@ fn checked_file_has_extension_of_output() {
 
 #[test]
 fn missing_values_and_functions_are_not_printed() {
-    let scene = Scene::new("render-json", "");
+    let scene = Fixture::new("render-json", "");
     for (mistake, part) in [
         ("key('no') | tojson", "undefined"),
         ("{'a': [key('no')]} | tojson", "undefined"),
@@ -98,14 +98,14 @@ fn missing_values_and_functions_are_not_printed() {
 
 #[test]
 fn line_endings_are_preserved() {
-    let scene = Scene::new("render-crlf", "");
+    let scene = Fixture::new("render-crlf", "");
     scene.write("t", "a\r\n{{ 1 }}\nb\r\n");
     assert_eq!(scene.run("rumormill render t -"), "a\r\n1\nb\r\n");
 }
 
 #[test]
 fn tilde_is_expanded_in_check_commands() {
-    let scene = Scene::new("check-home", "");
+    let scene = Fixture::new("check-home", "");
     let said = scene.run("echo 1 | HOME=/h rumormill render - file --once --check 'echo ~/a/ ~b a~/'");
     assert!(said.starts_with("/h/a/ ~b a~/ "), "{said}");
     scene.write(
@@ -113,12 +113,12 @@ fn tilde_is_expanded_in_check_commands() {
         "services: [{name: a, check: {command: [cp, home.yaml, ~/copy], interval_ms: 100}}]",
     );
     let _node = scene.spawn("HOME=$PWD exec rumormill run --listen 127.0.0.1:0 --config home.yaml");
-    scene.says("copy", "services");
+    scene.wait_for_text("copy", "services");
 }
 
 #[test]
 fn outage_is_logged_once_and_recovery_is_logged() {
-    let mut scene = Scene::new("render-outage", "");
+    let mut scene = Fixture::new("render-outage", "");
     let _watch = scene.spawn("unset RUST_LOG; exec rumormill watch 2>watch-log");
     super::until("the watch to begin", || {
         scene.run("rumormill incr n; cat out").matches("(counter)").next().map(drop)
@@ -126,11 +126,11 @@ fn outage_is_logged_once_and_recovery_is_logged() {
     scene.node.running.kill();
     scene.write("t", "{{ keys('a') }}{{ keys('b') }}");
     let _render = scene.spawn("unset RUST_LOG; exec rumormill render t file");
-    scene.says("log", "waiting for the node");
+    scene.wait_for_text("log", "waiting for the node");
     let warning = scene.read("log");
     scene.restart_node();
     scene.holds("file", "{}{}");
     assert_eq!(scene.read("log").matches("refused").count(), 1, "{warning}");
-    scene.says("log", "reconnected to the node");
-    scene.says("watch-log", "reconnected to the node");
+    scene.wait_for_text("log", "reconnected to the node");
+    scene.wait_for_text("watch-log", "reconnected to the node");
 }

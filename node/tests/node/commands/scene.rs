@@ -7,7 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub(super) struct Scene {
+pub(super) struct Fixture {
     pub(super) folder: PathBuf,
     pub(super) node: Process,
     name: String,
@@ -16,7 +16,7 @@ pub(super) struct Scene {
 /// A child process in its own process group. The whole group is killed on drop.
 pub(super) struct Group(pub(super) Running);
 
-impl Scene {
+impl Fixture {
     /// Starts a node called `name`, with `configuration` as its `node.yaml`.
     pub(super) fn new(name: &str, configuration: &str) -> Self {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("scenes").join(name);
@@ -90,7 +90,7 @@ impl Scene {
 
     /// Waits until `file` contains `part`.
     #[track_caller]
-    pub(super) fn says(&self, file: &str, part: &str) {
+    pub(super) fn wait_for_text(&self, file: &str, part: &str) {
         until(&format!("{part:?} in {}/{file}", self.name), || self.read(file).contains(part).then_some(()));
     }
 }

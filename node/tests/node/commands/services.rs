@@ -1,28 +1,28 @@
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::{signal, until};
-use crate::support::{ask, node};
+use crate::support::{node, request};
 use rumormill_node::cluster::instances;
 use serde_json::{Value, json};
 
 /// Waits until the service's only instance has the given health and its reason contains `reason`. Returns its
 /// record.
-fn becomes(scene: &Scene, name: &str, health: &str, reason: &str) -> Value {
+fn becomes(scene: &Fixture, name: &str, health: &str, reason: &str) -> Value {
     until(&format!("{name} to be {health}: {reason}"), || {
-        let record = scene.node.ask(&["service", "list", name])["services"][0].take();
+        let record = scene.node.request(&["service", "list", name])["services"][0].take();
         (record["health"] == health && record["reason"].as_str()?.contains(reason)).then_some(record)
     })
 }
 
 #[test]
 fn http_and_tcp_checks_track_server_health() {
-    let server = Scene::new("checked", "");
+    let server = Fixture::new("checked", "");
     let (url, address) = (&server.node.url, server.node.listen());
     let services = json!({ "services": [
         { "name": "web", "port": 80, "tags": ["V=2"], "check": { "http": format!("{url}/healthz"), "interval_ms": 100 } },
         { "name": "locked", "check": { "http": format!("{url}/metrics"), "interval_ms": 100 } },
         { "name": "db", "check": { "tcp": address, "interval_ms": 100 } },
     ]});
-    let scene = Scene::new("checker", &services.to_string());
+    let scene = Fixture::new("checker", &services.to_string());
     let web = becomes(&scene, "web", "up", "Z: HTTP 200");
     assert_eq!((&web["port"], &web["tags"]), (&json!(80), &json!({ "V": "2" })));
     becomes(&scene, "locked", "down", "HTTP 401");
@@ -34,7 +34,7 @@ fn http_and_tcp_checks_track_server_health() {
 
 #[test]
 fn command_check_honours_failure_threshold_and_timeout() {
-    let scene = Scene::new(
+    let scene = Fixture::new(
         "check-command",
         r#"services:
   - name: job
@@ -44,10 +44,10 @@ fn command_check_honours_failure_threshold_and_timeout() {
 "#,
     );
     let record = becomes(&scene, "job", "down", "exit status: 1: run 6.");
-    scene.says("runs", &"\n".repeat(9));
+    scene.wait_for_text("runs", &"\n".repeat(9));
     assert_eq!(becomes(&scene, "job", "down", ""), record, "the same result is not published again");
     becomes(&scene, "slow", "down", "no result within 200 ms");
-    scene.says("pids", "\n");
+    scene.wait_for_text("pids", "\n");
     let state = "ps -o stat= -p $(head -n 1 pids) || [ $? = 1 ]";
     until("the command's child to exit", || {
         matches!(scene.run(state).trim().chars().next(), None | Some('Z')).then_some(())
@@ -56,7 +56,7 @@ fn command_check_honours_failure_threshold_and_timeout() {
 
 #[test]
 fn declared_services_change_only_through_configuration() {
-    let scene = Scene::new("declared", "services: [{name: old}]");
+    let scene = Fixture::new("declared", "services: [{name: old}]");
     becomes(&scene, "old", "up", "");
     scene.fails("rumormill service add old --port 1", 1, "configuration");
     scene.fails("rumormill service remove old", 1, "configuration");
@@ -76,7 +76,7 @@ async fn api_rejects_health_check_definitions() {
     for (method, path, body) in
         [("PATCH", "/api/v1/config", json!({ "services": [service] })), ("POST", "/api/v1/services", service)]
     {
-        assert_eq!(ask(&node, method, path, &[], &body.to_string()).await.status, 422, "{path}");
+        assert_eq!(request(&node, method, path, &[], &body.to_string()).await.status, 422, "{path}");
     }
     assert_eq!(node.services().await, Ok(Vec::new()));
 }
@@ -88,7 +88,7 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
         [("shop", "127.0.0.1:1; server 127.0.0.1", 80, "up"), ("Shop", "[::1]", 0, "degraded")]
     {
         let body = json!({ "name": name, "address": address, "port": port, "health": health });
-        assert_eq!(ask(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
+        assert_eq!(request(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
     }
     let cluster =
         node.watch_cluster().await.expect("node is running").next().await.expect("initial cluster view");
@@ -98,7 +98,7 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
 
 #[test]
 fn invalid_host_port_or_name_is_rejected() {
-    let scene = Scene::new("no-host", "");
+    let scene = Fixture::new("no-host", "");
     let refused = |arguments: &str, service: Value, part: &str| {
         scene.fails(&format!("rumormill service add {arguments}"), 2, part);
         scene.write("bad.yaml", &json!({ "services": [service] }).to_string());
@@ -110,7 +110,7 @@ fn invalid_host_port_or_name_is_rejected() {
     refused("a --port 0", json!({ "name": "a", "port": 0 }), "port");
     refused("..", json!({ "name": ".." }), "'.' or '..'");
     assert_eq!(
-        scene.node.ask(&["service", "add", "a", "--address", "[::1]"])["services"][0]["address"],
+        scene.node.request(&["service", "add", "a", "--address", "[::1]"])["services"][0]["address"],
         "::1"
     );
 }
@@ -118,6 +118,7 @@ fn invalid_host_port_or_name_is_rejected() {
 #[test]
 fn owners_fails_while_node_is_joining() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let scene = Scene::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
+    let scene =
+        Fixture::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
     scene.fails("rumormill owners x", 1, "the node is starting (no peer found yet)");
 }

@@ -92,7 +92,7 @@ impl Bench {
     }
 
     /// Sends a request without waiting, and returns its message ID.
-    pub(super) fn ask(&mut self, at: usize, mut body: Value) -> u64 {
+    pub(super) fn request(&mut self, at: usize, mut body: Value) -> u64 {
         self.asked += 1;
         body["msg_id"] = self.asked.into();
         self.write(at, &json!({"src": "c1", "dest": name(at), "body": body}).to_string());
@@ -100,7 +100,7 @@ impl Bench {
     }
 
     pub(super) fn call(&mut self, at: usize, body: Value) -> Value {
-        let number = self.ask(at, body);
+        let number = self.request(at, body);
         self.answered(number).1
     }
 

@@ -56,7 +56,7 @@ fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench,
         let writes = next(&mut random).is_multiple_of(2);
         let body =
             if writes { json!({"type": "broadcast", "message": operation}) } else { json!({"type": "read"}) };
-        asked.push((bench.ask(at, body), Instant::now(), writes.then_some(operation)));
+        asked.push((bench.request(at, body), Instant::now(), writes.then_some(operation)));
         bench.carry(begun + PAUSE * (operation as u32 + 1));
     }
     bench.carry(Instant::now() + Duration::from_secs(2));

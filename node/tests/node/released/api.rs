@@ -2,7 +2,7 @@
 
 use super::{check_offer, place};
 use crate::commands::{Process, begun};
-use crate::support::{ask, node};
+use crate::support::{node, request};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -10,7 +10,7 @@ use std::io::Read;
 #[tokio::test]
 async fn released_routes_and_fields_still_exist() {
     let node = node("described").start().await.expect("start");
-    let description = ask(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
+    let description = request(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
     let mut offered = BTreeSet::new();
     let (mut taken, mut given) = (BTreeSet::new(), BTreeSet::new());
     for (path, methods) in object(&description["paths"]) {

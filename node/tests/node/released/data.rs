@@ -82,23 +82,23 @@ fn released_backups_are_restored() {
         fs::write(&file, lines.collect::<String>()).expect("failed to write the backup");
 
         let node = Process::start("new", "127.0.0.1:0", &[]);
-        let restored = node.ask(&["restore", &file.display().to_string()]);
+        let restored = node.request(&["restore", &file.display().to_string()]);
         assert_eq!(
             restored,
             json!({ "written": live, "kept": 0, "ended": expired, "refused": 0 }),
             "{version}"
         );
-        let listed = node.ask(&["keys"]);
+        let listed = node.request(&["keys"]);
         let listed = listed["keys"].as_array().expect("a list of keys");
         assert_eq!(permanent(listed), permanent(&backup(version)), "{version}");
-        assert_eq!(node.ask(&["get", "lease"])["value"], 1, "{version}");
+        assert_eq!(node.request(&["get", "lease"])["value"], 1, "{version}");
     }
 }
 
 #[test]
 fn released_configuration_and_template_render_the_same_output() {
     let node = configured_node("render");
-    assert_eq!(node.ask(&["members"])["members"][0]["tags"], json!({ "zone": "eu-1" }));
+    assert_eq!(node.request(&["members"])["members"][0]["tags"], json!({ "zone": "eu-1" }));
     let rendered = until("the service's health check to pass", || {
         let rendered = succeeds(&["render", &fixture("0.1.1/template.j2"), "-", "--url", &node.url]);
         rendered.contains(":8080").then_some(rendered)
@@ -112,7 +112,7 @@ fn watch_resumes_from_released_state_file() {
     let directory = place("watch");
     fs::copy(fixture("0.1.1/watch-state"), directory.join("state")).expect("failed to copy the state file");
     // The command runs for one key at a time in key order, so it would run for the recorded keys before this one.
-    node.ask(&["set", "app/new", "1"]);
+    node.request(&["set", "app/new", "1"]);
     let mut watch = rumormill(&["watch", "app/", "--url", &node.url, "--state", "state", "--exec"]);
     watch.args(["sh", "-c", "echo \"$RUMORMILL_KEY\" >>runs"]).current_dir(&directory);
     let _watch = Running(watch.spawn().expect("failed to start `watch`"));

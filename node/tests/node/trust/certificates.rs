@@ -2,7 +2,7 @@
 
 use super::wires::{LISTENS_AS, checked_connector, connect, connector, head};
 use super::{start, upgrade};
-use crate::support::{CLUSTER, LIMIT, all_read, ask, holds, node, statuses, until};
+use crate::support::{CLUSTER, LIMIT, all_read, holds, node, request, statuses, until};
 use data_encoding::BASE64;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, IsCa, KeyPair,
@@ -163,14 +163,14 @@ async fn expired_certificate_does_not_stop_cluster() {
     all_read(&nodes, "k", &json!(1)).await;
     nodes[0].ready().await.expect("the node is running");
     assert_eq!(
-        ask(&nodes[0], "GET", "/readyz", &[], "").await.status,
+        request(&nodes[0], "GET", "/readyz", &[], "").await.status,
         200,
         "an expired certificate does not affect readiness"
     );
     let token = Keys::from(key).token(CLUSTER, Role::Metrics, DAY);
     let bearer = [("authorization", format!("Bearer {token}"))];
     let headers = bearer.each_ref().map(|(name, value)| (*name, value.as_str()));
-    let metrics = ask(&nodes[0], "GET", "/metrics", &headers, "").await.body;
+    let metrics = request(&nodes[0], "GET", "/metrics", &headers, "").await.body;
     assert!(metrics.contains("\nrumormill_certificate_expires_in_seconds 0\n"), "{metrics}");
 }
 

@@ -12,7 +12,8 @@ pub(crate) mod certificates;
 
 use crate::access::routes;
 use crate::support::{
-    CLUSTER, Client as Socket, all_read, ask, check_problem, cluster, count_of, holds, node, statuses, until,
+    CLUSTER, Client as Socket, all_read, check_problem, cluster, count_of, holds, node, request, statuses,
+    until,
 };
 use rumormill_api::{Role, SetBody, SetKind};
 use rumormill_core::{Codec, Status};
@@ -64,7 +65,7 @@ async fn only_nodes_with_the_cluster_key_can_join() {
         let builder = if let Some(keys) = other { builder.keys(keys) } else { builder };
         let stranger = builder.start().await.expect("the node starts");
         until("the stranger to be refused", async || {
-            let metrics = ask(&stranger, "GET", "/metrics", &[("authorization", &bearer)], "").await.body;
+            let metrics = request(&stranger, "GET", "/metrics", &[("authorization", &bearer)], "").await.body;
             let line = metrics.lines().find_map(|line| line.strip_prefix("rumormill_links_broken_total "));
             line.is_some_and(|count| count != "0").then_some(())
         })
@@ -275,11 +276,11 @@ async fn only_public_routes_work_without_credentials() {
     {
         let mut stream = connect(&tls, target.local_addr()).await.expect("the TLS handshake succeeds");
         let length = body.len();
-        let request = format!(
+        let text = format!(
             "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\n\
              content-length: {length}\r\n\r\n{body}"
         );
-        stream.write_all(request.as_bytes()).await.expect("the peer reads");
+        stream.write_all(text.as_bytes()).await.expect("the peer reads");
         let answer = head(&mut stream).await.expect("a response");
         // The dashboard's files are public, but the data is not.
         let is_open = method == "GET" && ["/", "/index.html", "/api/v1/openapi.json"].contains(&path);
@@ -288,17 +289,17 @@ async fn only_public_routes_work_without_credentials() {
         assert_eq!(is_refused, !is_open, "{method} {path} over TLS: {answer}");
         // A plaintext request from another machine.
         let elsewhere = [("host", "10.0.0.1:7700")];
-        let answer = ask(&target, method, path, &elsewhere, body).await;
+        let answer = request(&target, method, path, &elsewhere, body).await;
         check_problem(&answer, 403, "no-key", "--key-file");
     }
     assert_eq!(target.entry("secret").await.expect("the node is running"), before);
     for headers in [[("host", "10.0.0.1:7700")], [("host", "127.0.0.1")]] {
-        assert_eq!(ask(&target, "GET", "/healthz", &headers, "").await.status, 200);
+        assert_eq!(request(&target, "GET", "/healthz", &headers, "").await.status, 200);
     }
 
     // Local requests need a token too.
     check_problem(
-        &ask(&target, "GET", "/api/v1/keys/secret", &[], "").await,
+        &request(&target, "GET", "/api/v1/keys/secret", &[], "").await,
         401,
         "no-token",
         "rumormill token",

@@ -1,6 +1,6 @@
 use super::start;
 use crate::access::routes;
-use crate::support::{Answer, CLUSTER, Client as Socket, ask, check_problem, cluster, until};
+use crate::support::{CLUSTER, Client as Socket, Response, check_problem, cluster, request, until};
 use futures_util::StreamExt;
 use rumormill_api::{
     CodeBody, CodeView, Command, OBSERVE_SUBPROTOCOL, PeerQuery, Reply, Request, Role, ServerMessage,
@@ -22,8 +22,8 @@ pub(super) fn token(key: &Key, role: Role) -> String {
     Keys::from(key.clone()).token(CLUSTER, role, HOUR)
 }
 
-async fn ask_with(node: &NodeHandle, token: &str, method: &str, path: &str, body: &str) -> Answer {
-    ask(node, method, path, &[("authorization", &format!("Bearer {token}"))], body).await
+async fn request_with(node: &NodeHandle, token: &str, method: &str, path: &str, body: &str) -> Response {
+    request(node, method, path, &[("authorization", &format!("Bearer {token}"))], body).await
 }
 
 /// Opens an observer socket with a token or a login code.
@@ -71,13 +71,13 @@ async fn each_route_requires_its_documented_role() {
         }
         if path == "/api/v1/codes" {
             let refused =
-                ask_with(&node, &token(&key, Role::Admin), &method, &path, r#"{"role":"read"}"#).await;
+                request_with(&node, &token(&key, Role::Admin), &method, &path, r#"{"role":"read"}"#).await;
             check_problem(&refused, 403, "no-key", "--key-file");
             continue;
         }
         let needed = needed(&method, &path);
         for role in Role::ALL {
-            let answer = ask_with(&node, &token(&key, role), &method, &path, body).await;
+            let answer = request_with(&node, &token(&key, role), &method, &path, body).await;
             if needed.is_some_and(|needed| role < needed) {
                 check_problem(&answer, 403, "role", &format!("'{role}'"));
             } else {
@@ -132,19 +132,24 @@ async fn revoked_or_expired_token_closes_its_connections() {
     let mut socket = observe(&nodes[0], &revoked).await.expect("the token allows reads");
     let admin = token(&key, Role::Admin);
     let body = format!(r#"{{"token": "{revoked}"}}"#);
-    let answer = ask_with(&nodes[1], &admin, "POST", "/api/v1/revocations", &body).await;
+    let answer = request_with(&nodes[1], &admin, "POST", "/api/v1/revocations", &body).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     assert!(!answer.body.contains(&revoked), "the response must not contain the token: {answer:?}");
     let ended = timeout(ENDS_WITHIN, async { while let Ok(Some(_)) = watch.next().await {} });
     ended.await.expect("the watch ends");
     let ended = timeout(ENDS_WITHIN, async { while let Some(Ok(_)) = socket.0.next().await {} });
     ended.await.expect("the socket ends");
-    let answer = ask_with(&nodes[0], &revoked, "GET", "/api/v1/status", "").await;
+    let answer = request_with(&nodes[0], &revoked, "GET", "/api/v1/status", "").await;
     check_problem(&answer, 401, "no-token", "revoked");
     // A revocation cannot be deleted.
-    let own = ask_with(&nodes[0], &admin, "GET", "/api/v1/keys?prefix=rumormill:", "").await.json();
+    let own = request_with(&nodes[0], &admin, "GET", "/api/v1/keys?prefix=rumormill:", "").await.json();
     let path = format!("/api/v1/keys/{}", own["keys"][0]["key"].as_str().expect("the revocation is stored"));
-    check_problem(&ask_with(&nodes[0], &admin, "DELETE", &path, "").await, 403, "own-key", "are reserved");
+    check_problem(
+        &request_with(&nodes[0], &admin, "DELETE", &path, "").await,
+        403,
+        "own-key",
+        "are reserved",
+    );
 
     let short = Keys::from(key).token(CLUSTER, Role::Read, Duration::from_secs(2));
     let mut socket = observe(&nodes[0], &short).await.expect("the token allows reads");
@@ -161,15 +166,15 @@ async fn login_code_is_exchanged_once_for_a_token() {
     let made: CodeView =
         client.send(hyper::Method::POST, "codes", Some(&body)).await.expect("the client has the key");
     let code = made.code.expect("the cluster has a key");
-    let answer = ask_with(&node, &code, "GET", "/api/v1/status", "").await;
+    let answer = request_with(&node, &code, "GET", "/api/v1/status", "").await;
     check_problem(&answer, 401, "no-token", "rumormill token");
     let mut socket = observe(&node, &code).await.expect("the code is valid");
     let first: ServerMessage = serde_json::from_value(socket.json().await).expect("a message");
     let ServerMessage::Token { token, at: None } = first else { panic!("{first:?}") };
     assert!(observe(&node, &code).await.is_none(), "a code is single-use");
     assert!(observe(&node, &token).await.is_some(), "the token can be reused");
-    assert_eq!(ask_with(&node, &token, "PUT", "/api/v1/keys/k", r#"{"value": 1}"#).await.status, 200);
-    assert_eq!(ask_with(&node, &token, "POST", "/api/v1/leave", "").await.status, 403);
+    assert_eq!(request_with(&node, &token, "PUT", "/api/v1/keys/k", r#"{"value": 1}"#).await.status, 200);
+    assert_eq!(request_with(&node, &token, "POST", "/api/v1/leave", "").await.status, 403);
 }
 
 #[tokio::test]

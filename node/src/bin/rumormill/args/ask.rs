@@ -12,7 +12,7 @@ use std::path::PathBuf;
 
 /// A command that sends requests to a running node.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Ask {
+pub(crate) enum ClientCommand {
     /// Show the status of a node
     Status(Target),
     /// List the cluster members known to a node

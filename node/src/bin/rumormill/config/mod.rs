@@ -72,7 +72,7 @@ pub(crate) struct Pages {
 
 impl Pages {
     /// Applies these settings to a builder.
-    pub(crate) fn tell(&self, mut builder: NodeBuilder) -> NodeBuilder {
+    pub(crate) fn apply_to(&self, mut builder: NodeBuilder) -> NodeBuilder {
         if let Some(folder) = &self.folder {
             builder = builder.page(folder);
         }

@@ -63,7 +63,7 @@ struct ServiceFields {
 struct CheckFields {
     http: Option<String>,
     tcp: Option<String>,
-    command: Option<Words>,
+    command: Option<CommandLine>,
     interval_ms: Option<u64>,
     timeout_ms: Option<u64>,
     failures: Option<NonZeroU32>,
@@ -71,7 +71,7 @@ struct CheckFields {
 
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "it must be a string or a list of strings (put numbers in quotes)")]
-enum Words {
+enum CommandLine {
     Line(String),
     List(Box<[String]>),
 }
@@ -110,8 +110,8 @@ fn check(fields: CheckFields) -> Result<Check, String> {
             words::host_and_port(&address).map_err(|why| format!("'tcp': {why}"))?;
             Probe::Tcp(address)
         }
-        (None, None, Some(Words::Line(line))) => Probe::Command(words::command(&line).map_err(|why| format!("'command': {why}"))?),
-        (None, None, Some(Words::List(words))) if !words.is_empty() => Probe::Command(words::with_home(&words)?),
+        (None, None, Some(CommandLine::Line(line))) => Probe::Command(words::command(&line).map_err(|why| format!("'command': {why}"))?),
+        (None, None, Some(CommandLine::List(words))) if !words.is_empty() => Probe::Command(words::with_home(&words)?),
         _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
     };
     let time = |name: &str, ms: u64| match TIMES_MS.contains(&ms) {

@@ -2,12 +2,12 @@
 //!
 //! A node serves TLS and plain HTTP on one port, and distinguishes them by the first byte. TLS is for clients
 //! that have the cluster key, and plain HTTP is for local clients and health probes. This module
-//! authenticates requests by key, token or login code. `grant` handles authorisation, and `origin` defines
+//! authenticates requests by key, token or login code. `permissions` handles authorisation, and `origin` defines
 //! the access rules for a cluster without a key.
 
+use super::authorization::Permissions;
 use super::codes::{CODE_PREFIX, Codes};
-use super::grant::Grant;
-use super::origin::{Access, Asker, Refusal};
+use super::origin::{Access, ClientKind, Refusal};
 use super::upgrade::Upgrade;
 use crate::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::clock;
@@ -32,7 +32,7 @@ const PAGE_LIFETIME: Duration = Duration::from_secs(12 * 3_600);
 
 /// The source of the keys that a listener accepts.
 #[derive(Debug, Clone)]
-pub(crate) enum Lock {
+pub(crate) enum KeySource {
     /// The node's cluster keys.
     Cluster(Arc<Proofs>),
     /// The path of the local client key file, and the cluster name.
@@ -44,21 +44,21 @@ pub(crate) enum Lock {
 
 /// The keys from the local client key file that a keyless node uses for one connection.
 #[derive(Debug, Clone)]
-struct Found(Arc<Proofs>);
+struct LocalKeys(Arc<Proofs>);
 
 /// Sets up an accepted connection, with TLS if the client starts a handshake. The returned extensions are
 /// added to each of its requests.
-pub(super) async fn open(stream: TcpStream, lock: Option<&Lock>) -> io::Result<(Stream, Extensions)> {
+pub(super) async fn open(stream: TcpStream, lock: Option<&KeySource>) -> io::Result<(Stream, Extensions)> {
     let opening = async {
         let (mut first, mut extensions) = ([0], Extensions::new());
         if lock.is_none() || stream.peek(&mut first).await? == 0 || first != [FIRST_BYTE] {
             return Ok((Box::new(stream) as Stream, extensions));
         }
         let proofs = match lock {
-            Some(Lock::Cluster(proofs)) => proofs.clone(),
-            Some(Lock::Commands(file, cluster)) if let Ok(keys) = file::read_again(file) => {
+            Some(KeySource::Cluster(proofs)) => proofs.clone(),
+            Some(KeySource::Commands(file, cluster)) if let Ok(keys) = file::read_again(file) => {
                 let found = Arc::new(Proofs::new(&keys, cluster));
-                extensions.insert(Found(found.clone()));
+                extensions.insert(LocalKeys(found.clone()));
                 found
             }
             _ => return Ok((Box::new(stream) as Stream, extensions)),
@@ -72,9 +72,9 @@ pub(super) async fn open(stream: TcpStream, lock: Option<&Lock>) -> io::Result<(
 
 /// An admitted client.
 #[derive(Debug)]
-pub(super) struct Guest {
-    pub(super) asker: Asker,
-    pub(super) grant: Grant,
+pub(super) struct Caller {
+    pub(super) client_kind: ClientKind,
+    pub(super) permissions: Permissions,
     /// The server's key proof, to be sent in the response.
     pub(super) proof: Option<HeaderValue>,
 }
@@ -84,7 +84,7 @@ const FORWARDED: [&str; 4] = ["forwarded", "x-forwarded-for", "x-real-ip", "via"
 
 /// Authenticates requests.
 #[derive(Debug, Clone)]
-pub(crate) struct Door {
+pub(crate) struct Authenticator {
     /// This node's name, or `None` if the listener accepts no tokens.
     node: Option<NodeId>,
     /// `None` if the cluster has no key.
@@ -93,7 +93,7 @@ pub(crate) struct Door {
     codes: Arc<Codes>,
 }
 
-impl Door {
+impl Authenticator {
     pub(crate) fn new(node: Option<NodeId>, proofs: Option<Arc<Proofs>>, protection: Protection) -> Self {
         Self { node, proofs, protection, codes: Arc::default() }
     }
@@ -105,11 +105,11 @@ impl Door {
         access: &Access,
         request: &Parts,
         nodes: impl AsyncFnOnce() -> Vec<Address>,
-    ) -> Result<Guest, Refusal> {
+    ) -> Result<Caller, Refusal> {
         if let Some(proofs) = &self.proofs {
             return self.with_key(proofs, access, request);
         }
-        if let Some(Found(proofs)) = request.extensions.get() {
+        if let Some(LocalKeys(proofs)) = request.extensions.get() {
             let guest = by_key(proofs, request).ok_or(Refusal::Key)??;
             // A keyless member would give anyone access to a cluster that has a key.
             return if request.uri.path() == GOSSIP_PATH { Err(Refusal::Keyless) } else { Ok(guest) };
@@ -119,7 +119,11 @@ impl Door {
         if self.protection == Protection::Loopback && is_forwarded {
             return Err(Refusal::Forwarded);
         }
-        Ok(Guest { asker: access.admit(request, nodes).await?, grant: Grant::ALL, proof: None })
+        Ok(Caller {
+            client_kind: access.admit(request, nodes).await?,
+            permissions: Permissions::ALL,
+            proof: None,
+        })
     }
 
     /// Issues a one-time login code for the dashboard. Returns `None` if the cluster has no key, because no
@@ -143,7 +147,7 @@ impl Door {
         upgrade.offered().find_map(|word| badge::check(word, self.proofs.as_deref()))
     }
 
-    fn with_key(&self, proofs: &Arc<Proofs>, access: &Access, request: &Parts) -> Result<Guest, Refusal> {
+    fn with_key(&self, proofs: &Arc<Proofs>, access: &Access, request: &Parts) -> Result<Caller, Refusal> {
         if let Some(guest) = by_key(proofs, request) {
             return guest;
         }
@@ -152,12 +156,14 @@ impl Door {
         }
         // Browsers never attach a token automatically, so the origin need not be checked.
         let origin = request.headers.get(header::ORIGIN);
-        let asker = origin.map_or(Asker::Own, |origin| Asker::Page(origin.clone()));
-        Ok(Guest { asker, grant: self.grant(proofs, request)?, proof: None })
+        let client_kind = origin.map_or(ClientKind::Own, |origin| ClientKind::Page(origin.clone()));
+        Ok(Caller { client_kind, permissions: self.permissions(proofs, request)?, proof: None })
     }
 
-    fn grant(&self, proofs: &Arc<Proofs>, request: &Parts) -> Result<Grant, Refusal> {
-        let (Some(shown), Some(node)) = (credential(request), &self.node) else { return Ok(Grant::NOTHING) };
+    fn permissions(&self, proofs: &Arc<Proofs>, request: &Parts) -> Result<Permissions, Refusal> {
+        let (Some(shown), Some(node)) = (presented_token(request), &self.node) else {
+            return Ok(Permissions::NOTHING);
+        };
         let now = SystemTime::now();
         let fresh = if shown.starts_with(CODE_PREFIX) && request.uri.path() == OBSERVE_PATH {
             let role = self.codes.take(shown, clock::since_boot()).ok_or(Refusal::Code)?;
@@ -167,24 +173,31 @@ impl Door {
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| shown.to_owned());
-        let (role, bond) = proofs.role(&token, node, now).map_err(Refusal::Token)?;
-        Ok(Grant { role: Some(role), bond: Some(bond), has_key: false, token: Some(token), is_new })
+        let (role, credential) = proofs.role(&token, node, now).map_err(Refusal::Token)?;
+        Ok(Permissions {
+            role: Some(role),
+            credential: Some(credential),
+            has_key: false,
+            token: Some(token),
+            is_new,
+        })
     }
 }
 
 /// Authenticates a request by its key proof. Returns `None` if it carries no proof.
-fn by_key(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Guest, Refusal>> {
+fn by_key(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Caller, Refusal>> {
     let (binding, offer) = (request.extensions.get::<Binding>()?, request.headers.get(KEY)?);
-    let Some((proof, bond)) = proofs.answer(offer, binding) else { return Some(Err(Refusal::Key)) };
+    let Some((proof, credential)) = proofs.answer(offer, binding) else { return Some(Err(Refusal::Key)) };
     // A node that proxies a request sends the original client's role and is limited to that role.
     let role = request.headers.get(ROLE).and_then(|role| role.to_str().ok()?.parse().ok());
-    let grant = Grant { role, bond: Some(bond), has_key: true, token: None, is_new: false };
-    Some(Ok(Guest { asker: Asker::Own, grant, proof: Some(proof) }))
+    let permissions =
+        Permissions { role, credential: Some(credential), has_key: true, token: None, is_new: false };
+    Some(Ok(Caller { client_kind: ClientKind::Own, permissions, proof: Some(proof) }))
 }
 
 /// Returns the token or login code of a request. Browsers cannot set headers on a WebSocket, so they send it
 /// in the list of subprotocols.
-fn credential(request: &Parts) -> Option<&str> {
+fn presented_token(request: &Parts) -> Option<&str> {
     let authorization = request.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let bearer = authorization.and_then(|value| {
         let (scheme, token) = value.split_once(' ')?;

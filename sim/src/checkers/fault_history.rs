@@ -15,7 +15,7 @@ const FORGET_WATCHED: Duration = Duration::from_secs(60);
 
 /// The active faults and the fault history of a run.
 #[derive(Debug)]
-pub(crate) struct Calm {
+pub(crate) struct FaultHistory {
     since: Instant,
     tuning: Tuning,
     network: Network,
@@ -23,7 +23,7 @@ pub(crate) struct Calm {
     /// Highest latency bound of any network configuration so far.
     longest: Duration,
     /// Whether any fault has made clocks or frame delays unpredictable.
-    no_time_holds: bool,
+    is_timing_unpredictable: bool,
     /// Largest clock offset so far. To the affected node, that much additional time has passed.
     skew: Duration,
     /// Whether the only disturbances so far were crashes, leaves and restarts.
@@ -37,7 +37,7 @@ pub(crate) struct Calm {
     have_met: Cell<bool>,
 }
 
-impl Calm {
+impl FaultHistory {
     pub(crate) fn new(scenario: &Scenario) -> Self {
         let Scenario { tuning, network, .. } = *scenario;
         let links_max = tuning.links_max;
@@ -47,10 +47,10 @@ impl Calm {
             network,
             links_max,
             longest: network.latency.longest(),
-            no_time_holds: network.bandwidth_bytes_per_s > 0,
+            is_timing_unpredictable: network.bandwidth_bytes_per_s > 0,
             skew: Duration::ZERO,
-            faultless: answers_in_time(&tuning, &network),
-            only_cuts: answers_in_time(&tuning, &network),
+            faultless: responds_in_time(&tuning, &network),
+            only_cuts: responds_in_time(&tuning, &network),
             paused: BTreeSet::new(),
             slow: BTreeMap::new(),
             delayed: BTreeMap::new(),
@@ -67,13 +67,17 @@ impl Calm {
     ///
     /// The remaining TTL is transmitted as a duration, so each hop extends it by the transit time. The error
     /// is unbounded if clocks are inaccurate or frames can be queued.
-    pub(crate) fn ends_within(&self, nodes: u32) -> Duration {
-        if self.no_time_holds { Duration::from_micros(u64::MAX) } else { self.longest * u64::from(nodes) * 2 }
+    pub(crate) fn expiry_error_max(&self, nodes: u32) -> Duration {
+        if self.is_timing_unpredictable {
+            Duration::from_micros(u64::MAX)
+        } else {
+            self.longest * u64::from(nodes) * 2
+        }
     }
 
     /// Returns how long a settled cluster is observed: long enough to probe a member, suspect it and mark it
     /// as down.
-    pub(crate) fn lull(&self, nodes: u32) -> Duration {
+    pub(crate) fn observation_period(&self, nodes: u32) -> Duration {
         self.tuning.probe_us * 2 + suspicion_longest(&self.tuning, nodes) + self.tuning.interval_us * 4
     }
 
@@ -88,8 +92,8 @@ impl Calm {
 
     /// Returns how long a false positive may last in a settled cluster. This is zero unless the network still
     /// loses frames.
-    pub(crate) fn mistakes_last(&self, nodes: u32) -> Duration {
-        if self.network.loss_ppm == 0 { Duration::ZERO } else { self.lull(nodes) * 2 }
+    pub(crate) fn false_positive_duration(&self, nodes: u32) -> Duration {
+        if self.network.loss_ppm == 0 { Duration::ZERO } else { self.observation_period(nodes) * 2 }
     }
 
     /// Returns `true` if, so far, a missing response can only mean that the peer is not running.
@@ -116,7 +120,7 @@ impl Calm {
     /// Records an action. Every action counts as a disturbance, including one that ends a fault.
     pub(crate) fn on_act(&mut self, act: &Act, now: Instant) {
         self.since = self.since.max(now);
-        self.no_time_holds |= matches!(
+        self.is_timing_unpredictable |= matches!(
             act,
             Act::Pause { .. }
                 | Act::Slow { .. }
@@ -129,7 +133,7 @@ impl Calm {
                 | Act::Move { .. }
         );
         let is_plain = match act {
-            Act::Tune(tuning) => answers_in_time(tuning, &self.network),
+            Act::Tune(tuning) => responds_in_time(tuning, &self.network),
             _ => is_plain(act),
         };
         self.faultless &= is_plain;
@@ -146,7 +150,7 @@ impl Calm {
             Act::Network(network) => {
                 self.network = *network;
                 self.longest = self.longest.max(network.latency.longest());
-                self.no_time_holds |= network.bandwidth_bytes_per_s > 0;
+                self.is_timing_unpredictable |= network.bandwidth_bytes_per_s > 0;
             }
             Act::Clock { skew_us, .. } => {
                 self.skew = self.skew.max(Duration::from_micros(skew_us.unsigned_abs()));
@@ -215,7 +219,7 @@ impl Calm {
         // A seed may have stopped before it introduced the joining nodes to each other.
         if !self.have_met.get() {
             self.have_met.set(sim.have_met());
-            if !self.have_met.get() && sim.has_strangers() {
+            if !self.have_met.get() && sim.is_disconnected() {
                 return None;
             }
         }
@@ -224,7 +228,7 @@ impl Calm {
         // after its peers have removed it and none of its seeds is running.
         let is_forgotten = |after: Duration| self.tuning.forget_us < after * 2;
         if (is_forgotten(disturbed) && !self.faultless)
-            || (is_forgotten(disturbed + self.skew) && sim.has_strangers())
+            || (is_forgotten(disturbed + self.skew) && sim.is_disconnected())
         {
             return None;
         }
@@ -234,7 +238,7 @@ impl Calm {
 
 /// Returns `true` if every running node responds well within the probe timeout, even if a link must be
 /// established first.
-fn answers_in_time(tuning: &Tuning, network: &Network) -> bool {
+fn responds_in_time(tuning: &Tuning, network: &Network) -> bool {
     let limiter = tuning.limiter;
     network.loss_ppm == 0
         // A reordered handshake is invalid, and the two nodes then back off from each other.

@@ -1,5 +1,5 @@
 //! Authorisation: the role that each request requires, and the permissions of the client. Authentication is
-//! in `door`.
+//! in `authenticator`.
 //!
 //! API reads require the read role. API writes that are not listed here require the admin role. Unlisted
 //! paths outside the API serve only the dashboard's files and the health probes, and require no role.
@@ -7,7 +7,7 @@
 use super::problem::{Failure, problem};
 use crate::address::GOSSIP_PATH;
 use crate::address::OBSERVE_PATH;
-use crate::trust::Bond;
+use crate::trust::Credential;
 use axum::http::{Method, StatusCode};
 use rumormill_api::Role;
 use rumormill_api::exact::Command;
@@ -65,11 +65,11 @@ pub(super) fn needed_by(command: &Command) -> Role {
 
 /// The permissions of a client, and the credential that limits their lifetime.
 #[derive(Clone)]
-pub(crate) struct Grant {
+pub(crate) struct Permissions {
     /// `None` for an unauthenticated client.
     pub(super) role: Option<Role>,
     /// The credential that the permissions depend on. `None` if the cluster has no key.
-    pub(super) bond: Option<Bond>,
+    pub(super) credential: Option<Credential>,
     /// Whether the client has the cluster key itself.
     pub(super) has_key: bool,
     /// The client's token, if it used one.
@@ -78,21 +78,21 @@ pub(crate) struct Grant {
     pub(super) is_new: bool,
 }
 
-impl fmt::Debug for Grant {
+impl fmt::Debug for Permissions {
     /// Omits the token, which is a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Grant({:?})", self.role)
     }
 }
 
-impl Grant {
+impl Permissions {
     /// Full access, for a cluster without a key.
     pub(super) const ALL: Self =
-        Self { role: Some(Role::Admin), bond: None, has_key: true, token: None, is_new: false };
+        Self { role: Some(Role::Admin), credential: None, has_key: true, token: None, is_new: false };
 
     /// The permissions of an unauthenticated client.
     pub(super) const NOTHING: Self =
-        Self { role: None, bond: None, has_key: false, token: None, is_new: false };
+        Self { role: None, credential: None, has_key: false, token: None, is_new: false };
 
     /// Checks that the client has the required permission.
     pub(super) fn check(&self, need: Need) -> Result<(), Failure> {
@@ -115,12 +115,12 @@ impl Grant {
         if role >= needed {
             return Ok(());
         }
-        Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", too_little(role, needed)))
+        Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", forbidden(role, needed)))
     }
 }
 
 /// Returns the error message for an insufficient role.
-pub(super) fn too_little(role: Role, needed: Role) -> String {
+pub(super) fn forbidden(role: Role, needed: Role) -> String {
     format!(
         "this request requires the role '{needed}', but the token has the role '{role}'; create a new one \
          with `rumormill token`"

@@ -24,23 +24,23 @@ use serde_json::json;
 pub(crate) type StoreMessage = Message<Question, Delta>;
 
 /// The faulty member's link to one node.
-pub(crate) struct Mad {
+pub(crate) struct FaultyPeer {
     end: End,
     number: u64,
 }
 
-impl Mad {
+impl FaultyPeer {
     /// Connects to the node `with` and asserts that the handshake is accepted.
     fn link(net: &mut Net, with: &str) -> Self {
         let end = net.socket(with);
-        let mad = Self::greet(net, end, "mad", None);
+        let faulty = Self::handshake(net, end, "mad", None);
         assert!(net.engine(with).linked_peers().contains(&id("mad")), "it has a link");
         assert_eq!(net.engine(with).members().status(&id("mad")), Some(Status::Alive), "it is a member");
-        mad
+        faulty
     }
 
     /// Sends a handshake, without checking whether it is accepted.
-    pub(crate) fn greet(net: &mut Net, end: End, name: &str, address: Option<Address>) -> Self {
+    pub(crate) fn handshake(net: &mut Net, end: End, name: &str, address: Option<Address>) -> Self {
         let hello = Hello {
             version: wire::VERSION,
             cluster: "test".into(),
@@ -58,7 +58,7 @@ impl Mad {
     }
 
     /// Sends a message and returns its encoded size in bytes.
-    pub(crate) fn say(&mut self, net: &mut Net, message: serde_json::Value) -> usize {
+    pub(crate) fn send(&mut self, net: &mut Net, message: serde_json::Value) -> usize {
         self.number += 1;
         let message: StoreMessage = serde_json::from_value(message).expect("a message");
         let frame = wire::encode(&Frame { number: self.number, message }, Codec::Postcard);
@@ -74,7 +74,7 @@ impl Mad {
 
     /// Makes the node send a sync request, and returns that request.
     fn question(&mut self, net: &mut Net) -> Question {
-        self.say(net, json!({"summary": {"store": 0, "members": 0, "mode": "push-pull"}}));
+        self.send(net, json!({"summary": {"store": 0, "members": 0, "mode": "push-pull"}}));
         let questions = self.heard(net).filter_map(|message| match message {
             Message::Digest { digest, .. } => Some(digest),
             _ => None,
@@ -101,7 +101,7 @@ impl Mad {
         (delta["writers"], delta["page"]) = (writers, page);
         let mut message = json!({"delta": {"digest": null}});
         message["delta"]["delta"] = delta;
-        self.say(net, message);
+        self.send(net, message);
     }
 }
 
@@ -160,7 +160,7 @@ fn store_recovers_from_forged_batch_that_deletes_everything() {
     let mut net = two_nodes();
     let before = readings(&net, "a");
     // Claim to have seen the same writes as the node, and that none of them is still live.
-    Mad::link(&mut net, "a").answer(&mut net, json!([]), json!({"others": []}));
+    FaultyPeer::link(&mut net, "a").answer(&mut net, json!([]), json!({"others": []}));
     assert!(net.engine("a").state().is_empty(), "the forged batch was accepted");
     net.run_until("a and b agree", Net::agree);
     assert_eq!(readings(&net, "a"), before);
@@ -180,12 +180,12 @@ fn store_recovers_from_forged_batch_that_deletes_everything() {
 #[test]
 fn forged_context_does_not_suppress_later_writes() {
     let mut net = two_nodes();
-    let mut mad = Mad::link(&mut net, "a");
+    let mut faulty = FaultyPeer::link(&mut net, "a");
     let writer = |node: &str, generation: u64| json!({"node": node, "generation": generation});
     let all = json!({"all": [[1, SEQUENCE_MAX - 1]], "from": []});
     let writers = json!([writer("a", 1), writer("b", 1), writer("b", 2)]);
     let context = json!([[0, all, SEQUENCE_MAX], [1, all, SEQUENCE_MAX], [2, all, SEQUENCE_MAX]]);
-    mad.answer(&mut net, writers, json!({"context": context, "others": []}));
+    faulty.answer(&mut net, writers, json!({"context": context, "others": []}));
     assert!(net.engine("a").state().is_empty(), "the forged batch was accepted");
     net.run_until("a and b agree", Net::agree);
     for node in ["a", "b"] {
@@ -231,9 +231,9 @@ fn impossible_member_record_is_rejected() {
         json!({"metadata": {"version": u64::MAX, "generation": 1, "tags": {}, "services": []}}),
         json!({"metadata": {"version": 1, "generation": u64::MAX, "tags": {}, "services": []}}),
     ] {
-        let mut mad = Mad::link(&mut net, "a");
-        mad.say(&mut net, claim("b", &fields));
-        assert!(!mad.is_linked(&net));
+        let mut faulty = FaultyPeer::link(&mut net, "a");
+        faulty.send(&mut net, claim("b", &fields));
+        assert!(!faulty.is_linked(&net));
         assert_eq!(net.engine("a").members().status(&id("b")), Some(Status::Alive));
     }
     assert!(is_unreadable(claim("b", &json!({"status": "suspect", "accusers": accusers}))));
@@ -243,10 +243,10 @@ fn impossible_member_record_is_rejected() {
 #[test]
 fn message_with_too_many_member_records_is_rejected() {
     let mut net = Net::joined(&["a"], Tuning::default());
-    let mut mad = Mad::link(&mut net, "a");
+    let mut faulty = FaultyPeer::link(&mut net, "a");
     let record = claim("x", &json!({}))["members"]["records"][0].clone();
-    mad.say(&mut net, json!({"members": {"records": vec![record; 2_000], "compare": null}}));
-    assert!(!mad.is_linked(&net));
+    faulty.send(&mut net, json!({"members": {"records": vec![record; 2_000], "compare": null}}));
+    assert!(!faulty.is_linked(&net));
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn live_node_refutes_any_forged_record() {
         let mut net = three_nodes();
         net.command("b", |engine, now| engine.publish(Service::new("web"), now))
             .expect("below the service limit");
-        Mad::link(&mut net, "a").say(&mut net, claim("b", &fields));
+        FaultyPeer::link(&mut net, "a").send(&mut net, claim("b", &fields));
         net.run(Duration::from_secs(20));
         let is_healthy = |net: &Net| {
             ["a", "b", "c"].iter().all(|at| {
@@ -289,10 +289,10 @@ fn live_node_refutes_any_forged_record() {
 fn cluster_recovers_when_all_peers_are_falsely_reported_down() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     for (at, others) in [("a", ["b", "c"]), ("b", ["a", "c"]), ("c", ["a", "b"])] {
-        let mut mad = Mad::link(&mut net, at);
+        let mut faulty = FaultyPeer::link(&mut net, at);
         for other in others {
             let fields = json!({"incarnation": greatest(&net)});
-            mad.say(&mut net, claim(other, &fields));
+            faulty.send(&mut net, claim(other, &fields));
         }
     }
     net.command("b", |engine, now| engine.set(&key("k"), text("v"), None, now)).expect("a valid write");
@@ -338,9 +338,9 @@ fn message_with_too_many_writes_is_rejected() {
     assert!(is_unreadable(rumors(5_000)) && !is_unreadable(rumors(4_000)));
     let mut net = two_nodes();
     for message in ["announce", "graft"] {
-        let mut mad = Mad::link(&mut net, "a");
-        mad.say(&mut net, json!({message: {"writes": (0..4_000).collect::<Vec<u64>>()}}));
-        assert!(!mad.is_linked(&net), "{message}");
+        let mut faulty = FaultyPeer::link(&mut net, "a");
+        faulty.send(&mut net, json!({message: {"writes": (0..4_000).collect::<Vec<u64>>()}}));
+        assert!(!faulty.is_linked(&net), "{message}");
     }
 }
 
@@ -348,12 +348,12 @@ fn message_with_too_many_writes_is_rejected() {
 #[test]
 fn context_gaps_from_rumors_are_bounded() {
     let mut net = two_nodes();
-    let mut mad = Mad::link(&mut net, "a");
+    let mut faulty = FaultyPeer::link(&mut net, "a");
     for round in (0..40).rev() {
         let passed = (1..4_096).rev().map(|n| (0, 2 * (round * 4_096 + n)));
-        mad.say(&mut net, news(&["x".into()], rumor(0, passed)));
+        faulty.send(&mut net, news(&["x".into()], rumor(0, passed)));
     }
-    assert!(mad.is_linked(&net));
+    assert!(faulty.is_linked(&net));
     let seen = net.engine("a").state().version().writes;
     assert!(seen < 40_000, "{seen} of 160,000");
     net.run_until("a and b agree", Net::agree);
@@ -367,7 +367,7 @@ fn context_gaps_from_rumors_are_bounded() {
 fn frame_with_many_writes_to_one_entry_is_merged() {
     const MANY: u32 = 16_000;
     let mut net = two_nodes();
-    let mut mad = Mad::link(&mut net, "a");
+    let mut faulty = FaultyPeer::link(&mut net, "a");
     let missed = |sequence: u32, content: serde_json::Value| {
         let dot = json!({"writer": 0, "sequence": sequence});
         json!({"Missed": {"dot": dot, "stamp": 0, "left": null, "content": content}})
@@ -378,7 +378,7 @@ fn frame_with_many_writes_to_one_entry_is_merged() {
     let values: Vec<_> = (MANY + 1..2 * MANY).map(|n| missed(n, json!({"Value": {"json": 1}}))).collect();
     let context = json!([[0, {"all": [[1, 2 * MANY]], "from": []}, 0]]);
     let entries = json!([["counter\u{0}1x", shares], ["k\u{0}0", values]]);
-    mad.answer(
+    faulty.answer(
         &mut net,
         json!([{"node": "x", "generation": 1}]),
         json!({"context": context, "entries": entries}),
@@ -387,7 +387,7 @@ fn frame_with_many_writes_to_one_entry_is_merged() {
     let replaced: Vec<_> = (MANY + 1..2 * MANY).map(|n| json!({"writer": 1, "sequence": n})).collect();
     let mut delete = rumor(0, [].into_iter());
     delete["replaced"] = json!(replaced);
-    mad.say(&mut net, news(&["y".into(), "x".into()], delete));
+    faulty.send(&mut net, news(&["y".into(), "x".into()], delete));
     assert!(net.engine("a").state().register(&key("k")).is_none(), "the frame was merged");
     net.run_until("a and b agree", Net::agree);
     assert_quiet(&mut net);
@@ -395,11 +395,11 @@ fn frame_with_many_writes_to_one_entry_is_merged() {
 
 /// Sends a repair batch that introduces 60,000 forged writers.
 fn send_forged_writers(net: &mut Net, at: &str, name: &str) {
-    let mut mad = Mad::link(net, at);
+    let mut faulty = FaultyPeer::link(net, at);
     let writers: Vec<_> = (0..60_000).map(|n| json!({"node": name, "generation": u64::MAX - n})).collect();
     let context: Vec<_> = (0..60_000).map(|n| json!([n, {"all": [[1, 0]], "from": []}, 0])).collect();
-    mad.answer(net, json!(writers), json!({"context": context}));
-    assert!(mad.is_linked(net), "the forged batch was accepted");
+    faulty.answer(net, json!(writers), json!({"context": context}));
+    assert!(faulty.is_linked(net), "the forged batch was accepted");
 }
 
 #[test]
@@ -419,9 +419,9 @@ fn joining_node_syncs_despite_many_forged_writers() {
 #[test]
 fn probe_response_does_not_claim_to_be_in_sync() {
     let mut net = Net::joined(&["a"], Tuning::default());
-    let mut mad = Mad::link(&mut net, "a");
-    mad.say(&mut net, json!({"summary": {"store": null, "members": 0, "mode": "push-pull"}}));
-    let received: Vec<_> = mad.heard(&net).collect();
+    let mut faulty = FaultyPeer::link(&mut net, "a");
+    faulty.send(&mut net, json!({"summary": {"store": null, "members": 0, "mode": "push-pull"}}));
+    let received: Vec<_> = faulty.heard(&net).collect();
     assert!(received.iter().any(|message| matches!(message, Message::Deferred)), "{received:?}");
     assert!(!received.iter().any(|message| matches!(message, Message::InSync)), "{received:?}");
 }
