@@ -1,17 +1,19 @@
 //! Configures and starts a node. Starting validates the settings, binds the port, loads the data directory,
 //! and spawns the driver, the HTTP server and the background tasks.
 
-use crate::address::{GOSSIP_PATH, InvalidAddress, OutOfReach, check_reach, is_link_local, join_address};
-use crate::capacity::Capacity;
-use crate::clock::{Clock, first_writer};
-use crate::discovery::{self, Lookup};
-use crate::disk::{CommitTask, Pace};
-use crate::driver::Driver;
-use crate::events::Events;
-use crate::faults::Faults;
 use crate::handle::{Inner, NodeHandle};
 use crate::http::{self, Access, Authenticator, HostName, InvalidOrigin, KeySource, Origin, Page};
+use crate::net::address::{
+    GOSSIP_PATH, InvalidAddress, OutOfReach, check_reach, is_link_local, join_address,
+};
+use crate::net::discovery::{self, Lookup};
+use crate::net::faults::Faults;
+use crate::observability::events::Events;
 use crate::revocation::follow_revoked;
+use crate::runtime::capacity::Capacity;
+use crate::runtime::clock::{Clock, first_writer};
+use crate::runtime::disk::{CommitTask, Pace};
+use crate::runtime::driver::Driver;
 use crate::trust::{Certificate, CertificateError, CertificateFiles, Keys, Proofs, recall_revoked};
 use rumormill_api::Protection;
 use rumormill_core::id::InvalidName;
@@ -30,7 +32,7 @@ use tokio::net::{TcpListener, lookup_host};
 use tracing::{error, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-pub use crate::log::LogControl;
+pub use crate::observability::log::LogControl;
 
 /// The default cluster name.
 pub const DEFAULT_CLUSTER: &str = "rumormill";
@@ -399,7 +401,8 @@ impl NodeBuilder {
         let look_up = self.look_up.unwrap_or(discovery::look_up);
         let (join, names) = discovery::begin(join, look_up).await;
         check_reach(&address, &join)?;
-        let traces_always = tracing::enabled!(target: crate::log::TARGET, tracing::Level::DEBUG);
+        let traces_always =
+            tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
         let cluster = self.cluster.as_deref().unwrap_or(DEFAULT_CLUSTER);
         let proofs = self.keys.map(|keys| Arc::new(Proofs::new(&keys, cluster)));
         let certificate = certificate.zip(proofs.clone()).map(|((certificate, tls), proofs)| {

@@ -4,8 +4,8 @@
 //! after the node has proved that it has the key too. The client classifies failures and leaves the
 //! interpretation of responses to the caller.
 
-use crate::address::is_loopback;
-use crate::resolver;
+use crate::net::address::is_loopback;
+use crate::net::resolver;
 use crate::trust::{self, KEY, Keys, NoKey, Proofs, ROLE};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};

@@ -2,9 +2,9 @@
 //!
 //! Updates are not queued. A slow subscriber receives the latest state when it polls.
 
-use crate::convert;
 use crate::handle::{NodeHandle, Stopped};
-use crate::store_driver::StoreDriver;
+use crate::runtime::convert;
+use crate::runtime::store_driver::StoreDriver;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use rumormill_api::{ClusterView, ServiceView};

@@ -2,13 +2,13 @@
 //!
 //! The handle forwards each call to the driver task. The methods that write to the store are in `write`.
 
-use crate::address::{InvalidAddress, OutOfReach, check_reach, join_address};
-use crate::convert::{self, Entry, plain};
-use crate::discovery;
-use crate::disk::{DiskWatch, FlushError};
-use crate::driver::ExitReason;
-use crate::log::LogControl;
-use crate::store_driver::{StoreCaller, StoreDriver, extended_status, status};
+use crate::net::address::{InvalidAddress, OutOfReach, check_reach, join_address};
+use crate::net::discovery;
+use crate::observability::log::LogControl;
+use crate::runtime::convert::{self, Entry, plain};
+use crate::runtime::disk::{DiskWatch, FlushError};
+use crate::runtime::driver::ExitReason;
+use crate::runtime::store_driver::{StoreCaller, StoreDriver, extended_status, status};
 use rumormill_api::{EntryView, ExtendedStatus, MemberView, StatusView};
 use rumormill_core::engine::{LEAVE_GRACE, SyncState};
 use rumormill_core::store::Key;
@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-pub use crate::stopped::Stopped;
+pub use crate::runtime::stopped::Stopped;
 
 /// Maximum number of entries read in one call to the driver, which keeps each call to roughly a millisecond.
 pub(crate) const SLICE: usize = 250;
@@ -126,7 +126,7 @@ pub(crate) struct Inner {
     pub(crate) local: SocketAddr,
     pub(crate) zone_tag: String,
     pub(crate) caller: StoreCaller,
-    pub(crate) acceptor: crate::driver::Acceptor,
+    pub(crate) acceptor: crate::runtime::driver::Acceptor,
     /// The directory of the dashboard's files, or `None` for the embedded dashboard.
     pub(crate) page: Option<std::path::PathBuf>,
     pub(crate) ending: watch::Receiver<Option<ExitReason>>,
@@ -464,7 +464,7 @@ impl NodeHandle {
         let log = self.0.log.as_ref().ok_or(LogError::Fixed)?;
         log.set_filter(filter).map_err(LogError::Filter)?;
         self.call(|driver| {
-            let always = tracing::enabled!(target: crate::log::TARGET, tracing::Level::DEBUG);
+            let always = tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
             driver.listener.trace_always(always, &mut driver.engine);
         })
         .await?;

@@ -4,8 +4,8 @@
 //! nodes with different member lists compute different owners.
 
 use crate::cluster::Updates;
-use crate::convert;
 use crate::handle::{NodeHandle, Stopped};
+use crate::runtime::convert;
 use rumormill_api::MemberView;
 use rumormill_core::{NodeId, Status};
 use std::cmp::Reverse;

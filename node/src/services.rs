@@ -3,8 +3,8 @@
 //! A node publishes its own tags and services, and can list those of the whole cluster. The caller decides
 //! how health affects its choice of a service instance.
 
-use crate::convert;
 use crate::handle::{NodeHandle, Stopped};
+use crate::runtime::convert;
 use rumormill_api::ServiceView;
 use rumormill_core::{InvalidMetadata, Service, Tags};
 

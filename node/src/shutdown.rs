@@ -1,7 +1,7 @@
 //! A shutdown that reports whether the node's data reached the disk.
 
-use crate::disk::{DiskWatch, FlushError};
 use crate::handle::NodeHandle;
+use crate::runtime::disk::{DiskWatch, FlushError};
 
 impl NodeHandle {
     /// Stops the node like [`NodeHandle::shutdown`], and reports whether its latest changes were saved. Always succeeds

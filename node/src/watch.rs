@@ -3,9 +3,9 @@
 //! A slow subscriber never blocks the node. It may miss intermediate states, but always receives the latest
 //! one. The subscriptions themselves are implemented in `events`.
 
-use crate::convert::plain;
-use crate::events::{Change, Preamble, Start, Subscription, WatchStart};
 use crate::handle::{NodeHandle, SLICE, Stopped};
+use crate::observability::events::{Change, Preamble, Start, Subscription, WatchStart};
+use crate::runtime::convert::plain;
 use futures_util::Stream;
 use futures_util::stream::poll_fn;
 use rumormill_api::{MemberEvent, WatchEvent, exact};

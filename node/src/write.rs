@@ -2,11 +2,11 @@
 //!
 //! A write is either applied locally at once and then replicated, or rejected without any effect.
 
-use crate::capacity::{Exceeded, Growth};
-use crate::convert::{self, Entry, plain};
-use crate::gate::{self, NotReady};
 use crate::handle::{NodeHandle, Stopped};
-use crate::store_driver::{StoreDriver, sync_view};
+use crate::runtime::capacity::{Exceeded, Growth};
+use crate::runtime::convert::{self, Entry, plain};
+use crate::runtime::gate::{self, NotReady};
+use crate::runtime::store_driver::{StoreDriver, sync_view};
 use rumormill_api::EntryView;
 use rumormill_core::store::{InvalidKey, InvalidValue, Key, Store, Value, WriteError};
 use rumormill_core::{Engine, Instant, Kind, Status, TraceEvent};

@@ -1,9 +1,9 @@
 //! Builds the web bundle into `dist/` with Trunk, unless its inputs are unchanged.
 
 use crate::{
-    board::Board,
     finish::{self, COMPRESSED},
     process,
+    progress::Progress,
     project::Project,
     tools::Tools,
 };
@@ -44,11 +44,11 @@ const PROFILE: &str = "wasm";
 
 /// Compiles the WebAssembly binaries before `trunk build` needs them. This requires only cargo, so it can run
 /// while the other tools are being installed.
-pub(crate) fn compile_ahead(project: &Project, board: &Board) -> Result<()> {
+pub(crate) fn compile_ahead(project: &Project, progress: &Progress) -> Result<()> {
     if is_there(project) {
         return Ok(());
     }
-    board.run("dashboard", "compiling to WebAssembly", |step| {
+    progress.run("dashboard", "compiling to WebAssembly", |step| {
         let mut command = project.cargo();
         command.args(["build", "--locked", "--package", "rumormill-web", "--bins"]);
         command.args(["--target", "wasm32-unknown-unknown", "--profile", PROFILE]);
@@ -60,17 +60,17 @@ pub(crate) fn compile_ahead(project: &Project, board: &Board) -> Result<()> {
 /// Builds the bundle into `dist/` unless it is up to date. Concurrent commands are serialised by a file lock.
 pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     let with = tools.wasm_opt.as_deref().unwrap_or("no wasm-opt");
-    let board = Board::new();
+    let progress = Progress::new();
     fs::create_dir_all(project.tools())?;
     let lock = fs::File::create(project.tools().join("bundle.lock"))?;
     if lock.try_lock().is_err() {
-        board.say("  bundle: waiting for another command that is building it");
+        progress.print("  bundle: waiting for another command that is building it");
         lock.lock().context("failed to lock the bundle")?;
     }
     // Hashed before the build, so that a file that changes during the build causes another one.
     let inputs = inputs(project)?;
     if !is_fresh(project, &inputs, with) {
-        board.run("bundle", "running trunk build", |step| {
+        progress.run("bundle", "running trunk build", |step| {
             let mut command = trunk(project, tools);
             command.args(["build", "--locked", "--release"]);
             remap_source_paths(project, &mut command);
@@ -79,7 +79,7 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
         fs::write(stamp(project), stamped(project, &inputs, with)?)
             .context("failed to write the bundle's stamp file")?;
     }
-    board.say(&format!("  bundle: {} KB with brotli", compressed_bytes(&project.dist())? / 1_000));
+    progress.print(&format!("  bundle: {} KB with brotli", compressed_bytes(&project.dist())? / 1_000));
     Ok(())
 }
 

@@ -1,8 +1,8 @@
 //! Builds the binary and the dashboard, and runs `rumormill demo`.
 
 use crate::{
-    board::Board,
     bundle, page, process,
+    progress::Progress,
     project::Project,
     tools::{self, Need, Tools},
 };
@@ -15,17 +15,17 @@ pub(crate) const PAGE: &str = "RUMORMILL_PAGE";
 /// Compiles the binary and executes `rumormill demo`. It serves the embedded dashboard unless `dist/` is up
 /// to date.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
-    let board = Board::new();
+    let progress = Progress::new();
     if !node_program(project).exists() {
-        board.say("The first run compiles the binary, which takes about 3 minutes on two cores.");
+        progress.print("The first run compiles the binary, which takes about 3 minutes on two cores.");
     }
-    compile_node(project, &board)?;
+    compile_node(project, &progress)?;
     let mut command = Command::new(node_program(project));
     command.arg("demo");
     if bundle::is_there(project) {
         command.env(PAGE, project.dist());
     } else if let Err(why) = page::check(project) {
-        board.say(&format!("  {why:#}; run `cargo xtask bundle` to build the current one"));
+        progress.print(&format!("  {why:#}; run `cargo xtask bundle` to build the current one"));
     }
     if !arguments.iter().any(|argument| argument == "--nodes" || argument.starts_with("--nodes=")) {
         command.args(["--nodes", "5"]);
@@ -40,16 +40,16 @@ pub(crate) fn bundle(project: &Project) -> Result<()> {
 
 /// Installs the tools for `needs` and concurrently builds the dashboard.
 pub(crate) fn build_page(project: &Project, needs: &[Need]) -> Result<Tools> {
-    let tools = tools::ensure_beside(project, needs, |board| bundle::compile_ahead(project, board))?;
+    let tools = tools::ensure_beside(project, needs, |progress| bundle::compile_ahead(project, progress))?;
     bundle::ensure(project, &tools)?;
     Ok(tools)
 }
 
 /// Compiles the `rumormill` binary with the dev profile. Selecting the whole workspace lets the tests reuse
 /// most of the dependencies.
-pub(crate) fn compile_node(project: &Project, board: &Board) -> Result<()> {
+pub(crate) fn compile_node(project: &Project, progress: &Progress) -> Result<()> {
     let about = "compiling the rumormill binary";
-    board.run("node", about, |step| {
+    progress.run("node", about, |step| {
         let mut command = project.cargo();
         command.args(["build", "--locked", "--workspace", "--bin", "rumormill"]);
         process::quiet_cargo(step, &mut command)

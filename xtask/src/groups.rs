@@ -3,8 +3,8 @@
 
 use crate::{
     args::Group,
-    board::duration,
     demo, process,
+    progress::duration,
     project::Project,
     tools::{self, Need, Tools, targets},
 };

@@ -2,12 +2,12 @@
 //! the product does not depend on it at run time.
 
 mod args;
-mod arrows;
+mod dependencies;
 mod bench;
-mod board;
+mod progress;
 mod bundle;
 #[cfg(test)]
-mod circles;
+mod cycles;
 mod demo;
 mod dist;
 mod finish;

@@ -1,7 +1,7 @@
 //! Runs child processes, either with their output captured as a progress step or with their output shown.
 //! Failed commands are not retried.
 
-use crate::board::Step;
+use crate::progress::Step;
 use anyhow::{Context, Result, bail};
 use std::{
     collections::VecDeque,

@@ -7,7 +7,7 @@
 //! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
 //! is built there must therefore have a version of its own.
 
-use crate::{board::Board, demo, finish, process, project::Project, tools, verify::Checks};
+use crate::{demo, finish, process, progress::Progress, project::Project, tools, verify::Checks};
 use anyhow::{Context, Result, ensure};
 use std::{
     env::consts::EXE_SUFFIX,
@@ -46,17 +46,17 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         RELEASES.iter().all(|release| release.version != CURRENT),
         "version {CURRENT} is already released; increase the workspace version in Cargo.toml"
     );
-    let board = Board::new();
+    let progress = Progress::new();
     let mut checks = Checks::default();
     for release in &RELEASES {
         let version = release.version;
         let source = release.extract(project)?;
         let copy = copy_project(project, release)?;
         checks.run(&format!("{version} binary"), || {
-            mixed_versions(project, &release.build(project, &board, &source)?)
+            mixed_versions(project, &release.build(project, &progress, &source)?)
         });
         checks.run(&format!("{version} examples"), || examples(project, &source, &copy));
-        checks.run(&format!("{version} Rust API"), || rust_api(project, &board, &source, &copy));
+        checks.run(&format!("{version} Rust API"), || rust_api(project, &progress, &source, &copy));
     }
     checks.close()
 }
@@ -81,7 +81,7 @@ impl Release {
     }
 
     /// Builds the release's `rumormill` binary without optimisation and returns its path.
-    fn build(&self, project: &Project, board: &Board, source: &Path) -> Result<PathBuf> {
+    fn build(&self, project: &Project, progress: &Progress, source: &Path) -> Result<PathBuf> {
         let target = directory(project).join(self.version).join("target");
         let settings = [
             "debug=false",
@@ -96,7 +96,7 @@ impl Release {
         for setting in settings {
             cargo.args(["--config", &format!("profile.dev.{setting}")]);
         }
-        board.run(&format!("rumormill {}", self.version), "compiling the released binary", |step| {
+        progress.run(&format!("rumormill {}", self.version), "compiling the released binary", |step| {
             process::quiet_cargo(step, &mut cargo)
         })?;
         let binary = target.join("debug").join(format!("rumormill{EXE_SUFFIX}"));
@@ -192,8 +192,8 @@ fn examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
 }
 
 /// Compares the public API of the libraries in `copy` with that of the release in `source`.
-fn rust_api(project: &Project, board: &Board, source: &Path, copy: &Path) -> Result<()> {
-    let mut tool = Command::new(tools::semver_checks(project, board)?);
+fn rust_api(project: &Project, progress: &Progress, source: &Path, copy: &Path) -> Result<()> {
+    let mut tool = Command::new(tools::semver_checks(project, progress)?);
     // Without `--release-type`, a new minor version before 1.0 would be allowed to break anything.
     tool.current_dir(copy).args(["semver-checks", "--release-type", "patch"]);
     for library in LIBRARIES {

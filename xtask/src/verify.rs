@@ -6,11 +6,10 @@
 
 use crate::{
     args::Group,
-    arrows,
-    board::{Board, duration},
-    bundle, demo,
+    bundle, demo, dependencies,
     groups::{self, Tally},
     process,
+    progress::{Progress, duration},
     project::Project,
     standalone,
     tools::{self, Need, targets},
@@ -42,10 +41,10 @@ fn check(project: &Project, tally: &mut Tally) -> Result<()> {
     let mut checks = Checks::default();
     // The fast checks run first, so that formatting errors are reported immediately.
     checks.run(FORMAT, || process::open(project.cargo().args(["fmt", "--all", "--check"])));
-    checks.run("dependencies", || arrows::check(&project.metadata()?));
+    checks.run("dependencies", || dependencies::check(&project.metadata()?));
     checks.run("self-contained", || standalone::check(project));
     checks.run("packages", || packages(project));
-    targets::ensure(&Board::new(), &Need::ALL)?;
+    targets::ensure(&Progress::new(), &Need::ALL)?;
     // Installed first, so that the native tests need not wait for the other tools.
     tools::ensure(project, &[Need::Recipes])?;
     thread::scope(|scope| {

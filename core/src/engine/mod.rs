@@ -14,18 +14,18 @@
 //! | `event`, `notice`, `introspection`, `stats` | reporting to the driver and to observers |
 
 mod commands;
-mod departure;
+mod leave;
 mod detect;
 mod dissemination;
-mod due;
+mod deadline;
 pub mod event;
 mod exchange;
-mod greeting;
+mod handshake;
 mod introspection;
 mod links;
 mod members;
 mod merge;
-mod newcomers;
+mod name_conflict;
 mod notice;
 mod readiness;
 mod redial;
@@ -37,9 +37,9 @@ mod stats;
 
 pub use crate::membership::detector::Suspicion;
 pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
-pub use departure::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
-pub use due::{Due, Watchdog};
+pub use deadline::{Due, Watchdog};
 pub use introspection::{Backlog, PendingProbe};
+pub use leave::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
 pub use links::PASSING_LINKS;
 pub use members::ForgetError;
 pub use notice::Notice;
@@ -63,9 +63,9 @@ use alloc::borrow::Cow;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use bytes::Bytes;
-use departure::Lifecycle;
+use leave::Lifecycle;
 use merge::Merges;
-use newcomers::Newcomer;
+use name_conflict::Newcomer;
 
 /// An event that the driver passes to [`Engine::handle`].
 #[derive(Debug, Clone)]

@@ -3,8 +3,8 @@
 //! This layer takes the time as an argument and sends no messages.
 
 mod absent;
-mod dead;
-mod deaths;
+mod inactive;
+mod death_reports;
 pub(crate) mod detector;
 pub mod list;
 pub mod member;
@@ -16,8 +16,8 @@ mod refutation;
 mod suspicion;
 
 pub(crate) use absent::DIAL_INTERVAL;
-pub(crate) use dead::Due;
-pub(crate) use deaths::Verdict;
+pub(crate) use death_reports::Verdict;
+pub(crate) use inactive::Due;
 pub use list::{MemberMap, Members};
 pub use member::{Member, Status};
 pub use metadata::{Health, InvalidMetadata, Metadata, Service, Tags};
@@ -29,9 +29,9 @@ use crate::id::{Address, Incarnation, NodeId};
 use crate::time::{Duration, Instant};
 use absent::Absent;
 use alloc::vec::Vec;
-use dead::DeadNodes;
-use deaths::Deaths;
+use death_reports::Deaths;
 use detector::Detector;
+use inactive::DeadNodes;
 use list::{MEMBERS_MAX, News};
 use metadata::OwnMetadata;
 use redial::Redials;

@@ -27,7 +27,7 @@
 //! write as deleted. Adjacent ranges are merged when they become equal, so a writer normally has a single
 //! range.
 
-use super::place::Place;
+use super::entry_key::Place;
 use super::runs::Runs;
 use super::write::Dot;
 use crate::base::record;

@@ -7,7 +7,7 @@
 //! The `rumors` and `repair` modules create and apply these messages.
 
 use super::context::{Seen, WRITERS_MAX};
-use super::place::Place;
+use super::entry_key::Place;
 use super::runs::{Runs, SEQUENCE_MAX};
 use super::write::{Content, Dot, Sent, sorted};
 use crate::base::record;

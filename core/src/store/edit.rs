@@ -5,7 +5,7 @@
 //! would be exceeded.
 
 use super::delta::Rumor;
-use super::place::Place;
+use super::entry_key::Place;
 use super::runs::SEQUENCE_MAX;
 use super::value::Value;
 use super::write::{Content, Dot, NEVER, Write};

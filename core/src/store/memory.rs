@@ -10,7 +10,7 @@
 //! oldest are collected when the values need the space.
 
 use super::Store;
-use super::place::Place;
+use super::entry_key::Place;
 use super::value::Value;
 use super::write::{Content, Dot, Write};
 use crate::state::key::{Key, Kind};

@@ -4,9 +4,9 @@
 
 use super::context::Context;
 use super::delta::Question;
-use super::place::Place;
-use super::question::RequesterContext;
+use super::entry_key::Place;
 use super::runs::Runs;
+use super::sync_request::RequesterContext;
 use super::value::Value;
 use super::write::{Content, Dot, NEVER, Write};
 use super::{Store, VisibleValue, counter};

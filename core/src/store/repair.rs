@@ -41,7 +41,7 @@
 
 use super::context::{NOTHING, Seen};
 use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table};
-use super::place::Place;
+use super::entry_key::Place;
 use super::runs::Runs;
 use super::write::{Dot, NEVER, Sent, Siblings, Write, sorted};
 use super::{Merged, Store};

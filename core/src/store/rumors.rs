@@ -6,8 +6,8 @@
 
 use super::context::{SEEN_MAX, WRITERS_MAX};
 use super::delta::{Delta, Rumor, Table};
+use super::entry_key::Place;
 use super::limits::Limits;
-use super::place::Place;
 use super::write::{Content, Dot, NEVER, Sent, Write};
 use super::{Merged, Store};
 use crate::id::Writer;

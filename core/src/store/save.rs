@@ -6,8 +6,8 @@
 
 use super::Store;
 use super::context::{Context, Seen};
+use super::entry_key::Place;
 use super::limits::Limits;
-use super::place::Place;
 use super::write::{NEVER, Write};
 use crate::base::shared::Shared;
 use crate::id::Writer;

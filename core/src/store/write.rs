@@ -3,7 +3,7 @@
 //! An entry usually has one write, and has several only after concurrent writes. A delete is a write whose
 //! content is a tombstone. The `read` module defines how each kind of value interprets the writes.
 
-use super::place::Place;
+use super::entry_key::Place;
 use super::value::Value;
 use crate::base::record;
 use crate::sort::sort;

@@ -1,11 +1,11 @@
 //! Integration tests of the core crate, using only its public API.
 
-mod copies;
+mod snapshots;
 mod deaths;
-mod departure;
+mod leave;
 mod engines;
 mod first_sync;
-mod guests;
+mod browser_clients;
 mod faulty_peer;
 mod membership;
 mod merge;

@@ -2,7 +2,7 @@
 //! that commits survive a cluster-wide power failure, that no increment counts twice, and that all replicas
 //! converge.
 
-use crate::platter::FaultyDisk;
+use crate::faulty_disk::FaultyDisk;
 use crate::support::seeds;
 use rumormill_core::Writer;
 use rumormill_core::rng::Rng;
@@ -13,50 +13,50 @@ use rumormill_sim::{check_on, swarm};
 
 /// Replays a node's commits on a simulated disk up to the point of failure, and reopens the disk.
 fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
-    let (mut dice, platter) = (Rng::new(journal.seed), FaultyDisk::new(journal.seed));
-    platter.restore(journal.image.to_vec());
-    let open = || Disk::open(platter.clone(), "sim", writer.clone(), limits).expect("open the disk");
+    let (mut dice, medium) = (Rng::new(journal.seed), FaultyDisk::new(journal.seed));
+    medium.restore(journal.image.to_vec());
+    let open = || Disk::open(medium.clone(), "sim", writer.clone(), limits).expect("open the disk");
     let mut disk = open().disk;
     for commit in journal.finished() {
         disk.commit(commit.changes.clone(), &commit.contacts).expect("the power is on");
     }
     if journal.is_torn {
-        platter.fail_after(dice.below(20));
+        medium.fail_after(dice.below(20));
         let last = journal.commits.last().expect("a commit was in progress");
         let _ = disk.commit(last.changes.clone(), &last.contacts);
     }
-    platter.kill();
+    medium.kill();
     drop(disk);
     if journal.power_failed {
-        platter.cycle_power()
+        medium.cycle_power()
     } else {
-        platter.revive()
+        medium.revive()
     }
     let opened = open();
     assert_eq!(opened.set_aside, None, "no power cut damages a file");
-    platter.kill();
+    medium.kill();
     drop(opened.disk);
-    let image = platter.copy().into();
+    let image = medium.copy().into();
     Found { store: opened.store, contacts: opened.contacts, image, is_lost: false }
 }
 
 /// Like `real`, but also flips a bit on every third disk.
 fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let found = real(journal, writer.clone(), limits);
-    let platter = FaultyDisk::new(journal.seed);
-    platter.restore(found.image.to_vec());
+    let medium = FaultyDisk::new(journal.seed);
+    medium.restore(found.image.to_vec());
     if !journal.seed.is_multiple_of(3) {
         return found;
     }
-    platter.flip();
+    medium.flip();
     let opened =
-        Disk::open(platter.clone(), "sim", writer, limits).expect("a damaged file does not prevent a start");
-    platter.kill();
+        Disk::open(medium.clone(), "sim", writer, limits).expect("a damaged file does not prevent a start");
+    medium.kill();
     drop(opened.disk);
     Found {
         store: opened.store,
         contacts: opened.contacts,
-        image: platter.copy().into(),
+        image: medium.copy().into(),
         is_lost: opened.set_aside.is_some(),
     }
 }

@@ -1,6 +1,6 @@
 //! Tests that one node's committed data survives disk faults.
 
-use crate::platter::FaultyDisk;
+use crate::faulty_disk::FaultyDisk;
 use crate::support::{NOW, open, read, seeds, set};
 use rumormill_core::rng::Rng;
 use rumormill_core::store::Key;
@@ -17,17 +17,17 @@ fn write(store: &mut Store, dice: &mut Rng) {
 #[test]
 fn commits_survive_a_power_failure_at_any_point() {
     for seed in seeds(60) {
-        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
+        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
         let mut committed = None;
         for life in 1..8 {
-            let opened = open(platter.clone(), "a", life).expect("open the disk");
+            let opened = open(medium.clone(), "a", life).expect("open the disk");
             assert_eq!(opened.set_aside, None, "seed {seed}, life {life}");
             let (mut disk, mut store) = (opened.disk, opened.store);
             if let Some((before, under_way)) = committed {
                 let version = store.version();
                 assert!(version == before || version == under_way, "seed {seed}, life {life}");
             }
-            platter.fail_after(dice.below(200));
+            medium.fail_after(dice.below(200));
             let before = loop {
                 let before = store.version();
                 write(&mut store, &mut dice);
@@ -37,7 +37,7 @@ fn commits_survive_a_power_failure_at_any_point() {
             };
             committed = Some((before, store.version()));
             drop(disk);
-            platter.cycle_power();
+            medium.cycle_power();
         }
     }
 }
@@ -45,17 +45,17 @@ fn commits_survive_a_power_failure_at_any_point() {
 #[test]
 fn commits_survive_a_killed_process() {
     for seed in seeds(20) {
-        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
+        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
         for life in 1..5 {
-            let opened = open(platter.clone(), "a", life).expect("open the disk");
+            let opened = open(medium.clone(), "a", life).expect("open the disk");
             assert_eq!((read(&opened.store, "life"), opened.set_aside), ((life > 1).then(|| life - 1), None));
             let (mut disk, mut store) = (opened.disk, opened.store);
             write(&mut store, &mut dice);
             set(&mut store, "life", life);
             disk.commit(store.save(), &[]).expect("the commit succeeds");
-            platter.kill();
+            medium.kill();
             drop(disk);
-            platter.revive();
+            medium.revive();
         }
     }
 }
@@ -64,14 +64,14 @@ fn commits_survive_a_killed_process() {
 fn flipped_bit_is_detected_or_harmless() {
     let mut found = 0;
     for seed in seeds(200) {
-        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
-        let opened = open(platter.clone(), "a", 1).expect("a new disk");
+        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let opened = open(medium.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         write(&mut store, &mut dice);
         disk.commit(store.save(), &[]).expect("the commit succeeds");
         drop(disk);
-        platter.flip();
-        match open(platter, "a", 2) {
+        medium.flip();
+        match open(medium, "a", 2) {
             Ok(opened) if opened.set_aside.is_some() => {
                 assert!(opened.store.is_empty());
                 found += 1;
@@ -87,8 +87,8 @@ fn flipped_bit_is_detected_or_harmless() {
 fn running_node_recovers_from_a_flipped_bit() {
     let mut lost = 0;
     for seed in seeds(100) {
-        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
-        let opened = open(platter.clone(), "a", 1).expect("a new disk");
+        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let opened = open(medium.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         for _ in 0..10 {
             write(&mut store, &mut dice);
@@ -98,10 +98,10 @@ fn running_node_recovers_from_a_flipped_bit() {
                 store.forget_saved();
                 disk.commit(store.save(), &[]).expect("a new file");
             }
-            platter.flip();
+            medium.flip();
         }
         drop(disk);
-        let opened = open(platter, "a", 2).expect("a damaged file does not prevent a start");
+        let opened = open(medium, "a", 2).expect("a damaged file does not prevent a start");
         let is_whole = opened.store.version() == store.version();
         assert!(is_whole || opened.set_aside.is_some(), "seed {seed}");
     }
@@ -111,12 +111,12 @@ fn running_node_recovers_from_a_flipped_bit() {
 #[test]
 fn failed_commits_are_written_once_space_is_available() {
     for seed in seeds(20) {
-        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
-        let opened = open(platter.clone(), "a", 1).expect("a new disk");
+        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let opened = open(medium.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         write(&mut store, &mut dice);
         disk.commit(store.save(), &[]).expect("the commit succeeds");
-        platter.limit_space(platter.len());
+        medium.limit_space(medium.len());
         let refused = loop {
             for _ in 0..20 {
                 write(&mut store, &mut dice);
@@ -128,64 +128,64 @@ fn failed_commits_are_written_once_space_is_available() {
         assert!(matches!(refused, CommitError::Refused(_)), "{refused}");
         write(&mut store, &mut dice);
         disk.commit(store.save(), &[]).expect_err("it is still full");
-        platter.limit_space(usize::MAX);
+        medium.limit_space(usize::MAX);
         disk.commit(store.save(), &[]).expect("space is available");
         drop(disk);
-        platter.cycle_power();
-        assert_eq!(open(platter, "a", 2).expect("open the disk").store.version(), store.version());
+        medium.cycle_power();
+        assert_eq!(open(medium, "a", 2).expect("open the disk").store.version(), store.version());
     }
 }
 
 #[test]
 fn disk_that_ignores_syncs_yields_an_earlier_state() {
     for seed in seeds(60) {
-        let (mut dice, platter) = (Rng::new(seed), FaultyDisk::new(seed));
-        let opened = open(platter.clone(), "a", 1).expect("a new disk");
+        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let opened = open(medium.clone(), "a", 1).expect("a new disk");
         let (mut disk, mut store) = (opened.disk, opened.store);
         let mut versions = vec![store.version()];
-        platter.be_lazy(500_000);
+        medium.be_lazy(500_000);
         for _ in 0..10 {
             write(&mut store, &mut dice);
             disk.commit(store.save(), &[]).expect("the commit succeeds");
             versions.push(store.version());
         }
-        platter.kill();
+        medium.kill();
         drop(disk);
-        platter.cycle_power();
-        let opened = open(platter, "a", 2).expect("a damaged file does not prevent a start");
+        medium.cycle_power();
+        let opened = open(medium, "a", 2).expect("a damaged file does not prevent a start");
         assert!(versions.contains(&opened.store.version()), "seed {seed}");
     }
 }
 
 #[test]
 fn old_copy_of_a_disk_opens() {
-    let platter = FaultyDisk::new(1);
-    let opened = open(platter.clone(), "a", 1).expect("a new disk");
+    let medium = FaultyDisk::new(1);
+    let opened = open(medium.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);
     set(&mut store, "k", 1);
     disk.commit(store.save(), &[]).expect("the commit succeeds");
-    let copy = platter.copy();
+    let copy = medium.copy();
     set(&mut store, "k", 2);
     disk.commit(store.save(), &[]).expect("the commit succeeds");
     drop(disk);
-    platter.restore(copy);
-    assert_eq!(read(&open(platter, "a", 2).expect("open the disk").store, "k"), Some(1));
+    medium.restore(copy);
+    assert_eq!(read(&open(medium, "a", 2).expect("open the disk").store, "k"), Some(1));
 }
 
 /// This happens when a machine is cloned.
 #[test]
 fn cloned_disk_counts_no_increment_twice() {
-    let platter = FaultyDisk::new(1);
-    let opened = open(platter.clone(), "a", 1).expect("a new disk");
+    let medium = FaultyDisk::new(1);
+    let opened = open(medium.clone(), "a", 1).expect("a new disk");
     let (mut disk, mut store) = (opened.disk, opened.store);
     increment(&mut store, 1);
     disk.commit(store.save(), &[]).expect("the commit succeeds");
     increment(&mut store, 10);
     drop(disk);
     let clone = FaultyDisk::new(2);
-    clone.restore(platter.copy());
+    clone.restore(medium.copy());
 
-    let mut one = open(platter, "a", 2).expect("open the disk").store;
+    let mut one = open(medium, "a", 2).expect("open the disk").store;
     let mut other = open(clone, "a", 3).expect("open the cloned disk").store;
     increment(&mut one, 100);
     increment(&mut other, 1_000);

@@ -1,9 +1,9 @@
-//! Tests of the storage code on real directories (`folder`) and on a simulated faulty disk (`platter`), both
+//! Tests of the storage code on real directories (`folder`) and on a simulated faulty disk (`medium`), both
 //! for one node (`faults`) and for simulated clusters (`cluster`).
 
 mod cluster;
 mod faults;
 mod folder;
-mod platter;
+mod faulty_disk;
 mod released;
 mod support;

@@ -5,8 +5,8 @@
 //! paths outside the API serve only the dashboard's files and the health probes, and require no role.
 
 use super::problem::{Failure, problem};
-use crate::address::GOSSIP_PATH;
-use crate::address::OBSERVE_PATH;
+use crate::net::address::GOSSIP_PATH;
+use crate::net::address::OBSERVE_PATH;
 use crate::trust::Credential;
 use axum::http::{Method, StatusCode};
 use rumormill_api::Role;

@@ -4,7 +4,7 @@
 //! unconditional.
 
 use super::problem::{Failure, problem};
-use crate::convert::Entry;
+use crate::runtime::convert::Entry;
 use crate::write::Condition;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;

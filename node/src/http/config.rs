@@ -4,7 +4,7 @@
 
 use super::problem::{Body, Failure, problem};
 use crate::handle::NodeHandle;
-use crate::suggest::suggest;
+use crate::tools::suggest::suggest;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;

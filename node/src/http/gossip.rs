@@ -6,10 +6,10 @@
 use super::authentication::Authenticator;
 use super::problem::{Failure, problem};
 use super::upgrade::{close, upgrade};
-use crate::address::GOSSIP_PATH;
-use crate::clock;
-use crate::driver::{Accepted, Acceptor};
-use crate::link::socket_config;
+use crate::net::address::GOSSIP_PATH;
+use crate::net::link::socket_config;
+use crate::runtime::clock;
+use crate::runtime::driver::{Accepted, Acceptor};
 use crate::trust::tls::Binding;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};

@@ -7,8 +7,8 @@ use super::acks::{self, ACKS_MAX};
 use super::condition::{ReadPreconditions, WritePrecondition, tagged};
 use super::peers;
 use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
-use crate::convert::Entry;
 use crate::handle::{NodeHandle, SLICE, Stopped};
+use crate::runtime::convert::Entry;
 use crate::write::{ChangeError, Checked, Condition};
 use axum::Json;
 use axum::body::Body;
@@ -358,8 +358,8 @@ async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Fa
     let key = Key::new(name)?;
     let asked = key.clone();
     let found = node.call(move |driver| {
-        let wanted = crate::convert::entry_of(&driver.engine, &asked, kind);
-        wanted.or_else(|| crate::convert::entry(&driver.engine, &asked))
+        let wanted = crate::runtime::convert::entry_of(&driver.engine, &asked, kind);
+        wanted.or_else(|| crate::runtime::convert::entry(&driver.engine, &asked))
     });
     match found.await? {
         Some(entry) if entry.kind == kind => Ok(entry),
@@ -371,5 +371,5 @@ async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Fa
 /// Returns the entry that an observer's command wrote, for the reply.
 pub(crate) async fn written(node: &NodeHandle, key: &str, kind: Kind) -> Option<Entry> {
     let key = Key::new(key).ok()?;
-    node.call(move |driver| crate::convert::entry_of(&driver.engine, &key, kind)).await.ok()?
+    node.call(move |driver| crate::runtime::convert::entry_of(&driver.engine, &key, kind)).await.ok()?
 }

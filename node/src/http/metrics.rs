@@ -3,10 +3,10 @@
 
 use super::problem::{Failure, problem};
 use super::requests::Requests;
-use crate::convert::VERSION;
-use crate::disk::DiskWatch;
 use crate::handle::NodeHandle;
-use crate::store_driver::StoreDriver;
+use crate::runtime::convert::VERSION;
+use crate::runtime::disk::DiskWatch;
+use crate::runtime::store_driver::StoreDriver;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};

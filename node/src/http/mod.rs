@@ -45,9 +45,9 @@ pub(crate) use server::serve;
 pub use server::{CONNECTIONS_MAX, STRANGERS_MAX};
 
 use crate::client;
-use crate::driver::Acceptor;
-use crate::gate::{self, Need};
 use crate::handle::NodeHandle;
+use crate::runtime::driver::Acceptor;
+use crate::runtime::gate::{self, Need};
 use crate::trust::KEY;
 use authentication::Caller;
 use authorization::{Permissions, need};

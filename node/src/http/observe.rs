@@ -10,11 +10,11 @@ use super::keys::stored;
 use super::peers;
 use super::problem::{Failure, problem};
 use super::upgrade::{Socket, close, upgrade};
-use crate::address::{OBSERVE_PATH, is_loopback};
-use crate::convert;
-use crate::events::Subscription;
 use crate::handle::{NodeHandle, SLICE, Stopped};
-use crate::store_driver::status;
+use crate::net::address::{OBSERVE_PATH, is_loopback};
+use crate::observability::events::Subscription;
+use crate::runtime::convert;
+use crate::runtime::store_driver::status;
 use crate::write::{ChangeError, Checked, Condition};
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -147,7 +147,7 @@ async fn serve(
         let (node, reason) = (observer.node.id().clone(), "the node is stopping".to_owned());
         let goodbye = socket.feed(encode(&ServerMessage::Goodbye { node, reason }));
         // The observer may already have disconnected.
-        let _ = timeout(crate::link::CLOSE_TIMEOUT, goodbye).await;
+        let _ = timeout(crate::net::link::CLOSE_TIMEOUT, goodbye).await;
     }
     let code = if let CloseReason::BadRequest = end { CloseCode::Malformed } else { CloseCode::GoingAway };
     close(&mut socket, code, end.as_str()).await;

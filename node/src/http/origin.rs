@@ -5,8 +5,8 @@
 //! the name that the browser used for the node. This module also defines the reasons for rejecting a request.
 
 use super::problem::{Failure, problem};
-use crate::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::handle::NodeHandle;
+use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::trust::BadToken;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Version, header};

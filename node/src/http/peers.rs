@@ -6,9 +6,9 @@
 
 use super::config;
 use crate::client::{Client, ClientError, query_value};
-use crate::clock::is_of_generation;
 use crate::handle::{NodeHandle, Stopped};
-use crate::trace::is_routine;
+use crate::observability::trace::is_routine;
+use crate::runtime::clock::is_of_generation;
 use hyper::Method;
 use rumormill_api::exact::Reply;
 use rumormill_api::{
@@ -85,7 +85,7 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
         }
         PeerQuery::Versions { key } => {
             let key = parsed(&key)?;
-            let entries = node.call(move |driver| crate::convert::entries_of(&driver.engine, &key));
+            let entries = node.call(move |driver| crate::runtime::convert::entries_of(&driver.engine, &key));
             json(&versions(entries.await.map_err(stopped)?))
         }
         PeerQuery::Past => json(&PastView {

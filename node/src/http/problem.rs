@@ -1,8 +1,8 @@
 //! Maps errors to `application/problem+json` responses (RFC 9457), and provides extractors that reject
 //! invalid requests in that format.
 
-use crate::disk::FlushError;
 use crate::handle::{ForgetNodeError, JoinError, LogError, Stopped, TuneError};
+use crate::runtime::disk::FlushError;
 use crate::services::PublishError;
 use crate::write::ChangeError;
 use axum::Json;

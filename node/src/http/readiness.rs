@@ -4,7 +4,7 @@
 
 use super::problem::{Failure, not_ready, problem};
 use crate::handle::NodeHandle;
-use crate::store_driver::sync_view;
+use crate::runtime::store_driver::sync_view;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};

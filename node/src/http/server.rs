@@ -5,8 +5,8 @@
 
 use super::authentication::{self, KeySource};
 use super::requests::Remote;
-use crate::log::warn_once;
-use crate::rlimit;
+use crate::observability::log::warn_once;
+use crate::os::rlimit;
 use axum::Router;
 use hyper::body::Incoming;
 use hyper::service::service_fn;

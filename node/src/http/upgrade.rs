@@ -4,7 +4,7 @@
 use super::authorization::Permissions;
 use super::problem::{Failure, problem};
 use super::requests::Remote;
-use crate::link::CLOSE_TIMEOUT;
+use crate::net::link::CLOSE_TIMEOUT;
 use crate::trust::{Credential, ended};
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};

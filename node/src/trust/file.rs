@@ -2,7 +2,7 @@
 //! `key`.
 
 use super::key::{InvalidKeys, Key, Keys};
-use crate::draft::{Draft, PRIVATE};
+use crate::os::atomic_file::{Draft, PRIVATE};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};

@@ -7,8 +7,8 @@
 use super::key::{KEYS_MAX, Key, Keys};
 use super::tls::{Binding, Tls};
 use super::token_id::TokenId;
-use crate::clock::{since_boot, sleep_until};
-use crate::stopped::Stopped;
+use crate::runtime::clock::{since_boot, sleep_until};
+use crate::runtime::stopped::Stopped;
 use data_encoding::BASE64URL_NOPAD;
 use hyper::header::{HeaderName, HeaderValue};
 use ring::hkdf::{HKDF_SHA256, KeyType, Salt};

@@ -10,7 +10,7 @@ mod http;
 /// The dashboard's files.
 mod page;
 /// Floods of unauthenticated and slow connections.
-mod siege;
+mod floods;
 /// Checks of the `Origin` and `Host` headers.
 mod access;
 /// Authentication with cluster keys, tokens and certificates.

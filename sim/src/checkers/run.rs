@@ -11,7 +11,7 @@ use super::counters::Counters;
 use super::dead::Dead;
 use super::deleted::Deleted;
 use super::expected::{self, Mismatch, Moment};
-use super::falsely::Falsely;
+use super::false_positives::FalsePositives;
 use super::fault_history::FaultHistory;
 use super::forgotten::Forgotten;
 use super::hashes::Hashes;
@@ -374,7 +374,7 @@ fn checkers(tuning: &Tuning) -> Vec<Box<dyn Checker>> {
         Box::new(Services),
         Box::new(Live::default()),
         Box::new(Dead),
-        Box::new(Falsely::default()),
+        Box::new(FalsePositives::default()),
         Box::new(Left::default()),
         Box::new(Forgotten::default()),
         Box::new(Convergence),

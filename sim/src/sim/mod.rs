@@ -8,7 +8,7 @@ mod contents;
 mod drive;
 mod inbox;
 mod memory;
-mod turns;
+mod flapping;
 
 pub use acts::ActError;
 pub use contents::Carried;
@@ -144,7 +144,7 @@ pub struct Sim {
     known: Members,
     /// Member records shared between the engines' member lists.
     records: MemberMap,
-    plans: turns::Plans,
+    plans: flapping::Plans,
     tracer: Tracer,
     /// The tracked writes, oldest first.
     watches: VecDeque<Watch>,
@@ -195,7 +195,7 @@ impl Sim {
             tuning: scenario.tuning,
             known,
             records: MemberMap::default(),
-            plans: turns::Plans::default(),
+            plans: flapping::Plans::default(),
             tracer: Tracer::default(),
             watches: VecDeque::new(),
             watches_max: 1,

@@ -6,15 +6,15 @@
 //!
 //! Name conflicts are not generated. The tests of `rumormill-core` cover them.
 
-mod dice;
+mod picker;
 mod rolling;
 mod setup;
-mod trouble;
+mod faults;
 mod work;
 
 use crate::checkers::Bounds;
 use crate::scenario::{Act, Network, Scenario, Start, Timed};
-use dice::Picker;
+use picker::Picker;
 use rumormill_core::{Duration, Strategy, Tuning};
 
 /// A scenario under construction.
@@ -37,9 +37,9 @@ impl Plan {
 
 /// Generates a scenario with a few writes to a few keys.
 pub fn scenario(seed: u64) -> Scenario {
-    let mut dice = Picker::new("rolling", seed);
-    if dice.chance(8) {
-        return rolling::scenario(seed, &mut dice);
+    let mut picker = Picker::new("rolling", seed);
+    if picker.chance(8) {
+        return rolling::scenario(seed, &mut picker);
     }
     draw(seed, Picker::new("swarm", seed), false)
 }
@@ -52,17 +52,17 @@ pub fn large_scenario(seed: u64) -> Scenario {
 /// Generates a scenario in which all nodes lose power at about the same time and restart from their disks.
 pub fn power_scenario(seed: u64) -> Scenario {
     let mut scenario = draw(seed, Picker::new("power", seed), false);
-    trouble::power_cuts(&mut scenario, &mut Picker::new("cuts", seed));
+    faults::power_cuts(&mut scenario, &mut Picker::new("cuts", seed));
     Scenario { name: format!("power-{seed}"), ..scenario }
 }
 
 /// Generates a scenario whose only fault is one temporary partition.
 pub fn cut_scenario(seed: u64) -> Scenario {
-    let mut dice = Picker::new("cut", seed);
-    let nodes = dice.small(6, 50);
-    let count = dice.small(1, nodes / 2);
-    let (at, lasts) = (Duration::from_secs(5), Duration::from_millis(dice.between(5_000, 200_000)));
-    let group = dice.sample(nodes, count);
+    let mut picker = Picker::new("cut", seed);
+    let nodes = picker.small(6, 50);
+    let count = picker.small(1, nodes / 2);
+    let (at, lasts) = (Duration::from_secs(5), Duration::from_millis(picker.between(5_000, 200_000)));
+    let group = picker.sample(nodes, count);
     let acts = [(at, Act::Partition { groups: vec![group] }), (at + lasts, Act::Heal)];
     Scenario {
         name: format!("cut-{seed}"),
@@ -74,26 +74,26 @@ pub fn cut_scenario(seed: u64) -> Scenario {
     }
 }
 
-fn draw(seed: u64, mut dice: Picker, is_large: bool) -> Scenario {
-    let nodes = setup::nodes(&mut dice);
-    let network = setup::network(&mut dice);
-    let tuning = setup::tuning(&mut dice, nodes, network);
-    let plain = dice.chance(15);
-    let (tuning, network) = if plain { setup::plain(&mut dice, tuning) } else { (tuning, network) };
-    let rounds = dice.between(8, 30);
-    let troubled_until = tuning.interval_us * rounds + Duration::from_secs(dice.between(1, 12));
+fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
+    let nodes = setup::nodes(&mut picker);
+    let network = setup::network(&mut picker);
+    let tuning = setup::tuning(&mut picker, nodes, network);
+    let plain = picker.chance(15);
+    let (tuning, network) = if plain { setup::plain(&mut picker, tuning) } else { (tuning, network) };
+    let rounds = picker.between(8, 30);
+    let troubled_until = tuning.interval_us * rounds + Duration::from_secs(picker.between(1, 12));
     let mut plan = Plan { plain, nodes, tuning, network, troubled_until, acts: Vec::new() };
-    work::writes(&mut plan, &mut dice);
+    work::writes(&mut plan, &mut picker);
     if is_large {
-        work::many_writes(&mut plan, &mut dice);
+        work::many_writes(&mut plan, &mut picker);
     }
-    trouble::faults(&mut plan, &mut dice);
-    trouble::zones(&mut plan, &mut Picker::new("zones", seed));
-    let limits = setup::limits(&mut dice, is_large);
-    let ahead = if dice.chance(15) { dice.small(1, nodes - 1) } else { 0 };
-    let start = if dice.chance(30) { Start::Join } else { Start::Known };
-    let quiet_from = quieten(&mut plan, &mut dice);
-    work::services(&mut plan, &mut dice);
+    faults::faults(&mut plan, &mut picker);
+    faults::zones(&mut plan, &mut Picker::new("zones", seed));
+    let limits = setup::limits(&mut picker, is_large);
+    let ahead = if picker.chance(15) { picker.small(1, nodes - 1) } else { 0 };
+    let start = if picker.chance(30) { Start::Join } else { Start::Known };
+    let quiet_from = quieten(&mut plan, &mut picker);
+    work::services(&mut plan, &mut picker);
     let bounds = Bounds::of(&plan.tuning, &plan.network, nodes, quiet_from);
     let forget = plan.tuning.forget_us;
     let forget = if forget < Duration::from_secs(60) { forget } else { Duration::ZERO };
@@ -115,9 +115,9 @@ fn draw(seed: u64, mut dice: Picker, is_large: bool) -> Scenario {
 }
 
 /// Ends all faults and ensures that repair is enabled. Returns the time of the last action.
-fn quieten(plan: &mut Plan, dice: &mut Picker) -> Duration {
+fn quieten(plan: &mut Plan, picker: &mut Picker) -> Duration {
     let at = plan.troubled_until;
-    trouble::end(plan, dice, at);
+    faults::end(plan, picker, at);
     let tuned = plan.acts.iter().any(|timed| matches!(timed.act, Act::Tune(_)));
     if tuned || !plan.tuning.strategy.repairs() {
         // `tree` does not guarantee convergence after a loss, so switch to a strategy with repair.

@@ -4,7 +4,7 @@
 //! actions, so this module plays the operator in a simulation and records what it did. The result replays and
 //! shrinks like any other scenario.
 
-use super::dice::Picker;
+use super::picker::Picker;
 use crate::checkers::Bounds;
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario, Timed};
@@ -43,28 +43,28 @@ impl Operator {
     }
 
     /// Restarts one node, and stalls its sync. Returns `None` if the node does not become synced.
-    fn restart(&mut self, node: u32, dice: &mut Picker) -> Option<()> {
+    fn restart(&mut self, node: u32, picker: &mut Picker) -> Option<()> {
         self.act(Act::Leave { node });
         self.wait_for(|sim| !sim.node(node).up)?;
         self.act(Act::Restart { node, data: false, moved: false });
         self.wait_for(|sim| sim.node(node).engine.is_some_and(|it| it.sync_status().source.is_some()))?;
         let peers: Vec<u32> = (0..self.sim.nodes()).filter(|peer| *peer != node).collect();
-        for _ in 0..dice.between(0, 2) {
-            self.wait(Duration::from_millis(dice.between(0, 3_000)));
-            let frozen = if dice.chance(50) { &peers[..] } else { &peers[..1] };
-            let is_partition = dice.chance(40);
+        for _ in 0..picker.between(0, 2) {
+            self.wait(Duration::from_millis(picker.between(0, 3_000)));
+            let frozen = if picker.chance(50) { &peers[..] } else { &peers[..1] };
+            let is_partition = picker.chance(40);
             if is_partition {
                 self.act(Act::Partition { groups: vec![vec![node]] });
             } else {
                 frozen.iter().for_each(|peer| self.act(Act::Pause { node: *peer }));
             }
-            self.wait(Duration::from_millis(dice.between(500, 15_000)));
+            self.wait(Duration::from_millis(picker.between(500, 15_000)));
             if is_partition {
                 self.act(Act::Heal);
             } else {
                 frozen.iter().for_each(|peer| self.act(Act::Resume { node: *peer }));
             }
-            self.act(Act::Increment { node: dice.pick(&peers), key: "counter".into(), by: 1 });
+            self.act(Act::Increment { node: picker.pick(&peers), key: "counter".into(), by: 1 });
         }
         self.wait_for(|sim| is_synced(sim, node))
     }
@@ -74,31 +74,33 @@ fn is_synced(sim: &Sim, node: u32) -> bool {
     sim.node(node).engine.is_some_and(|engine| engine.sync_status().state == SyncState::Synced)
 }
 
-pub(super) fn scenario(seed: u64, dice: &mut Picker) -> Scenario {
-    let (nodes, keys) = (dice.small(2, 4), dice.between(20, 80));
-    let strategy = dice.pick(&[Strategy::Hybrid, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree]);
-    let network =
-        Network { latency: Latency::Fixed(Duration::from_millis(dice.between(1, 60))), ..Network::default() };
+pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
+    let (nodes, keys) = (picker.small(2, 4), picker.between(20, 80));
+    let strategy = picker.pick(&[Strategy::Hybrid, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree]);
+    let network = Network {
+        latency: Latency::Fixed(Duration::from_millis(picker.between(1, 60))),
+        ..Network::default()
+    };
     let mut scenario = Scenario {
         name: format!("swarm-{seed}"),
         seed,
         nodes,
         tuning: Tuning { strategy, ..Tuning::default() },
         network,
-        limits: Limits { page_bytes: dice.pick(&[200, 600]), ..Limits::default() },
+        limits: Limits { page_bytes: picker.pick(&[200, 600]), ..Limits::default() },
         ..Scenario::default()
     };
     let sim = Sim::new(scenario.clone()).expect("the drawn settings are valid");
     let mut operator = Operator { sim, acts: Vec::new() };
     for key in 0..keys {
-        let node = dice.small(0, nodes - 1);
+        let node = picker.small(0, nodes - 1);
         operator.act(Act::Set { node, key: format!("many/{key:02}"), value: "x".repeat(150).into() });
     }
     operator.wait(Duration::from_secs(10));
     operator
-        .act(Act::Network(Network { bandwidth_bytes_per_s: dice.pick(&[600, 2_000, 20_000]), ..network }));
+        .act(Act::Network(Network { bandwidth_bytes_per_s: picker.pick(&[600, 2_000, 20_000]), ..network }));
     // A node that never becomes synced ends the procedure, as it would for an operator.
-    let _ = (0..nodes).try_for_each(|node| operator.restart(node, dice));
+    let _ = (0..nodes).try_for_each(|node| operator.restart(node, picker));
     operator.act(Act::Network(network));
     let quiet_from = operator.sim.now().since(Instant::ZERO);
     let bounds = Bounds::of(&scenario.tuning, &network, nodes, quiet_from);

@@ -2,23 +2,23 @@
 //! service updates.
 
 use super::Plan;
-use super::dice::Picker;
+use super::picker::Picker;
 use crate::scenario::Act;
 use rumormill_core::Duration;
 use rumormill_core::Health;
 
-pub(super) fn writes(plan: &mut Plan, dice: &mut Picker) {
-    let bursts = dice.between(2, 12);
-    let keys = dice.between(1, 3);
+pub(super) fn writes(plan: &mut Plan, picker: &mut Picker) {
+    let bursts = picker.between(2, 12);
+    let keys = picker.between(1, 3);
     let mut value = 0;
     for _ in 0..bursts {
-        let start = dice.between(0, plan.troubled_until.as_micros() - 1);
+        let start = picker.between(0, plan.troubled_until.as_micros() - 1);
         // A burst that lasts only one or two latencies produces concurrent writes.
-        let spread = dice.pick(&[1, 20_000, 500_000]);
-        for _ in 0..dice.between(1, 8) {
-            let at = Duration::from_micros(start + dice.between(0, spread)).min(plan.troubled_until);
+        let spread = picker.pick(&[1, 20_000, 500_000]);
+        for _ in 0..picker.between(1, 8) {
+            let at = Duration::from_micros(start + picker.between(0, spread)).min(plan.troubled_until);
             value += 1;
-            let act = write(dice, plan.nodes, keys, value);
+            let act = write(picker, plan.nodes, keys, value);
             plan.act(at, act);
         }
     }
@@ -26,35 +26,35 @@ pub(super) fn writes(plan: &mut Plan, dice: &mut Picker) {
 
 /// Adds writes to thousands of registers, more than fit in one repair batch. Many are overwritten by other
 /// nodes, and some are deleted.
-pub(super) fn many_writes(plan: &mut Plan, dice: &mut Picker) {
-    let keys = dice.between(500, 3_000);
-    let writes = keys + dice.between(0, keys);
-    let writers = dice.small(1, plan.nodes);
-    let until = dice.between(1, plan.troubled_until.as_micros());
+pub(super) fn many_writes(plan: &mut Plan, picker: &mut Picker) {
+    let keys = picker.between(500, 3_000);
+    let writes = keys + picker.between(0, keys);
+    let writers = picker.small(1, plan.nodes);
+    let until = picker.between(1, plan.troubled_until.as_micros());
     for value in 0..writes {
         // Write each key once, and then choose keys at random.
-        let nth = if value < keys { value } else { dice.between(0, keys - 1) };
-        let (node, key) = (dice.small(0, writers - 1), format!("many/{nth:04}"));
+        let nth = if value < keys { value } else { picker.between(0, keys - 1) };
+        let (node, key) = (picker.small(0, writers - 1), format!("many/{nth:04}"));
         let at = Duration::from_micros(value * until / writes);
-        let is_delete = value >= keys && dice.chance(20);
+        let is_delete = value >= keys && picker.chance(20);
         let write = || Act::Set { node, key: key.clone(), value: value.into() };
         plan.act(at, if is_delete { Act::Delete { node, key } } else { write() });
     }
 }
 
 /// In some scenarios, publishes, updates and withdraws services on a few nodes.
-pub(super) fn services(plan: &mut Plan, dice: &mut Picker) {
-    if !dice.chance(40) {
+pub(super) fn services(plan: &mut Plan, picker: &mut Picker) {
+    if !picker.chance(40) {
         return;
     }
-    for _ in 0..dice.between(1, 12) {
-        let at = Duration::from_micros(dice.between(0, plan.troubled_until.as_micros() - 1));
-        let node = dice.small(0, plan.nodes.min(4) - 1);
-        let service = dice.pick(&["web", "disk"]).to_owned();
-        let health = dice.pick(&[Health::Up, Health::Degraded, Health::Down]);
-        let reason = if dice.chance(50) { String::new() } else { "as drawn".to_owned() };
-        let withdraws = dice.chance(20);
-        let ttl_ms = dice.chance(30).then(|| dice.between(500, 20_000));
+    for _ in 0..picker.between(1, 12) {
+        let at = Duration::from_micros(picker.between(0, plan.troubled_until.as_micros() - 1));
+        let node = picker.small(0, plan.nodes.min(4) - 1);
+        let service = picker.pick(&["web", "disk"]).to_owned();
+        let health = picker.pick(&[Health::Up, Health::Degraded, Health::Down]);
+        let reason = if picker.chance(50) { String::new() } else { "as drawn".to_owned() };
+        let withdraws = picker.chance(20);
+        let ttl_ms = picker.chance(30).then(|| picker.between(500, 20_000));
         plan.act(
             at,
             match withdraws {
@@ -77,12 +77,12 @@ enum Write {
     Delete,
 }
 
-fn write(dice: &mut Picker, nodes: u32, keys: u64, value: u64) -> Act {
-    let node = dice.small(0, nodes - 1);
-    let nth = dice.between(1, keys);
+fn write(picker: &mut Picker, nodes: u32, keys: u64, value: u64) -> Act {
+    let node = picker.small(0, nodes - 1);
+    let nth = picker.between(1, keys);
     let key = |kind: &str| format!("{kind}-{nth}");
-    let few = dice.between(1, 3);
-    match dice.weighed(&[
+    let few = picker.between(1, 3);
+    match picker.weighed(&[
         (22, Write::Set),
         (4, Write::SetFor),
         (15, Write::Put),
@@ -93,18 +93,18 @@ fn write(dice: &mut Picker, nodes: u32, keys: u64, value: u64) -> Act {
     ]) {
         Write::Set => Act::Set { node, key: key("register"), value: value.into() },
         Write::SetFor => {
-            let ttl_us = Duration::from_micros(dice.between(1, 20_000_000));
+            let ttl_us = Duration::from_micros(picker.between(1, 20_000_000));
             Act::SetFor { node, key: key("register"), value: value.into(), ttl_us }
         }
         Write::Put => Act::Put { node, key: key("siblings"), value: value.into() },
         Write::Increment => {
-            let by = dice.pick(&[1, 1, 5, -2]);
+            let by = picker.pick(&[1, 1, 5, -2]);
             Act::Increment { node, key: key("counter"), by }
         }
         Write::Add => Act::Add { node, key: key("set"), value: few.into() },
         Write::Remove => Act::Remove { node, key: key("set"), value: few.into() },
         Write::Delete => {
-            let kind = dice.pick(&["register", "siblings", "counter", "set"]);
+            let kind = picker.pick(&["register", "siblings", "counter", "set"]);
             Act::Delete { node, key: key(kind) }
         }
     }

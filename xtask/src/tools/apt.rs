@@ -1,12 +1,12 @@
 //! Installs Debian packages when running as root on Debian. Elsewhere this does nothing, and the caller
 //! reports which program is missing.
 
-use crate::{board::Board, process};
+use crate::{process, progress::Progress};
 use anyhow::Result;
 use std::{ffi::OsStr, fs, process::Command};
 
 /// Installs `packages` if the system is Debian and the user is root.
-pub(super) fn install(board: &Board, path: &OsStr, packages: &[&str]) -> Result<()> {
+pub(super) fn install(progress: &Progress, path: &OsStr, packages: &[&str]) -> Result<()> {
     if packages.is_empty() || !is_debian() || !is_root() {
         return Ok(());
     }
@@ -14,7 +14,7 @@ pub(super) fn install(board: &Board, path: &OsStr, packages: &[&str]) -> Result<
         return Ok(());
     };
     let about = format!("installing {}, a minute or two", packages.join(", "));
-    board.run("apt-get", &about, |step| {
+    progress.run("apt-get", &about, |step| {
         let run = |arguments: &[&str]| {
             let mut command = Command::new(&apt);
             command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive");

@@ -4,7 +4,7 @@
 //! It has its own directory because npm, without a manifest, removes the other packages in the directory that
 //! it installs to.
 
-use crate::{board::Board, process, project::Project};
+use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result};
 use serde_json::Value;
 use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
@@ -23,12 +23,12 @@ fn folder(project: &Project) -> PathBuf {
 }
 
 /// Installs axe-core if necessary and returns the path of the script.
-pub(super) fn ensure(project: &Project, board: &Board, path: &OsStr) -> Result<PathBuf> {
+pub(super) fn ensure(project: &Project, progress: &Progress, path: &OsStr) -> Result<PathBuf> {
     if let Some(script) = installed(project) {
         return Ok(script);
     }
     let npm = process::find("npm", Some(path)).context("the browser tests need npm; install it")?;
-    board.run("axe-core", "installing the npm package, a few seconds", |step| {
+    progress.run("axe-core", "installing the npm package, a few seconds", |step| {
         let folder = folder(project);
         fs::create_dir_all(&folder)?;
         let mut command = Command::new(npm);

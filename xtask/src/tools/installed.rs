@@ -5,8 +5,8 @@
 
 use super::{archives::Archive, cargo_home};
 use crate::{
-    board::{Board, Step},
     process,
+    progress::{Progress, Step},
     project::Project,
 };
 use anyhow::{Context, Result, bail, ensure};
@@ -40,7 +40,7 @@ struct Tool<'a> {
 }
 
 /// Installs Trunk unless a suitable version is on `path`.
-pub(super) fn trunk(project: &Project, board: &Board, path: &OsStr) -> Result<()> {
+pub(super) fn trunk(project: &Project, progress: &Progress, path: &OsStr) -> Result<()> {
     let found = version(path, "trunk");
     if found.as_deref().is_some_and(|version| version.starts_with(TRUNK_LINE)) {
         return Ok(());
@@ -51,11 +51,11 @@ pub(super) fn trunk(project: &Project, board: &Board, path: &OsStr) -> Result<()
         package: &["trunk", "--version", TRUNK_VERSION, "--locked", "--no-default-features"],
         root: &root(project, found.is_some())?,
     };
-    tool.install(project, board)
+    tool.install(project, progress)
 }
 
 /// Installs wasm-bindgen unless the exact version in the lock file is on `path`.
-pub(super) fn bindgen(project: &Project, board: &Board, path: &OsStr) -> Result<()> {
+pub(super) fn bindgen(project: &Project, progress: &Progress, path: &OsStr) -> Result<()> {
     let wanted = bindgen_version(&project.root().join("Cargo.lock"))?;
     let found = version(path, "wasm-bindgen");
     if found.as_deref() == Some(&format!("wasm-bindgen {wanted}")) {
@@ -68,11 +68,11 @@ pub(super) fn bindgen(project: &Project, board: &Board, path: &OsStr) -> Result<
         package: &["wasm-bindgen-cli", "--version", &wanted, "--no-default-features"],
         root: &root(project, found.is_some())?,
     };
-    tool.install(project, board)
+    tool.install(project, progress)
 }
 
 /// Installs cargo-semver-checks if necessary and returns its path. Only `cargo xtask released` needs it.
-pub(crate) fn semver_checks(project: &Project, board: &Board) -> Result<PathBuf> {
+pub(crate) fn semver_checks(project: &Project, progress: &Progress) -> Result<PathBuf> {
     let (program, version) = ("cargo-semver-checks", SEMVER_CHECKS_VERSION);
     let root = project.tools();
     let installed = root.join("bin").join(format!("{program}{}", env::consts::EXE_SUFFIX));
@@ -80,7 +80,7 @@ pub(crate) fn semver_checks(project: &Project, board: &Board) -> Result<PathBuf>
         let package = &[program, "--version", version, "--locked"];
         let tool = Tool { program, version, package, root: &root };
         let about = "building it from source, a few minutes";
-        board.run(&format!("{program} {version}"), about, |step| tool.build(project, step))?;
+        progress.run(&format!("{program} {version}"), about, |step| tool.build(project, step))?;
     }
     Ok(installed)
 }
@@ -92,9 +92,9 @@ fn root(project: &Project, other_version_in_use: bool) -> Result<PathBuf> {
 }
 
 impl Tool<'_> {
-    fn install(&self, project: &Project, board: &Board) -> Result<()> {
+    fn install(&self, project: &Project, progress: &Progress) -> Result<()> {
         let name = format!("{} {}", self.program, self.version);
-        board.run(&name, "fetching the official archive, a few seconds", |step| {
+        progress.run(&name, "fetching the official archive, a few seconds", |step| {
             let server = env::var(MIRROR).unwrap_or_else(|_| "https://github.com".to_owned());
             let folder = project.tools().join(format!("archive-{}", self.program));
             let fetched = Archive::find(self.program, self.version, &server)
@@ -102,7 +102,7 @@ impl Tool<'_> {
             // A failed cleanup only wastes disk space.
             let _ = fs::remove_dir_all(&folder);
             let Err(why) = fetched else { return Ok(()) };
-            board.say(&format!("  {name}: building it from source, because {why:#}"));
+            progress.print(&format!("  {name}: building it from source, because {why:#}"));
             self.build(project, step)
         })
     }

@@ -16,7 +16,7 @@ pub(crate) mod targets;
 pub(crate) use browser::Browser;
 pub(crate) use installed::semver_checks;
 
-use crate::{board::Board, process, project::Project};
+use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result};
 use python::{MATURIN, WASMTIME};
 use std::{
@@ -78,18 +78,18 @@ pub(crate) fn ensure(project: &Project, needs: &[Need]) -> Result<Tools> {
 pub(crate) fn ensure_beside(
     project: &Project,
     needs: &[Need],
-    meanwhile: impl FnOnce(&Board) -> Result<()> + Send,
+    meanwhile: impl FnOnce(&Progress) -> Result<()> + Send,
 ) -> Result<Tools> {
-    let board = Board::new();
+    let progress = Progress::new();
     let path = search_path(project)?;
-    targets::ensure(&board, needs)?;
+    targets::ensure(&progress, needs)?;
     let bundle = needs.contains(&Need::Bundle);
     let (trunk, bindgen, packaged, done) = thread::scope(|scope| {
-        let trunk = scope.spawn(|| if bundle { installed::trunk(project, &board, &path) } else { Ok(()) });
+        let trunk = scope.spawn(|| if bundle { installed::trunk(project, &progress, &path) } else { Ok(()) });
         let bindgen =
-            scope.spawn(|| if bundle { installed::bindgen(project, &board, &path) } else { Ok(()) });
-        let packaged = scope.spawn(|| packages(project, &board, &path, needs));
-        let done = meanwhile(&board);
+            scope.spawn(|| if bundle { installed::bindgen(project, &progress, &path) } else { Ok(()) });
+        let packaged = scope.spawn(|| packages(project, &progress, &path, needs));
+        let done = meanwhile(&progress);
         (joined(trunk), joined(bindgen), joined(packaged), done)
     });
     trunk?;
@@ -99,7 +99,7 @@ pub(crate) fn ensure_beside(
     Ok(tools)
 }
 
-fn packages(project: &Project, board: &Board, path: &OsStr, needs: &[Need]) -> Result<Tools> {
+fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     let has = |name| process::find(name, Some(path)).is_some();
     let bundle = needs.contains(&Need::Bundle);
     let mut wanted = Vec::new();
@@ -122,19 +122,19 @@ fn packages(project: &Project, board: &Board, path: &OsStr, needs: &[Need]) -> R
         let has_daemon = |name| process::find(name, Some(OsStr::new("/usr/sbin"))).is_some();
         wanted.extend(["nginx", "openssl"].into_iter().filter(|name| !has(name) && !has_daemon(name)));
     }
-    apt::install(board, path, &wanted)?;
-    let wasm_opt = if bundle { optimizer::ensure(project, board, path)? } else { None };
-    let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, board, path)).transpose()?;
-    let axe = browser.then(|| axe::ensure(project, board, path)).transpose()?;
+    apt::install(progress, path, &wanted)?;
+    let wasm_opt = if bundle { optimizer::ensure(project, progress, path)? } else { None };
+    let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, progress, path)).transpose()?;
+    let axe = browser.then(|| axe::ensure(project, progress, path)).transpose()?;
     let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
     Ok(Tools { path: path.to_owned(), wasm_opt, browser, axe, wasmtime })
 }
 
 /// Installs maturin, and returns its directory and the `PATH` to run it with.
-pub(crate) fn maturin(project: &Project, board: &Board) -> Result<(PathBuf, OsString)> {
+pub(crate) fn maturin(project: &Project, progress: &Progress) -> Result<(PathBuf, OsString)> {
     let path = search_path(project)?;
-    apt::install(board, &path, MATURIN.missing(project))?;
-    Ok((MATURIN.ensure(project, board, &path)?, path))
+    apt::install(progress, &path, MATURIN.missing(project))?;
+    Ok((MATURIN.ensure(project, progress, &path)?, path))
 }
 
 /// Returns the search path for tools: the project's tools, the user's `PATH`, and then cargo's `bin`

@@ -1,7 +1,7 @@
 //! Installs tools that are distributed as Python packages, each in its own directory. They need no
 //! compilation and are available on every platform.
 
-use crate::{board::Board, process, project::Project};
+use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result};
 use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
 
@@ -56,12 +56,12 @@ impl Package {
     }
 
     /// Installs the package if necessary and returns its directory.
-    pub(super) fn ensure(&self, project: &Project, board: &Board, path: &OsStr) -> Result<PathBuf> {
+    pub(super) fn ensure(&self, project: &Project, progress: &Progress, path: &OsStr) -> Result<PathBuf> {
         let python = process::find("python3", Some(path)).context(self.how)?;
         if let Some(folder) = self.installed(project) {
             return Ok(folder);
         }
-        board.run(self.name, "installing the Python package, a few seconds", |step| {
+        progress.run(self.name, "installing the Python package, a few seconds", |step| {
             let folder = self.folder(project);
             // pip does not replace existing files, even those of another version.
             if folder.exists() {

@@ -1,7 +1,7 @@
 //! Installs the standard libraries of cross-compilation targets.
 
 use super::Need;
-use crate::{board::Board, process};
+use crate::{process, progress::Progress};
 use anyhow::{Context, Result};
 use std::{path::Path, process::Command};
 
@@ -13,23 +13,23 @@ pub(crate) const TESTS: &str = "wasm32-wasip1";
 pub(crate) const BARE: &str = "thumbv7em-none-eabi";
 
 /// Installs the targets that `needs` require.
-pub(crate) fn ensure(board: &Board, needs: &[Need]) -> Result<()> {
+pub(crate) fn ensure(progress: &Progress, needs: &[Need]) -> Result<()> {
     let wanted = needs.iter().filter_map(|need| match need {
         Need::Bundle => Some(BROWSER),
         Need::WasmTests => Some(TESTS),
         Need::Bare => Some(BARE),
         Need::Browser | Need::Recipes => None,
     });
-    add(board, &wanted.collect::<Vec<_>>())
+    add(progress, &wanted.collect::<Vec<_>>())
 }
 
 /// Installs those of `wanted` that the active toolchain does not have.
-pub(crate) fn add(board: &Board, wanted: &[&str]) -> Result<()> {
+pub(crate) fn add(progress: &Progress, wanted: &[&str]) -> Result<()> {
     let missing: Vec<&str> = wanted.iter().copied().filter(|target| !is_there(target)).collect();
     if missing.is_empty() {
         return Ok(());
     }
-    board.run("rust targets", &format!("adding {}, a few seconds", missing.join(", ")), |step| {
+    progress.run("rust targets", &format!("adding {}, a few seconds", missing.join(", ")), |step| {
         process::quiet(step, Command::new("rustup").args(["target", "add"]).args(&missing)).with_context(
             || {
                 format!(

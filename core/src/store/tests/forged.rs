@@ -6,7 +6,7 @@ use crate::state::State;
 use crate::state::hlc::Hlc;
 use crate::store::context::Seen;
 use crate::store::delta::{Delta, PageWrite, Rumor};
-use crate::store::place::Place;
+use crate::store::entry_key::Place;
 use crate::store::write::{Content, Dot, Sent};
 use crate::store::{Kind, Limits, SEQUENCE_MAX, Saved, Store, Value, WriteError};
 use crate::time::Duration;

@@ -7,9 +7,9 @@
 //! - `kinds`: the merge semantics of each kind of value.
 //! - `size`: large stores, many restarts and long-running clusters.
 
-mod attack;
-mod doubt;
-mod ends;
+mod model;
+mod unconfirmed;
+mod expiry;
 mod forged;
 mod kinds;
 mod size;

@@ -5,7 +5,7 @@ extern crate std;
 
 use super::{answer, assert_same, deliver, key, newest, number, repair, second, store, travel, writer};
 use crate::state::{Comparison, State};
-use crate::store::place::Place;
+use crate::store::entry_key::Place;
 use crate::store::write::Dot;
 use crate::store::{Kind, Limits, Question, Store, Value};
 use crate::time::{Duration, Instant};

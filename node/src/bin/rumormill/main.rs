@@ -4,43 +4,14 @@
 //! stderr and mapped to an exit code.
 
 #[macro_use]
-mod table;
+mod support;
 mod args;
-mod ask;
-mod backup;
-mod bench;
-mod checks;
+mod automation;
+mod commands;
 mod config;
-mod connect;
-mod dashboard;
 mod demo;
-mod exec;
-mod exit;
-mod follow;
-mod input;
-mod keyfile;
-mod keygen;
-mod keyring;
-mod locked_file;
-mod logs;
-mod manual;
-mod owners;
-mod pages;
-mod processes;
-mod render;
-mod room;
-mod run;
-mod runner;
-mod scenarios;
-mod service;
-mod signals;
+mod server;
 mod sim;
-mod spread;
-mod stage;
-mod start;
-mod systemd;
-mod token;
-mod words;
 
 use args::{Args, Bench, BenchArgs, Command, LogArgs, LogFormat, MaelstromArgs, RunArgs, Sim, SimArgs};
 use clap::{CommandFactory, FromArgMatches};
@@ -49,6 +20,7 @@ use rumormill_node::{maelstrom, rlimit};
 use std::io::{BufReader, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
+use support::{exit, logs, output};
 
 /// mimalloc returns unused memory to the operating system in cases where the system allocator retains it.
 #[global_allocator]
@@ -78,13 +50,13 @@ fn without_empty_variables(command: clap::Command) -> clap::Command {
 
 /// Formats an error and its causes on one line, omitting causes that the message already contains.
 fn format_error(error: &anyhow::Error) -> String {
-    let mut words = error.to_string();
+    let mut text = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
-        if !words.contains(&cause) {
-            words = format!("{words}: {cause}");
+        if !text.contains(&cause) {
+            text = format!("{text}: {cause}");
         }
     }
-    words
+    text
 }
 
 fn run(args: Args) -> anyhow::Result<()> {
@@ -93,21 +65,23 @@ fn run(args: Args) -> anyhow::Result<()> {
     }
     let _written = log(args.log.log.as_deref(), args.log.log_format.unwrap_or(LogFormat::Text), "warn")?;
     match args.command {
-        Command::Demo(demo) if demo.manual => on(Threads::One, manual::run(demo)),
-        Command::Demo(demo) if demo.processes => on(Threads::One, processes::run(demo, args.log)),
-        Command::Demo(demo) => on(Threads::Many, demo::run(demo)),
+        Command::Demo(demo) if demo.manual => block_on(Threads::One, demo::manual::run(demo)),
+        Command::Demo(demo) if demo.processes => block_on(Threads::One, demo::processes::run(demo, args.log)),
+        Command::Demo(demo) => block_on(Threads::Many, demo::in_process::run(demo)),
         Command::Run(_) => unreachable!("`run` is handled above"),
-        Command::Sim(SimArgs { command: Sim::Spread(args) }) => spread::run(args),
+        Command::Sim(SimArgs { command: Sim::Spread(args) }) => sim::spread::run(args),
         Command::Sim(SimArgs { command: Sim::Run(args) }) => sim::run(&args),
         Command::Sim(SimArgs { command: Sim::Swarm(args) }) => sim::swarm(&args),
-        Command::Bench(BenchArgs { command: Bench::Spread(args) }) => on(Threads::Many, bench::spread(args)),
+        Command::Bench(BenchArgs { command: Bench::Spread(args) }) => {
+            block_on(Threads::Many, demo::bench::spread(args))
+        }
         Command::Maelstrom(args) => run_maelstrom(args),
-        Command::Keygen(args) => keygen::run(args),
-        Command::Token(args) => token::run(args),
-        Command::Dashboard(args) => on(Threads::One, dashboard::run(args)),
-        Command::Completions(args) => pages::completions(&args),
-        Command::Man(args) => pages::man(&args),
-        Command::ClientCommand(ask) => on(Threads::One, ask::run(ask)),
+        Command::Keygen(args) => commands::keygen::run(args),
+        Command::Token(args) => commands::token::run(args),
+        Command::Dashboard(args) => block_on(Threads::One, commands::dashboard::run(args)),
+        Command::Completions(args) => commands::reference::completions(&args),
+        Command::Man(args) => commands::reference::man(&args),
+        Command::ClientCommand(command) => block_on(Threads::One, commands::client::run(command)),
     }
 }
 
@@ -120,12 +94,12 @@ fn run_node(mut args: RunArgs, given: LogArgs) -> anyhow::Result<()> {
         } else {
             config::as_yaml(&settings.origins)
         };
-        return table::print(&text);
+        return output::print(&text);
     }
     let format =
         if settings.log_format.as_deref() == Some("json") { LogFormat::Json } else { LogFormat::Text };
     let (log, _written) = log(settings.log.as_deref(), format, "info")?;
-    on(Threads::One, run::run(args, settings, log))
+    block_on(Threads::One, server::run::run(args, settings, log))
 }
 
 fn run_maelstrom(args: MaelstromArgs) -> anyhow::Result<()> {
@@ -148,7 +122,7 @@ enum Threads {
     Many,
 }
 
-fn on(threads: Threads, work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+fn block_on(threads: Threads, work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     // Each connection uses a file descriptor, and a demo can run hundreds of nodes in one process.
     rlimit::raise_limit();
     let mut builder = match threads {

@@ -1,7 +1,7 @@
 //! Runs the binary with the commands, environment variables and probes of the files in `deploy/`. Only
 //! addresses and directories are replaced, so these tests fail if a file uses a name that no longer exists.
 
-use super::mishaps::code;
+use super::operations::code;
 use super::{Process, Running, free_ports, home, output, rumormill, succeeds, text, until};
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use super::{free_ports, until};
 use crate::support::LIMIT;
 use hickory_proto::op::{Message, Query};
@@ -22,9 +22,9 @@ fn answers(response: &[u8]) -> Vec<String> {
 #[test]
 fn down_node_is_immediately_excluded_from_answers() {
     let dns = free_ports(1);
-    let scene =
+    let fixture =
         Fixture::new("dns-1", &format!("dns: {dns}\nservices: [{{name: shop, port: 81}}, {{name: a/b}}]"));
-    let peer = scene.peer("dns-2", "services: [{name: shop, port: 82}]");
+    let peer = fixture.peer("dns-2", "services: [{name: shop, port: 82}]");
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
     socket.set_read_timeout(Some(LIMIT)).expect("a time");
     let request = || {
@@ -35,11 +35,11 @@ fn down_node_is_immediately_excluded_from_answers() {
     };
     until("both instances", || (request().len() == 2).then_some(()));
     drop(peer);
-    scene.node.holds("dns-2", "down");
+    fixture.node.holds("dns-2", "down");
     assert_eq!(request(), ["0 1 1 81 dns-1.node.rumormill."]);
-    assert!(scene.run("rumormill status").contains("not valid DNS names: service 'a/b'"));
-    assert_eq!(scene.node.request(&["status"])["dns"]["listen"], dns);
-    scene.fails(&format!("rumormill run --listen 127.0.0.1:0 --dns {dns}"), 1, "--dns");
+    assert!(fixture.run("rumormill status").contains("not valid DNS names: service 'a/b'"));
+    assert_eq!(fixture.node.request(&["status"])["dns"]["listen"], dns);
+    fixture.fails(&format!("rumormill run --listen 127.0.0.1:0 --dns {dns}"), 1, "--dns");
 }
 
 #[test]

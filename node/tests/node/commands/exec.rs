@@ -1,4 +1,4 @@
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use super::until;
 use serde_json::{Value, json};
 
@@ -8,103 +8,103 @@ const ACT: &str = r#"echo "$RUMORMILL_KEY=${RUMORMILL_VALUE-$RUMORMILL_EVENT}"
 while [ -e hold ]; do sleep 0.02; done
 [ "$RUMORMILL_VALUE" != bad ]"#;
 
-fn scene(name: &str) -> Fixture {
-    let scene = Fixture::new(name, "");
-    scene.write("act", ACT);
-    scene
+fn fixture(name: &str) -> Fixture {
+    let fixture = Fixture::new(name, "");
+    fixture.write("act", ACT);
+    fixture
 }
 
 #[test]
 fn command_receives_arguments_environment_and_entry() {
-    let scene = Fixture::new("exec-input", "");
-    scene.write("act", r#"rumormill run --print-config >/dev/null && cat >entry && echo "$* $RUMORMILL_EVENT $RUMORMILL_KIND ${RUMORMILL_VALUE-unset}""#);
-    let entry = || serde_json::from_str::<Value>(&scene.read("entry")).expect("JSON");
-    scene.run("rumormill set other 1; rumormill incr a/n 5");
-    let _watcher = scene.spawn("rumormill watch a/ --exec sh act --json -- '$HOME' --help");
-    scene.holds("out", "--json -- $HOME --help change counter 5\n");
-    assert_eq!(entry(), scene.node.request(&["get", "a/n"]));
-    scene.run("rumormill del a/n");
-    scene.wait_for_text("out", "gone counter unset");
+    let fixture = Fixture::new("exec-input", "");
+    fixture.write("act", r#"rumormill run --print-config >/dev/null && cat >entry && echo "$* $RUMORMILL_EVENT $RUMORMILL_KIND ${RUMORMILL_VALUE-unset}""#);
+    let entry = || serde_json::from_str::<Value>(&fixture.read("entry")).expect("JSON");
+    fixture.run("rumormill set other 1; rumormill incr a/n 5");
+    let _watcher = fixture.spawn("rumormill watch a/ --exec sh act --json -- '$HOME' --help");
+    fixture.holds("out", "--json -- $HOME --help change counter 5\n");
+    assert_eq!(entry(), fixture.node.request(&["get", "a/n"]));
+    fixture.run("rumormill del a/n");
+    fixture.wait_for_text("out", "gone counter unset");
     assert_eq!(entry(), json!({ "key": "a/n", "kind": "counter", "gone": true }));
-    scene.run(r#"rumormill set a/n '"\u0000"' --value-json"#);
-    scene.wait_for_text("out", "change register unset");
+    fixture.run(r#"rumormill set a/n '"\u0000"' --value-json"#);
+    fixture.wait_for_text("out", "change register unset");
     assert_eq!(entry()["value"], "\0");
 }
 
 #[test]
 fn failed_command_is_retried_until_value_changes() {
-    let scene = scene("exec-retry");
-    let _watcher = scene.spawn("rumormill set a good >/dev/null; rumormill watch --exec sh act");
-    scene.holds("out", "a=good\n");
-    scene.run("rumormill set a bad; rumormill set b 1");
-    scene.wait_for_text("out", "b=1");
-    scene.wait_for_text("log", "retrying in 250ms");
-    scene.wait_for_text("log", "retrying in 500ms");
-    scene.run("rumormill set a good");
-    until("the failed run to be undone", || scene.read("out").ends_with("a=good\n").then_some(()));
+    let fixture = fixture("exec-retry");
+    let _watcher = fixture.spawn("rumormill set a good >/dev/null; rumormill watch --exec sh act");
+    fixture.holds("out", "a=good\n");
+    fixture.run("rumormill set a bad; rumormill set b 1");
+    fixture.wait_for_text("out", "b=1");
+    fixture.wait_for_text("log", "retrying in 250ms");
+    fixture.wait_for_text("log", "retrying in 500ms");
+    fixture.run("rumormill set a good");
+    until("the failed run to be undone", || fixture.read("out").ends_with("a=good\n").then_some(()));
 }
 
 #[test]
 fn sigterm_lets_running_command_finish() {
-    let scene = scene("exec-signal");
+    let fixture = fixture("exec-signal");
     let watch = "exec rumormill watch --state state --exec sh act";
-    scene.run("touch hold; rumormill set a 1; rumormill set b 1");
-    let mut watcher = scene.spawn(watch);
-    scene.holds("out", "a=1\n");
+    fixture.run("touch hold; rumormill set a 1; rumormill set b 1");
+    let mut watcher = fixture.spawn(watch);
+    fixture.holds("out", "a=1\n");
     super::terminate(&watcher.0.0);
-    scene.wait_for_text("log", "waiting for 'sh' to exit before stopping");
-    scene.run("rumormill set b 2; rm hold");
+    fixture.wait_for_text("log", "waiting for 'sh' to exit before stopping");
+    fixture.run("rumormill set b 2; rm hold");
     assert!(until("the process to exit", || watcher.0.0.try_wait().expect("poll child")).success());
-    let _watcher = scene.spawn(watch);
-    scene.holds("out", "a=1\nb=2\n");
+    let _watcher = fixture.spawn(watch);
+    fixture.holds("out", "a=1\nb=2\n");
 }
 
 #[test]
 fn watcher_resumes_from_state_file() {
-    let scene = scene("exec-state");
+    let fixture = fixture("exec-state");
     let watch = "exec rumormill watch --only-new --state state --exec sh act";
-    scene.run("for key in a b c; do rumormill set $key 1; done");
-    let watcher = scene.spawn(watch);
-    scene.wait_for_text("log", "watching");
-    scene.fails(watch, 1, "state is locked by another rumormill process");
-    scene.run("rumormill set b 1; rumormill set a 2");
-    scene.holds("out", "a=2\n");
+    fixture.run("for key in a b c; do rumormill set $key 1; done");
+    let watcher = fixture.spawn(watch);
+    fixture.wait_for_text("log", "watching");
+    fixture.fails(watch, 1, "state is locked by another rumormill process");
+    fixture.run("rumormill set b 1; rumormill set a 2");
+    fixture.holds("out", "a=2\n");
     watcher.stop();
-    scene.fails("rumormill watch x/ --state state --exec true", 2, "belongs to the prefix ''");
-    scene.fails("rumormill watch --state act --exec true", 2, "not a watch state file");
-    scene.run("rumormill set a 2; rumormill del b; rumormill set d 1; rumormill set d 2");
-    let _watcher = scene.spawn(watch);
-    scene.holds("out", "a=2\nb=gone\nd=2\n");
+    fixture.fails("rumormill watch x/ --state state --exec true", 2, "belongs to the prefix ''");
+    fixture.fails("rumormill watch --state act --exec true", 2, "not a watch state file");
+    fixture.run("rumormill set a 2; rumormill del b; rumormill set d 1; rumormill set d 2");
+    let _watcher = fixture.spawn(watch);
+    fixture.holds("out", "a=2\nb=gone\nd=2\n");
 }
 
 #[test]
 fn orphaned_command_is_awaited_and_not_recorded_as_done() {
-    let scene = scene("exec-kill");
+    let fixture = fixture("exec-kill");
     let watch = "exec rumormill watch --state state --exec sh act";
-    scene.run("touch hold; rumormill set a 1");
-    let mut killed = scene.spawn(watch);
-    scene.holds("out", "a=1\n");
+    fixture.run("touch hold; rumormill set a 1");
+    let mut killed = fixture.spawn(watch);
+    fixture.holds("out", "a=1\n");
     killed.kill();
-    scene.run("rumormill del a");
-    let _watcher = scene.spawn(watch);
-    scene.wait_for_text("log", "waiting for a command started before the restart");
-    assert_eq!(scene.read("out"), "a=1\n");
-    scene.run("rm hold");
-    scene.holds("out", "a=1\na=gone\n");
+    fixture.run("rumormill del a");
+    let _watcher = fixture.spawn(watch);
+    fixture.wait_for_text("log", "waiting for a command started before the restart");
+    assert_eq!(fixture.read("out"), "a=1\n");
+    fixture.run("rm hold");
+    fixture.holds("out", "a=1\na=gone\n");
 }
 
 #[test]
 fn restart_with_empty_store_is_not_reported_as_deletion() {
     let other = Fixture::new("exec-other", "");
-    let mut scene = other.peer("exec-empty", "");
-    scene.write("act", ACT);
+    let mut fixture = other.peer("exec-empty", "");
+    fixture.write("act", ACT);
     other.run("rumormill set a 1");
-    let _watcher = scene.spawn("rumormill watch --exec sh act");
-    scene.holds("out", "a=1\n");
+    let _watcher = fixture.spawn("rumormill watch --exec sh act");
+    fixture.holds("out", "a=1\n");
     super::signal("-STOP", other.node.running.0.id());
-    scene.restart_node();
-    scene.wait_for_text("log", "has not reached a peer yet");
+    fixture.restart_node();
+    fixture.wait_for_text("log", "has not reached a peer yet");
     super::signal("-CONT", other.node.running.0.id());
     other.run("rumormill set b 1");
-    scene.holds("out", "a=1\nb=1\n");
+    fixture.holds("out", "a=1\nb=1\n");
 }

@@ -1,6 +1,6 @@
 //! Nodes that are still syncing, or that cannot finish: readiness, the gate, backup and restore.
 
-use super::mishaps::code;
+use super::operations::code;
 use super::{Process, fails, home, output, rumormill, signal, succeeds, terminate, text, until};
 use crate::support::{self, Response, check_problem, metric, request};
 use rumormill_api::Role;

@@ -20,7 +20,7 @@ mod nodes;
 /// File encodings, paths and environment variable formats.
 mod files;
 /// Operational problems reported against other systems.
-mod mishaps;
+mod operations;
 /// The `bench` and `sim` commands.
 mod figures;
 /// Usage errors, help and exit codes.
@@ -36,7 +36,7 @@ mod dns;
 /// The code blocks in `docs/recipes.md`.
 mod recipes;
 /// A fixture that runs a node and shell scripts in a test directory.
-mod scene;
+mod fixture;
 /// Nodes that are still syncing, or that cannot finish.
 mod first_sync;
 

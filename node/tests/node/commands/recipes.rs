@@ -1,4 +1,4 @@
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use super::{free_ports, until};
 use std::io::{Write, read_to_string};
 use std::net::TcpStream;
@@ -88,8 +88,8 @@ fn leader_recipe_fails_over() {
     let first = Fixture::new("leader-1", "");
     let mut nodes = [(first.peer("leader-2", ""), "leader-2\n"), (first, "leader-1\n")];
     until("one leader", || {
-        nodes.sort_by_cached_key(|(scene, _)| scene.run(job));
-        (nodes.each_ref().map(|(scene, _)| scene.run(job)) == ["", "writing the report\n"]).then_some(())
+        nodes.sort_by_cached_key(|(fixture, _)| fixture.run(job));
+        (nodes.each_ref().map(|(fixture, _)| fixture.run(job)) == ["", "writing the report\n"]).then_some(())
     });
     let [(follower, next), (leader, name)] = nodes;
     let _watch = follower.spawn(watch);

@@ -1,4 +1,4 @@
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use super::{signal, until};
 use crate::support::{node, request};
 use rumormill_node::cluster::instances;
@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 /// Waits until the service's only instance has the given health and its reason contains `reason`. Returns its
 /// record.
-fn becomes(scene: &Fixture, name: &str, health: &str, reason: &str) -> Value {
+fn becomes(fixture: &Fixture, name: &str, health: &str, reason: &str) -> Value {
     until(&format!("{name} to be {health}: {reason}"), || {
-        let record = scene.node.request(&["service", "list", name])["services"][0].take();
+        let record = fixture.node.request(&["service", "list", name])["services"][0].take();
         (record["health"] == health && record["reason"].as_str()?.contains(reason)).then_some(record)
     })
 }
@@ -22,19 +22,19 @@ fn http_and_tcp_checks_track_server_health() {
         { "name": "locked", "check": { "http": format!("{url}/metrics"), "interval_ms": 100 } },
         { "name": "db", "check": { "tcp": address, "interval_ms": 100 } },
     ]});
-    let scene = Fixture::new("checker", &services.to_string());
-    let web = becomes(&scene, "web", "up", "Z: HTTP 200");
+    let fixture = Fixture::new("checker", &services.to_string());
+    let web = becomes(&fixture, "web", "up", "Z: HTTP 200");
     assert_eq!((&web["port"], &web["tags"]), (&json!(80), &json!({ "V": "2" })));
-    becomes(&scene, "locked", "down", "HTTP 401");
-    becomes(&scene, "db", "up", "connected");
+    becomes(&fixture, "locked", "down", "HTTP 401");
+    becomes(&fixture, "db", "up", "connected");
     drop(server);
-    becomes(&scene, "web", "down", "refused");
-    becomes(&scene, "db", "down", "refused");
+    becomes(&fixture, "web", "down", "refused");
+    becomes(&fixture, "db", "down", "refused");
 }
 
 #[test]
 fn command_check_honours_failure_threshold_and_timeout() {
-    let scene = Fixture::new(
+    let fixture = Fixture::new(
         "check-command",
         r#"services:
   - name: job
@@ -43,30 +43,30 @@ fn command_check_honours_failure_threshold_and_timeout() {
     check: {command: "sh -c 'sleep 60 & echo $! >>pids; wait'", interval_ms: 500, timeout_ms: 200}
 "#,
     );
-    let record = becomes(&scene, "job", "down", "exit status: 1: run 6.");
-    scene.wait_for_text("runs", &"\n".repeat(9));
-    assert_eq!(becomes(&scene, "job", "down", ""), record, "the same result is not published again");
-    becomes(&scene, "slow", "down", "no result within 200 ms");
-    scene.wait_for_text("pids", "\n");
+    let record = becomes(&fixture, "job", "down", "exit status: 1: run 6.");
+    fixture.wait_for_text("runs", &"\n".repeat(9));
+    assert_eq!(becomes(&fixture, "job", "down", ""), record, "the same result is not published again");
+    becomes(&fixture, "slow", "down", "no result within 200 ms");
+    fixture.wait_for_text("pids", "\n");
     let state = "ps -o stat= -p $(head -n 1 pids) || [ $? = 1 ]";
     until("the command's child to exit", || {
-        matches!(scene.run(state).trim().chars().next(), None | Some('Z')).then_some(())
+        matches!(fixture.run(state).trim().chars().next(), None | Some('Z')).then_some(())
     });
 }
 
 #[test]
 fn declared_services_change_only_through_configuration() {
-    let scene = Fixture::new("declared", "services: [{name: old}]");
-    becomes(&scene, "old", "up", "");
-    scene.fails("rumormill service add old --port 1", 1, "configuration");
-    scene.fails("rumormill service remove old", 1, "configuration");
-    let listed = scene.run("rumormill service add a/b --port 81 --tag v=2 --health degraded --reason cold");
+    let fixture = Fixture::new("declared", "services: [{name: old}]");
+    becomes(&fixture, "old", "up", "");
+    fixture.fails("rumormill service add old --port 1", 1, "configuration");
+    fixture.fails("rumormill service remove old", 1, "configuration");
+    let listed = fixture.run("rumormill service add a/b --port 81 --tag v=2 --health degraded --reason cold");
     assert!(listed.ends_with("a/b      declared  degraded  127.0.0.1  81    v=2   cold\n"), "{listed}");
-    scene.write("node.yaml", "services: [{name: new, check: {command: no-such-program}}]");
-    signal("-HUP", scene.node.running.0.id());
-    becomes(&scene, "new", "down", "cannot start 'no-such-program'");
-    scene.fails("rumormill service remove old", 3, "old");
-    assert!(!scene.run("rumormill service remove a/b").contains("a/b"));
+    fixture.write("node.yaml", "services: [{name: new, check: {command: no-such-program}}]");
+    signal("-HUP", fixture.node.running.0.id());
+    becomes(&fixture, "new", "down", "cannot start 'no-such-program'");
+    fixture.fails("rumormill service remove old", 3, "old");
+    assert!(!fixture.run("rumormill service remove a/b").contains("a/b"));
 }
 
 #[tokio::test]
@@ -98,11 +98,11 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
 
 #[test]
 fn invalid_host_port_or_name_is_rejected() {
-    let scene = Fixture::new("no-host", "");
+    let fixture = Fixture::new("no-host", "");
     let refused = |arguments: &str, service: Value, part: &str| {
-        scene.fails(&format!("rumormill service add {arguments}"), 2, part);
-        scene.write("bad.yaml", &json!({ "services": [service] }).to_string());
-        scene.fails("rumormill run --config bad.yaml --print-config", 2, part);
+        fixture.fails(&format!("rumormill service add {arguments}"), 2, part);
+        fixture.write("bad.yaml", &json!({ "services": [service] }).to_string());
+        fixture.fails("rumormill run --config bad.yaml --print-config", 2, part);
     };
     for address in ["127.0.0.1:80", "http://x", "", "a b;", "[::1", "[a]", "a..b", "10.0.0.256"] {
         refused(&format!("a --address '{address}'"), json!({ "name": "a", "address": address }), "host name");
@@ -110,7 +110,7 @@ fn invalid_host_port_or_name_is_rejected() {
     refused("a --port 0", json!({ "name": "a", "port": 0 }), "port");
     refused("..", json!({ "name": ".." }), "'.' or '..'");
     assert_eq!(
-        scene.node.request(&["service", "add", "a", "--address", "[::1]"])["services"][0]["address"],
+        fixture.node.request(&["service", "add", "a", "--address", "[::1]"])["services"][0]["address"],
         "::1"
     );
 }
@@ -118,7 +118,7 @@ fn invalid_host_port_or_name_is_rejected() {
 #[test]
 fn owners_fails_while_node_is_joining() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let scene =
+    let fixture =
         Fixture::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
-    scene.fails("rumormill owners x", 1, "the node is starting (no peer found yet)");
+    fixture.fails("rumormill owners x", 1, "the node is starting (no peer found yet)");
 }

@@ -1,6 +1,6 @@
 //! Tests of configured certificates, with and without a CA.
 
-use super::wires::{LISTENS_AS, checked_connector, connect, connector, head};
+use super::tls::{LISTENS_AS, checked_connector, connect, connector, head};
 use super::{start, upgrade};
 use crate::support::{CLUSTER, LIMIT, all_read, holds, node, request, statuses, until};
 use data_encoding::BASE64;

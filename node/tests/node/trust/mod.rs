@@ -2,7 +2,7 @@
 //! the failure has no other cause.
 
 /// TLS helpers that simulate an attacker.
-mod wires;
+mod tls;
 /// Permissions and lifetimes of tokens and login codes.
 mod roles;
 /// Authentication of browser clients.
@@ -25,10 +25,10 @@ use rustls::version::{TLS12, TLS13};
 use serde_json::json;
 use std::io;
 use std::time::Duration;
+use tls::{acceptor, connect, connector, head, header, listen, middle};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite;
-use wires::{acceptor, connect, connector, head, header, listen, middle};
 
 const KEY: &str = "rumormill-key";
 

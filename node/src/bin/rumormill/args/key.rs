@@ -1,6 +1,6 @@
 //! The `--key-file` option, which most commands share.
 
-use crate::words;
+use super::parse;
 use clap::Args as ClapArgs;
 use std::path::PathBuf;
 
@@ -8,6 +8,6 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, Default, ClapArgs)]
 pub(crate) struct KeyArgs {
     /// Cluster key file [default: rumormill/key in your configuration directory]
-    #[arg(long, value_name = "FILE", env = "RUMORMILL_KEY_FILE", value_parser = words::path_flag())]
+    #[arg(long, value_name = "FILE", env = "RUMORMILL_KEY_FILE", value_parser = parse::path_flag())]
     pub(crate) key_file: Option<PathBuf>,
 }

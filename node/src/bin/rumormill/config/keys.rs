@@ -1,7 +1,7 @@
 //! All configuration keys, with their types, ranges and defaults. The tuning keys are derived from the fields
 //! of [`Tuning`], so they need no entry here.
 
-use crate::words;
+use crate::args::parse;
 use rumormill_core::Tuning;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INDIRECT_PROBES_MAX, INTERVAL_MAX, INTERVAL_MIN};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, STORE_BYTES_MAX};
@@ -165,22 +165,22 @@ impl Allowed {
     pub(crate) fn read(&self, text: &str) -> Value {
         match self {
             Self::List(_) => {
-                words::bare(text).split(',').map(words::bare).filter(|text| !text.is_empty()).collect()
+                parse::bare(text).split(',').map(parse::bare).filter(|text| !text.is_empty()).collect()
             }
-            Self::Services => serde_json::from_str(words::bare(text)).unwrap_or_else(|_| text.into()),
+            Self::Services => serde_json::from_str(parse::bare(text)).unwrap_or_else(|_| text.into()),
             // Quotes are removed later, and only if no file has this exact name.
             Self::Path => text.into(),
-            _ => self.understood(words::bare(text).into()),
+            _ => self.understood(parse::bare(text).into()),
         }
     }
 
     /// Normalises a value. Templates often quote numbers and booleans, and keywords are not case-sensitive.
     pub(crate) fn understood(&self, value: Value) -> Value {
         let read = match (self, &value) {
-            (Self::Bool, Value::String(text)) => words::switch(text).ok().map(Value::from),
-            (Self::Bool, Value::Number(number)) => words::switch(&number.to_string()).ok().map(Value::from),
+            (Self::Bool, Value::String(text)) => parse::switch(text).ok().map(Value::from),
+            (Self::Bool, Value::Number(number)) => parse::switch(&number.to_string()).ok().map(Value::from),
             (Self::Number { .. } | Self::Millis { .. }, Value::String(text)) => {
-                words::bare(text).parse::<u64>().ok().map(Value::from)
+                parse::bare(text).parse::<u64>().ok().map(Value::from)
             }
             (Self::Number { .. } | Self::Millis { .. }, Value::Number(number)) => number
                 .to_string()
@@ -188,7 +188,7 @@ impl Allowed {
                 .and_then(|whole| whole.parse::<u64>().ok())
                 .map(Value::from),
             (Self::OneOf(_) | Self::Field(_), Value::String(text)) => {
-                Some(words::bare(text).to_lowercase().into())
+                Some(parse::bare(text).to_lowercase().into())
             }
             _ => None,
         };

@@ -4,7 +4,8 @@
 use super::keys::{self, Allowed, Key, known};
 use super::{Invalid, Paths};
 use crate::args::{LogFormat, RunArgs};
-use crate::{exec, input};
+use crate::automation::exec;
+use crate::support::input;
 use config::{FileFormat, Format, Map, Source, Value, ValueKind};
 use serde_saphyr::options;
 use std::ffi::{OsStr, OsString};

@@ -13,9 +13,9 @@ mod tuning;
 pub(crate) use keys::{DRAIN_MS, LEAVE_TIMEOUT_MS, known};
 pub(crate) use print::{Origins, as_json, as_yaml};
 
+use crate::args::parse;
 use crate::args::{PageArgs, RunArgs};
-use crate::exit::Exit;
-use crate::words;
+use crate::support::exit::Exit;
 use config::{Config, Value, ValueKind};
 use rumormill_core::config::CLUSTER_BYTES_MAX;
 use rumormill_core::membership::metadata::{Metadata, read_tag};
@@ -174,7 +174,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
     let path = |key: &str| -> Result<Option<PathBuf>, Invalid> {
         let Some((value, origin)) = given.get(key) else { return Ok(None) };
         let shown = value.as_str().unwrap_or_default();
-        let path = paths.get(shown).map_or_else(|| words::path(OsStr::new(shown)), |path| Ok(path.clone()));
+        let path = paths.get(shown).map_or_else(|| parse::path(OsStr::new(shown)), |path| Ok(path.clone()));
         path.map(Some).map_err(|why| Invalid::new(origin, format!("'{key}': {why}")))
     };
     let number = |key: &str| given.get(key).and_then(|(value, _)| value.as_u64());
@@ -296,8 +296,8 @@ fn check_texts(given: &Given) -> Result<(), Invalid> {
     let checks: [(&str, Check); 4] = [
         ("name", name),
         ("cluster", cluster),
-        ("listen", words::host_and_port),
-        ("dns", words::host_and_port),
+        ("listen", parse::host_and_port),
+        ("dns", parse::host_and_port),
     ];
     for (key, check) in checks {
         if let Some((value, origin)) = given.get(key) {

@@ -3,7 +3,7 @@
 //! A [`Probe`] is constructed only here, so no network input can make a node run a program or probe an
 //! address.
 
-use crate::words;
+use crate::args::parse;
 use anyhow::anyhow;
 use hyper::Uri;
 use rumormill_core::Service;
@@ -93,9 +93,9 @@ pub(super) fn read(list: &Value) -> Result<Vec<Declared>, String> {
 
 fn declared(fields: ServiceFields) -> anyhow::Result<Declared> {
     let tags = fields.tags.iter().map(|tag| read_tag(tag)).collect::<Result<_, _>>()?;
-    let name = words::service_name(&fields.name).map_err(anyhow::Error::msg)?;
+    let name = parse::service_name(&fields.name).map_err(anyhow::Error::msg)?;
     let address =
-        fields.address.as_deref().map(words::host).transpose().map_err(|why| anyhow!("'address': {why}"))?;
+        fields.address.as_deref().map(parse::host).transpose().map_err(|why| anyhow!("'address': {why}"))?;
     let service = Service { address, port: fields.port.map(NonZeroU16::get), tags, ..Service::new(&name) };
     service.check()?;
     Ok(Declared { service, check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)? })
@@ -107,11 +107,11 @@ fn check(fields: CheckFields) -> Result<Check, String> {
             "'http' must be a URL like http://127.0.0.1:8080/health; for HTTPS or a password, run curl as a 'command'",
         )?,
         (None, Some(address), None) => {
-            words::host_and_port(&address).map_err(|why| format!("'tcp': {why}"))?;
+            parse::host_and_port(&address).map_err(|why| format!("'tcp': {why}"))?;
             Probe::Tcp(address)
         }
-        (None, None, Some(CommandLine::Line(line))) => Probe::Command(words::command(&line).map_err(|why| format!("'command': {why}"))?),
-        (None, None, Some(CommandLine::List(words))) if !words.is_empty() => Probe::Command(words::with_home(&words)?),
+        (None, None, Some(CommandLine::Line(line))) => Probe::Command(parse::command(&line).map_err(|why| format!("'command': {why}"))?),
+        (None, None, Some(CommandLine::List(words))) if !words.is_empty() => Probe::Command(parse::with_home(&words)?),
         _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
     };
     let time = |name: &str, ms: u64| match TIMES_MS.contains(&ms) {
@@ -131,7 +131,7 @@ fn http(url: &str) -> Option<Probe> {
     let authority = url.authority()?.as_str();
     let address = if url.host()? == authority { format!("{authority}:80") } else { authority.to_owned() };
     let is_valid =
-        url.scheme_str() == Some("http") && !address.contains('@') && words::host_and_port(&address).is_ok();
+        url.scheme_str() == Some("http") && !address.contains('@') && parse::host_and_port(&address).is_ok();
     is_valid.then_some(Probe::Http { address, url })
 }
 

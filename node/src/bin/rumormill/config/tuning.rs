@@ -2,7 +2,7 @@
 
 use super::keys::Allowed;
 use crate::args::TuningArgs;
-use crate::exit::Exit;
+use crate::support::exit::Exit;
 use rumormill_core::{Duration, Tuning};
 
 impl TuningArgs {

@@ -1,6 +1,6 @@
 //! Argument definitions for `sim run` and `sim swarm`.
 
-use crate::words;
+use crate::args::parse;
 use clap::Args;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -8,14 +8,14 @@ use std::str::FromStr;
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
     /// Scenario file, in YAML or JSON
-    #[arg(value_parser = words::path_flag())]
+    #[arg(value_parser = parse::path_flag())]
     pub(crate) scenario: PathBuf,
     /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: the scenario's seed]
     #[arg(long, value_name = "A..B")]
     pub(crate) seeds: Option<Seeds>,
     /// Write the complete trace to this file as JSON Lines. The dashboard's Replay view opens files of up to
     /// 64 MB and reads the first 300,000 events
-    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = words::path_flag())]
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = parse::path_flag())]
     pub(crate) trace: Option<PathBuf>,
     /// Print the result as a single JSON value
     #[arg(long)]

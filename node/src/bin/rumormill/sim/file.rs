@@ -1,6 +1,6 @@
 //! Reads and validates scenario files in YAML or JSON.
 
-use crate::input;
+use crate::support::input;
 use rumormill_sim::Scenario;
 use serde::de::DeserializeOwned;
 use std::path::Path;

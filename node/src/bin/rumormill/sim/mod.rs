@@ -6,12 +6,13 @@
 mod args;
 mod file;
 mod play;
+pub(crate) mod spread;
 mod trace;
 
 pub(crate) use args::{RunArgs, SwarmArgs};
 
-use crate::exit::Exit;
-use crate::table::print;
+use crate::support::exit::Exit;
+use crate::support::output::print;
 use anyhow::anyhow;
 use play::{Failure, Played};
 use rumormill_sim::{Scenario, shrink, swarm};

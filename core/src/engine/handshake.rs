@@ -1,0 +1,190 @@
+//! The handshake, in which each end of a link sends its name and generation, and the name that it dialled.
+//!
+//! Name conflicts are resolved in `newcomers` and `membership::refutation`.
+
+use super::event::Event;
+use super::{Engine, Lifecycle};
+use crate::base::record::Record;
+use crate::id::{Incarnation, LinkId, NodeId};
+use crate::membership::member::{AHEAD_MAX, Member, Status};
+use crate::state::State;
+use crate::sync::PendingSummary;
+use crate::transport::links::{LinkState, Target};
+use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal, SyncFlag};
+
+/// Number of members introduced to a joining node that is rejected at the link limit. Their records take a
+/// few kilobytes.
+const INTRODUCED: u32 = 32;
+
+impl<S: State> Engine<S> {
+    /// Sends this node's `Hello` on a link, unless it has been sent already.
+    pub(super) fn send_hello(&mut self, id: LinkId) {
+        if !self.links.begin_hello(id) {
+            return;
+        }
+        let Some(link) = self.links.get(id) else { return };
+        let to = match &link.target {
+            Some(Target::Peer(peer)) => Some(peer.clone()),
+            _ => None,
+        };
+        let (codec, record) = (link.codec, self.membership.own().clone());
+        let hello = Hello {
+            version: wire::VERSION + u16::from(self.config.preview),
+            cluster: self.config.cluster.clone(),
+            oldest: wire::VERSION_OLDEST,
+            features: wire::LEAVES_OUT
+                | wire::RANGES
+                | wire::ORIGINS
+                | self.sync_flag().to_features()
+                | if self.is_admitted { 0 } else { wire::JOINS },
+            node: record.id,
+            incarnation: record.incarnation,
+            generation: record.generation,
+            address: record.address,
+            to: to.clone(),
+        };
+        let greeting = (0, MessageKind::Hello, 0, Cause::Greeting);
+        self.send_frame(id, to.as_ref(), greeting, wire::encode_hello(&hello, codec));
+    }
+
+    pub(super) fn on_hello(&mut self, id: LinkId, hello: Hello, bytes: usize) -> Result<(), Refusal> {
+        let own = self.membership.own().clone();
+        let target = self.links.get(id).and_then(|link| link.target.clone());
+        self.check_direction(target.as_ref(), &hello)?;
+        if self.must_wait(id, &hello, bytes) {
+            return Ok(());
+        }
+        let Hello { node: peer, incarnation, generation, address, features, .. } = hello;
+        if let Some(name) = self.links.get(id).and_then(|link| link.guest.as_ref()) {
+            if address.is_some() || peer != *name {
+                let reason = alloc::format!("this browser client must use the name '{name}' and no address");
+                return Err(Refusal::new(CloseCode::NameTaken, reason));
+            }
+            if self.membership.list().member(&peer).is_some_and(|known| known.address.is_some()) {
+                return Err(Refusal::new(CloseCode::NameTaken, "the name belongs to a node"));
+            }
+        }
+        let greeting =
+            Member { incarnation, ..Member::new(peer.clone(), generation, Status::Alive, address) };
+        if greeting.ahead(self.now) > AHEAD_MAX {
+            return Err(Refusal::new(
+                CloseCode::Malformed,
+                "the generation is too far in the future; check that node's clock",
+            ));
+        }
+        if peer == own.id {
+            if let Some(Target::Seed(address)) = &target {
+                self.seeds.on_self(address);
+            }
+            return Err(self.on_own_name_hello(greeting, features));
+        }
+        let is_replaced =
+            self.membership.list().member(&peer).is_some_and(|known| known.generation > generation)
+                && self.links.incarnation(&peer).is_some_and(|linked| linked > incarnation);
+        if is_replaced {
+            return Err(Refusal::new(CloseCode::NameTaken, "a node that started later has this name"));
+        }
+        // A leaving node has waited for the peer's `Hello` before sending its own.
+        self.send_hello(id);
+        self.stats.count_received(MessageKind::Hello, bytes);
+        if self.config.tracing {
+            let (from, kind, bytes) = (peer.clone(), MessageKind::Hello, bytes as u32);
+            self.emit(Event::Received { from, number: 0, kind, bytes, news: false });
+        }
+        self.drop_earlier_generations(&peer, incarnation);
+        let dialed = matches!(id, LinkId::Dialed(_));
+        let was = self.membership.list().status(&peer);
+        self.links.establish(id, &own.id, &peer, incarnation);
+        self.links.on_features(id, features);
+        self.send_origin(id, &greeting, features);
+        if features & wire::RANGES == 0 && greeting.address.is_some() {
+            self.broadcast.on_old_peer(self.now);
+        }
+        self.on_peer_activity(id, &peer, self.now);
+        if let Some(peer) = self.sync_peer(&peer, SyncFlag::from_features(features)) {
+            self.first_sync.on_contact(peer, self.now);
+        }
+        self.emit(Event::LinkUp { peer: peer.clone(), dialed });
+        self.broadcast.plumtree.on_reached(&own.id, self.membership.list(), &peer);
+
+        if own.status == Status::Joining {
+            self.on_member(Member { status: Status::Alive, ..own }, None);
+        }
+        if let Some(record) = self.membership.revive(&greeting) {
+            self.merge_member(record);
+        }
+        let has_newer =
+            self.membership.list().member(&peer).is_some_and(|known| known.standing() > greeting.standing());
+        if has_newer {
+            self.outbox(&peer).members.insert(peer.clone(), Cause::Correction);
+        }
+        self.on_member(greeting, Some(&peer));
+        self.on_message_from(&peer, incarnation);
+        self.keep_name(&peer);
+        self.take_relay(&peer);
+        if let Some(Target::Seed(address)) = target {
+            self.seeds.on_found(&address, &peer);
+        }
+        // The dialler starts anti-entropy. The other end does so too if it had marked the peer as gone.
+        let is_new = !was.is_some_and(Status::is_active);
+        if dialed || (is_new && was.is_some()) {
+            self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Join });
+        }
+        self.announce_leave(&peer, self.now);
+        self.broadcast.throttle.on_link(&peer, is_new);
+        if !dialed && !self.links.is_browser_client(&peer) && self.links.to_nodes() > self.total_links_max() {
+            self.introduce(&peer);
+            return Err(Refusal::new(CloseCode::Busy, "too many links; connect to other members"));
+        }
+        self.pending.on_link(&peer);
+        Ok(())
+    }
+
+    /// Sends a random sample of members to a joining node, so that it can connect to them instead.
+    fn introduce(&mut self, peer: &NodeId) {
+        let drawn = self.rng.sample(self.membership.list().tree_count(), INTRODUCED).into_iter();
+        let others =
+            drawn.filter_map(|at| Some(Record(self.member_update(self.membership.list().tree_at(at)?))));
+        let records = others.collect();
+        self.send_control(peer, Message::Members { records, compare: None }, Cause::Greeting);
+    }
+
+    /// Checks that the link connects the intended nodes. A node of another cluster may have taken over a
+    /// member's address, and the two clusters must not learn of each other.
+    fn check_direction(&mut self, target: Option<&Target>, hello: &Hello) -> Result<(), Refusal> {
+        let (answers, wanted) = match (target, &hello.to) {
+            (Some(Target::Peer(peer)), _) if *peer != hello.node => (&hello.node, peer),
+            (_, Some(to)) if *to != self.config.id => (&self.config.id, to),
+            _ => return Ok(()),
+        };
+        let reason = alloc::format!("expected '{wanted}' at this address, but found '{answers}'");
+        if let Some(Target::Peer(peer)) = target
+            && let Some(member) = self.membership.list().member(peer)
+        {
+            self.links.on_address_reused(peer, member.address.clone());
+        }
+        Err(Refusal::new(CloseCode::Misdirected, reason))
+    }
+
+    /// Makes the peer this node's relay, if this node is a client node and has no connected relay.
+    pub(super) fn take_relay(&mut self, peer: &NodeId) {
+        let own = self.membership.own().clone();
+        let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
+        let is_active_client = self.lifecycle == Lifecycle::Running && self.is_client();
+        if !is_active_client || has_relay || self.membership.list().member(peer).is_none_or(Member::is_client)
+        {
+            return;
+        }
+        let incarnation = Incarnation(own.incarnation.0 + u64::from(own.relay.is_some()));
+        self.on_member(Member { relay: Some(peer.clone()), ..self.membership.refreshed(incarnation) }, None);
+    }
+
+    fn drop_earlier_generations(&mut self, peer: &NodeId, incarnation: Incarnation) {
+        for link in self.links.with(peer).to_vec() {
+            let state = self.links.get(link).map(|link| &link.state);
+            if matches!(state, Some(LinkState::Established { incarnation: old, .. }) if *old < incarnation) {
+                self.close(link, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
+            }
+        }
+    }
+}

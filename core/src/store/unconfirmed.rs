@@ -1,0 +1,466 @@
+//! Unconfirmed writes: writes that are stored here but are temporarily excluded from the causal context.
+//!
+//! The store appears to be missing such a write, so the next anti-entropy repair makes a peer send its own
+//! version of it. The store then compares the two. There are two independent uses:
+//!
+//! - **Expiry times.** A value with a TTL is saved with a wall-clock expiry time, and the wall clock may be
+//!   wrong at startup. The value is unconfirmed until a peer reports its remaining TTL, and does not expire
+//!   before then.
+//! - **Local sequence numbers.** A virtual machine that is restored from a snapshot resumes with an old
+//!   sequence counter, and may reuse numbers under which its peers have already seen different writes. The
+//!   only symptom is that all of its links break. When that happens, all local writes since the last contact
+//!   with a peer become unconfirmed.
+//!
+//! Both end after at most [`DOUBTED_MAX`], when the store falls back to its own data. Only the store's sync
+//! requests and its hash exclude unconfirmed writes. Reads, saved records and responses to peers include
+//! them.
+//!
+//! # Example
+//!
+//! 1. Writer `a` has made writes 1 to 5 and has since received a message from a peer. A snapshot of its
+//!    machine is taken.
+//! 2. It replicates write 6 (`x = 1`). The machine is then restored from the snapshot, and makes a different
+//!    write 6 (`y = 2`).
+//! 3. Its links break and it reconnects. Write 6 is now unconfirmed, so the sync request covers only `a:
+//!    1..=5`.
+//! 4. The peer responds with its write 6, which does not match the local fingerprint. The store becomes a new
+//!    writer `a'`, reissues `y = 2` as write 1 of `a'`, and accepts `x = 1` as write 6 of `a`. Both values
+//!    survive.
+//!
+//! After an ordinary partition, the peer either has not seen write 6 or responds with an identical one. The
+//! store then adds 6 back to its context and remains writer `a`.
+
+use super::Store;
+use super::context::Seen;
+use super::delta::Question;
+use super::entry_key::Place;
+use super::repair::by_writer;
+use super::runs::Runs;
+use super::sync_request::FIRST;
+use super::write::{Content, Dot, Sent, Write};
+use crate::hash::chain;
+use crate::state::Change;
+use crate::time::{Duration, Instant};
+use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+/// Maximum time for which a write stays unconfirmed. After that, the store trusts its own data. A node
+/// normally reaches its cluster well within this time.
+#[doc(alias = "confirmation timeout")]
+pub const DOUBTED_MAX: Duration = Duration::from_secs(10);
+
+/// Maximum number of fingerprints kept for local writes since the last contact with a peer. It should exceed
+/// the number of writes in one second, after which the node has normally received a message or lost its
+/// links.
+const FINGERPRINTS_MAX: usize = 4_096;
+
+/// Tracks the writes that are unconfirmed or could become unconfirmed.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Unconfirmed {
+    /// The local writes since the last contact with a peer are `first..=last` of this writer.
+    writer: u32,
+    first: u32,
+    last: u32,
+    /// The entry key and fingerprint of each of those writes, starting at sequence number `fingerprints_from`.
+    fingerprints: Vec<(Place, u64)>,
+    fingerprints_from: u32,
+    /// The deadline for confirming the local writes. `None` if they need no confirmation.
+    own_until: Option<Instant>,
+    /// Values whose expiry is known only as a wall-clock time, together with that time.
+    by_clock: BTreeMap<Dot, Instant>,
+    /// The deadline for confirming the expiry times in `by_clock`. `None` if they need no confirmation.
+    expiries_until: Option<Instant>,
+    /// Values that were removed while their expiry was unconfirmed. `see_passed` adds them back to the
+    /// context.
+    passed: Vec<Dot>,
+    /// The number of writes seen, including unconfirmed ones. It keeps the version's write count from
+    /// decreasing.
+    had: u64,
+}
+
+/// Returns a fingerprint that distinguishes two writes with the same dot and entry key.
+fn fingerprint(write: &Sent) -> u64 {
+    let total = if let Content::Total { start, total } = write.content {
+        chain(start.into(), total.cast_unsigned())
+    } else {
+        0
+    };
+    chain(write.stamp.0, total)
+}
+
+impl Unconfirmed {
+    /// Returns `true` if either kind of confirmation is in progress, even if it covers no writes yet.
+    pub(super) fn is_open(&self) -> bool {
+        self.own_until.is_some() || self.expiries_until.is_some()
+    }
+
+    /// Treats all earlier local writes as confirmed, and starts tracking at sequence number `next`.
+    pub(super) fn begin(&mut self, writer: u32, next: u32) {
+        (self.writer, self.first, self.fingerprints_from, self.last) = (writer, next, next, next - 1);
+        self.own_until = None;
+        self.fingerprints.clear();
+    }
+
+    /// Records a value whose expiry is known only as the wall-clock time `unix`.
+    pub(super) fn note_expiry(&mut self, dot: Dot, unix: Instant) {
+        self.by_clock.insert(dot, unix);
+    }
+
+    /// Returns the wall-clock expiry time of a value, if no peer has reported its remaining TTL.
+    pub(super) fn expiry_by_clock(&self, dot: Dot) -> Option<Instant> {
+        self.by_clock.get(&dot).copied()
+    }
+
+    /// Stops tracking the expiry of a value that was removed from the store.
+    pub(super) fn forget(&mut self, dot: Dot) {
+        if !self.by_clock.is_empty() && self.by_clock.remove(&dot).is_some() && self.expiries_until.is_some()
+        {
+            self.passed.push(dot);
+        }
+    }
+
+    fn is_own(&self, dot: Dot) -> bool {
+        dot.writer == self.writer && (self.first..=self.last).contains(&dot.sequence)
+    }
+
+    /// Returns `true` if any local write or expiry time is unconfirmed.
+    pub(super) fn is_any(&self) -> bool {
+        self.has_own() || self.expiries_until.is_some()
+    }
+
+    /// Returns `true` if the store is waiting for peers to confirm expiry times.
+    pub(super) fn is_expiry_open(&self) -> bool {
+        self.expiries_until.is_some()
+    }
+
+    /// Returns `true` if the store is waiting for peers to confirm that its sequence numbers are unused.
+    pub(super) fn is_own_open(&self) -> bool {
+        self.own_until.is_some()
+    }
+
+    fn has_own(&self) -> bool {
+        self.own_until.is_some() && self.first <= self.last
+    }
+
+    /// Returns `true` if the write is unconfirmed.
+    pub(super) fn contains(&self, dot: Dot) -> bool {
+        (self.own_until.is_some() && self.is_own(dot))
+            || (self.expiries_until.is_some() && self.by_clock.contains_key(&dot))
+    }
+
+    /// Returns the next time at which unconfirmed writes time out.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.expiries_until.into_iter().chain(self.own_until.filter(|_| self.has_own())).min()
+    }
+}
+
+impl Store {
+    /// Defers the expiry of values loaded from disk until a peer reports their remaining TTL, for at most
+    /// [`DOUBTED_MAX`]. This protects them from a wall clock that is wrong at startup.
+    ///
+    /// Call it after [`load`](Self::load) if the node has peers to contact.
+    #[doc(alias = "defer expiry")]
+    pub fn doubt_ends(&mut self, now: Instant) {
+        self.advance_time(now);
+        if self.doubt.by_clock.is_empty() {
+            return;
+        }
+        self.begin_confirmation();
+        self.doubt.expiries_until = Some(self.now + DOUBTED_MAX);
+        self.forget_expiries();
+        self.follow_clock();
+    }
+
+    /// Records contact with a peer. `anew` means that all earlier links have broken since the previous
+    /// contact, so the node may have been restored from a snapshot.
+    ///
+    /// Returns `true` if this call made local writes unconfirmed.
+    pub(super) fn on_peer_contact(&mut self, anew: bool, now: Instant) -> bool {
+        if !anew {
+            if self.doubt.own_until.is_none() && self.doubt.first <= self.sequence {
+                self.doubt.begin(self.own, self.sequence + 1);
+            }
+            return false;
+        }
+        self.advance_time(now);
+        self.settle_due(&mut Vec::new());
+        if self.doubt.own_until.is_some() {
+            // Links can break repeatedly while a confirmation is in progress.
+            return false;
+        }
+        self.doubt.own_until = Some(self.now + DOUBTED_MAX);
+        if self.doubt.has_own() {
+            self.begin_confirmation();
+            self.forget_seen(self.doubt.writer, &Runs::from_iter([(self.doubt.first, self.doubt.last)]));
+        }
+        self.doubt.has_own()
+    }
+
+    /// Discards outstanding sync requests and restarts the repair. The context is about to shrink, and
+    /// responses to those requests would assume the larger one.
+    fn begin_confirmation(&mut self) {
+        self.questions.forget();
+        (self.repair.cursor, self.repair.mends) = Default::default();
+    }
+
+    /// Removes `runs` from the context without reducing the version's write count.
+    fn forget_seen(&mut self, writer: u32, runs: &Runs) {
+        self.doubt.had = self.version_writes();
+        self.context.record(writer, self.now, |seen| seen.remove(runs));
+    }
+
+    /// Returns the number of writes seen, including unconfirmed ones.
+    pub(super) fn version_writes(&self) -> u64 {
+        let seen = self.context.count();
+        if self.doubt.is_open() { seen.max(self.doubt.had) } else { seen }
+    }
+
+    /// Returns the hash of the context. While local writes are unconfirmed, the hash is altered so that it
+    /// matches no peer's, which forces a digest exchange.
+    pub(super) fn seen_hash(&self) -> u64 {
+        let (hash, own) = (self.context.hash(), self.doubt.has_own());
+        if own { chain(hash, self.doubt.last.into()) } else { hash }
+    }
+
+    /// Returns the context for writer `id`, including unconfirmed writes.
+    pub(super) fn seen_of(&self, id: u32) -> Cow<'_, Seen> {
+        let (seen, doubt) = (&self.context.get(id).seen, &self.doubt);
+        let dot = |sequence| Dot { writer: id, sequence };
+        let ends = doubt.expiries_until.map(|_| doubt.by_clock.range(dot(0)..=dot(u32::MAX)));
+        let ends = ends.into_iter().flatten().map(|(dot, _)| (dot.sequence, dot.sequence));
+        let own = Some((doubt.first, doubt.last)).filter(|_| doubt.has_own() && doubt.writer == id);
+        let runs: Runs = ends.chain(own).collect();
+        if runs.is_empty() {
+            return Cow::Borrowed(seen);
+        }
+        let mut seen = seen.clone();
+        seen.add(&runs);
+        Cow::Owned(seen)
+    }
+
+    /// Records a local write. It is added to the context unless local writes currently need confirmation.
+    pub(super) fn note_own(&mut self, place: &Place, write: &Sent) {
+        if self.doubt.own_until.is_some_and(|until| until <= self.now) && !self.doubt.has_own() {
+            self.doubt.begin(self.own, self.sequence);
+        }
+        let (dot, had) = (write.dot, self.version_writes());
+        let doubt = &mut self.doubt;
+        if dot.writer == doubt.writer {
+            doubt.last = dot.sequence;
+            if doubt.fingerprints.len() < FINGERPRINTS_MAX {
+                doubt.fingerprints.push((place.clone(), fingerprint(write)));
+            }
+            if doubt.own_until.is_some() {
+                doubt.had = had + 1;
+                self.unsaved.note_writer(dot.writer);
+                return;
+            }
+        }
+        self.see(dot);
+    }
+
+    /// Confirms expiry times in the entry `place`, using the remaining TTLs of the received writes.
+    pub(super) fn confirm_expiries(&mut self, place: &Place, came: &[Sent], changes: &mut Vec<Change>) {
+        for sent in came {
+            let is_here = self.standing.get(&sent.dot) == Some(place);
+            if self.doubt.expiries_until.is_none() || !is_here || !self.doubt.by_clock.contains_key(&sent.dot)
+            {
+                continue;
+            }
+            match sent.left {
+                _ if sent.content.is_delete() => {
+                    // The value has expired on the peer. Remove it, so that the received tombstone replaces
+                    // it.
+                    changes.extend(self.change(place, &[sent.dot], Vec::new()));
+                }
+                Some(left) => {
+                    self.doubt.by_clock.remove(&sent.dot);
+                    self.set_expiry(sent.dot, self.now + left);
+                    // Mark this write as seen now, even if other writes of the same writer are still missing.
+                    self.see(sent.dot);
+                    self.unsaved.note_place(place);
+                }
+                None => {}
+            }
+        }
+    }
+
+    /// Compares received writes with the unconfirmed local writes that have the same dots.
+    ///
+    /// Local writes up to the last match are confirmed, unless a mismatch precedes it. Writes from the first
+    /// mismatch onwards are reissued, because another instance of this node has used their numbers.
+    pub(super) fn compare_own<'a>(
+        &mut self,
+        came: impl Iterator<Item = (&'a Place, &'a Sent)>,
+        changes: &mut Vec<Change>,
+    ) {
+        if !self.doubt.has_own() {
+            return;
+        }
+        let (mut same, mut other) = (None, None::<u32>);
+        for (place, sent) in came.filter(|(_, sent)| self.doubt.is_own(sent.dot)) {
+            let number = sent.dot.sequence;
+            match self.doubt.fingerprints.get((number - self.doubt.fingerprints_from) as usize) {
+                Some(ours) if ours.0 == *place && ours.1 == fingerprint(sent) => {
+                    same = same.max(Some(number))
+                }
+                Some(_) => other = Some(other.map_or(number, |other| other.min(number))),
+                None => {}
+            }
+        }
+        if let Some(same) = same.filter(|same| other.is_none_or(|other| *same < other)) {
+            self.confirm_own_up_to(same);
+        }
+        if let Some(other) = other {
+            self.reissue(other, changes);
+        }
+    }
+
+    /// Confirms the local writes up to and including `upto`.
+    fn confirm_own_up_to(&mut self, upto: u32) {
+        let Unconfirmed { writer, first, .. } = self.doubt;
+        self.doubt.first = upto + 1;
+        self.record(writer, |seen| seen.add(&Runs::from_iter([(first, upto)])));
+    }
+
+    /// Reissues the live local writes numbered `from` or higher under a new writer, because another instance
+    /// of this node has used those numbers.
+    fn reissue(&mut self, from: u32, changes: &mut Vec<Change>) {
+        let Unconfirmed { writer, last, .. } = self.doubt;
+        if self.own == writer {
+            self.renew_writer();
+        }
+        let dots = Dot { writer, sequence: from }..=Dot { writer, sequence: last };
+        let standing: Vec<Dot> = self.standing.range(dots).map(|(dot, _)| *dot).collect();
+        for old in standing {
+            let Some((place, write)) = self.find(old) else { continue };
+            self.renew_writer_if_exhausted();
+            self.sequence += 1;
+            let dot = Dot { writer: self.own, sequence: self.sequence };
+            changes.extend(self.change(&place, &[old], Vec::from([Write { dot, ..write }])));
+            self.see(dot);
+        }
+        self.doubt.last = from - 1;
+    }
+
+    /// Confirms the local writes if the peer's sync request shows that it has seen none of their sequence
+    /// numbers. `theirs` is `None` if the peer reported no difference.
+    pub(super) fn confirm_own(&mut self, theirs: Option<&Question>) {
+        // No peer can match the hash while local writes are unconfirmed, so `None` then only shows that the
+        // peer is alive.
+        if self.doubt.own_until.is_none() || (theirs.is_none() && self.doubt.has_own()) {
+            return;
+        }
+        if let Some(question) = theirs {
+            let theirs = self.theirs(question);
+            let has_seen = |seen: &&Seen| seen.last() >= self.doubt.first;
+            let has_seen = theirs.seen.get(&self.doubt.writer).is_some_and(has_seen);
+            if theirs.is_unclear || *question.start > *FIRST || has_seen {
+                return;
+            }
+        }
+        self.settle_own(&mut Vec::new());
+    }
+
+    /// Ends the confirmation of local writes.
+    ///
+    /// If repair has added an unconfirmed dot to the context without delivering a matching write, another
+    /// instance has used that number. Writes from that number onwards are reissued, and the rest are
+    /// confirmed.
+    fn settle_own(&mut self, changes: &mut Vec<Change>) {
+        let Unconfirmed { writer, first, last, .. } = self.doubt;
+        if self.doubt.has_own() {
+            if self.context.get(writer).seen.last() >= first {
+                let dots = Dot { writer, sequence: first }..=Dot { writer, sequence: last };
+                let mut standing = self.standing.range(dots);
+                let other = standing.find(|(dot, place)| self.context.contains(**dot, place));
+                if let Some(other) = other.map(|(dot, _)| dot.sequence) {
+                    self.reissue(other, changes);
+                }
+            }
+            if self.doubt.has_own() {
+                let runs = Runs::from_iter([(first, self.doubt.last)]);
+                self.record(writer, |seen| seen.add(&runs));
+            }
+        }
+        self.doubt.begin(self.own, self.sequence + 1);
+    }
+
+    /// Ends the confirmation of expiry times. Values that no peer has confirmed expire by the wall clock.
+    fn settle_expiries(&mut self) {
+        if self.doubt.expiries_until.take().is_some() {
+            for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
+                self.record(id, |seen| seen.add(&runs));
+            }
+            self.follow_clock();
+        }
+    }
+
+    /// Updates the confirmation state after a repair batch. The last batch ends the confirmation.
+    ///
+    /// If `doubts_ends` is set, the sender's own expiry times are unconfirmed, so its batch confirms none of
+    /// ours.
+    pub(super) fn settle(&mut self, doubts_ends: bool, is_last: bool, changes: &mut Vec<Change>) {
+        if is_last && self.doubt.own_until.is_some() {
+            self.settle_own(changes);
+        }
+        if doubts_ends {
+            self.forget_expiries();
+        } else if is_last {
+            self.settle_expiries();
+        }
+    }
+
+    /// Removes the values with unconfirmed expiry times from the context.
+    fn forget_expiries(&mut self) {
+        if self.doubt.expiries_until.is_some() {
+            for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
+                self.forget_seen(id, &runs);
+            }
+        }
+    }
+
+    /// Ends each confirmation whose deadline has passed.
+    pub(super) fn settle_due(&mut self, changes: &mut Vec<Change>) {
+        let is_due = |until: Option<Instant>| until.is_some_and(|until| until <= self.now);
+        let (own, ends) = (is_due(self.doubt.own_until), is_due(self.doubt.expiries_until));
+        if own {
+            self.settle_own(changes);
+        }
+        if ends {
+            self.settle_expiries();
+        }
+    }
+
+    /// Adds values that were removed while unconfirmed back to the context.
+    pub(super) fn see_passed(&mut self) {
+        if !self.doubt.passed.is_empty() {
+            for (id, runs) in by_writer(core::mem::take(&mut self.doubt.passed)) {
+                self.record(id, |seen| seen.add(&runs));
+            }
+        }
+    }
+
+    /// Recomputes the deadlines of values whose expiry is known only as a wall-clock time. None of them
+    /// expires before the confirmation deadline.
+    pub(super) fn follow_clock(&mut self) {
+        let earliest = self.doubt.expiries_until.unwrap_or(self.now);
+        let ends: Vec<(Dot, Instant)> = self.doubt.by_clock.iter().map(|(dot, end)| (*dot, *end)).collect();
+        for (dot, unix) in ends {
+            let end = unix.as_micros().saturating_add_signed(self.unix_ahead.saturating_neg());
+            self.set_expiry(dot, Instant::from_micros(end).max(earliest));
+        }
+    }
+
+    /// Changes the expiry time of a value.
+    fn set_expiry(&mut self, dot: Dot, ends: Instant) {
+        let Some(place) = self.standing.get(&dot) else { return };
+        let write = self.entries.get_mut(place).and_then(|entry| entry.find_mut(dot));
+        if let Some(write) = write.filter(|write| write.ends != ends) {
+            self.expiring.remove(&(write.ends, dot));
+            write.ends = ends;
+            self.expiring.insert((ends, dot));
+        }
+    }
+}

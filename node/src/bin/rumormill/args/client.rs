@@ -1,0 +1,322 @@
+//! Argument definitions for the client commands, which send requests to a running node.
+
+use super::key::KeyArgs;
+use super::parse;
+use clap::{Args as ClapArgs, Subcommand};
+use rumormill_core::Health;
+use rumormill_core::membership::metadata::read_tag;
+use rumormill_core::store::{InvalidKey, Key};
+use rumormill_node::builder::DEFAULT_CLUSTER;
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+/// A command that sends requests to a running node.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClientCommand {
+    /// Show the status of a node
+    Status(Target),
+    /// List the cluster members known to a node
+    Members(Target),
+    /// List keys and their values
+    Keys {
+        /// Include only keys with this prefix
+        #[arg(default_value = "")]
+        prefix: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Print the value of a key
+    Get {
+        /// Key to read
+        #[arg(value_parser = key)]
+        key: String,
+        /// Do not print a trailing newline
+        #[arg(short = 'n', long)]
+        no_newline: bool,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Set a key and replicate it to all nodes
+    #[command(
+        after_help = "Examples:\n  rumormill set app/mode dark\n  rumormill set app/limits '{\"max\": 5}' --value-json\n  \
+                      rumormill set motd - < motd.txt"
+    )]
+    Set {
+        /// Key to write
+        #[arg(value_parser = key)]
+        key: String,
+        /// New value, stored as a string unless --value-json is given. Use `-` to read it from stdin
+        #[arg(allow_hyphen_values = true)]
+        value: String,
+        /// Parse the value as JSON
+        #[arg(long)]
+        value_json: bool,
+        /// Expire the key after this many milliseconds, unless it is set again
+        #[arg(long, value_name = "MS")]
+        ttl_ms: Option<u64>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Delete a key. A concurrent write on another node survives the delete
+    #[command(after_help = "Examples:\n  rumormill del app/mode")]
+    Del {
+        /// Key to delete
+        #[arg(value_parser = key)]
+        key: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Increment or decrement a counter
+    #[command(after_help = "Examples:\n  rumormill incr hits\n  rumormill incr stock -3 --json")]
+    Incr {
+        /// Key of the counter
+        #[arg(value_parser = key)]
+        counter: String,
+        /// Amount to add; a negative number subtracts
+        #[arg(default_value_t = 1, value_parser = integer, allow_negative_numbers = true)]
+        by: i64,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Stream key changes until interrupted, reconnecting if the node restarts
+    #[command(
+        after_help = "Examples:\n  rumormill watch\n  rumormill watch app/ --json | jq .entry.value\n  \
+                      rumormill watch app/ --state app.state --exec systemctl reload app\n\n\
+                      If the node cannot replay the changes missed during a disconnection, --json prints {\"reset\":true} \
+                      followed by every current key. Discard all earlier output when you see it."
+    )]
+    Watch(WatchArgs),
+    /// Render a template from keys, services and members, and keep the output file up to date
+    Render(RenderArgs),
+    /// Register, remove and list services
+    #[command(subcommand)]
+    Service(ServiceCommand),
+    /// Show the healthy nodes that own a key. Ownership is advisory and is not a lock
+    Owners(OwnersArgs),
+    /// Show which cluster keys are in use, to check whether an old key can be removed
+    Keyring(Target),
+    /// Permanently revoke a token on all nodes
+    Revoke {
+        /// Token to revoke, or its ID (the second-to-last dot-separated field)
+        #[arg(value_name = "TOKEN")]
+        revoked: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Export all keys with their values and TTLs as JSON Lines
+    Backup(BackupArgs),
+    /// Restore missing keys and missing set elements from a backup, keeping existing values
+    Restore(RestoreArgs),
+    /// Mark an incomplete node as synced after its missing data has been permanently lost
+    #[command(
+        after_help = "Prefer reconnecting a node that has the data. Otherwise run this on each incomplete node, then \
+                      restore a backup and repeat any token revocations that may have been lost."
+    )]
+    AcceptLoss(Target),
+    /// Remove a permanently failed member from the member list of all nodes
+    #[command(after_help = "Examples:\n  rumormill forget db-7")]
+    Forget {
+        /// Name of the member, which must be down
+        node: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Collect diagnostics from all nodes and print them as JSON
+    #[command(
+        after_help = "Examples:\n  rumormill report > report.json\n\nThe report contains node names and addresses, key names, tags and service \
+                      details. It contains no stored values or secrets."
+    )]
+    Report(Target),
+    /// Make a node leave its cluster gracefully
+    Leave(Target),
+    /// Make a node join the cluster of another node
+    Join {
+        /// URL of a node in the cluster to join
+        other: String,
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(
+    after_help = "Examples:\n  rumormill backup --revocations > all.jsonl\n  rumormill backup app/ > app.jsonl"
+)]
+pub(crate) struct BackupArgs {
+    /// Include only keys with this prefix
+    #[arg(default_value = "")]
+    pub(crate) prefix: String,
+    /// Also export the token revocations. Restoring them requires the admin role
+    #[arg(long)]
+    pub(crate) revocations: bool,
+    /// Export the keys even if the node is known to be missing data
+    #[arg(long)]
+    pub(crate) force: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(
+    after_help = "Examples:\n  rumormill restore all.jsonl\n  rumormill restore all.jsonl --overwrite --dry-run\n  \
+                        grep '\"app/' all.jsonl | rumormill restore"
+)]
+pub(crate) struct RestoreArgs {
+    /// Backup file [default: stdin]
+    #[arg(value_parser = parse::path_flag())]
+    pub(crate) file: Option<PathBuf>,
+    /// Also overwrite existing keys with the values in the backup
+    #[arg(long)]
+    pub(crate) overwrite: bool,
+    /// Report what would be written without writing anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Restore even if the node is known to be missing data. If that data returns, counters are counted twice
+    /// and newer values are replaced
+    #[arg(long)]
+    pub(crate) force: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct WatchArgs {
+    /// Watch only keys with this prefix
+    #[arg(default_value = "")]
+    pub(crate) prefix: String,
+    /// Run a command, without a shell, for each key whose value has changed since the command last ran for
+    /// that key. All remaining arguments form the command. It receives the environment variables
+    /// RUMORMILL_KEY, RUMORMILL_VALUE, RUMORMILL_KIND and RUMORMILL_EVENT (change or gone), and the entry as
+    /// JSON on stdin
+    #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true, conflicts_with = "json")]
+    pub(crate) exec: Vec<OsString>,
+    /// Do not run the command for values that already exist when the watcher first starts
+    #[arg(long, requires = "exec")]
+    pub(crate) only_new: bool,
+    /// Record the processed values in this file, and resume from it after a restart
+    #[arg(long, value_name = "FILE", requires = "exec", value_parser = parse::path_flag())]
+    pub(crate) state: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "Examples:\n  rumormill owners user/17 --n 3\n  rumormill owners cron --watch")]
+pub(crate) struct OwnersArgs {
+    /// Key to look up; it does not have to exist in the store
+    #[arg(value_name = "KEY", value_parser = key)]
+    pub(crate) owned: String,
+    /// Number of owners to print, in order of preference
+    #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) n: u32,
+    /// Keep running and print a new line whenever the list changes
+    #[arg(long)]
+    pub(crate) watch: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(mut_arg("json", |json| json.hide(true)), after_help = "\
+Templates use Jinja syntax. Functions: key(KEY), keys(PREFIX), service(NAME), services(), members(), node(), owners(KEY, N).
+
+Examples:
+  rumormill render app.conf.j2 -
+  rumormill render nginx.conf.j2 nginx.conf --check 'nginx -t -c {}' --exec nginx -s reload")]
+pub(crate) struct RenderArgs {
+    /// Template file, which is read once at startup
+    #[arg(value_parser = parse::path_flag())]
+    pub(crate) template: PathBuf,
+    /// Output file. Use `-` to render once to stdout
+    #[arg(value_parser = parse::path_flag())]
+    pub(crate) out: PathBuf,
+    /// Render once and exit
+    #[arg(long)]
+    pub(crate) once: bool,
+    /// Command, as one quoted string, that validates new output before it replaces the file. The path of a
+    /// temporary file with the output is substituted for {}, or appended if there is no {}
+    #[arg(long, value_name = "CMD", value_parser = parse::command)]
+    pub(crate) check: Option<Box<[String]>>,
+    /// Run a command, without a shell, after the file changes. All remaining arguments form the command
+    #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
+    pub(crate) exec: Vec<OsString>,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ServiceCommand {
+    /// Register a service on the node, without a health check, until the node stops
+    #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n\n\
+                      To add a health check or keep the service across restarts, use `services` in the node's configuration.")]
+    Add {
+        /// Service name. An existing service with this name on the node is replaced
+        #[arg(value_parser = parse::service_name)]
+        name: String,
+        /// Port of the service
+        #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+        port: Option<u16>,
+        /// IP address or host name of the service [default: the node's host]
+        #[arg(long, value_name = "HOST", value_parser = parse::host)]
+        address: Option<String>,
+        /// Tag such as version=2; can be repeated
+        #[arg(long, value_name = "NAME=VALUE", value_parser = read_tag)]
+        tag: Vec<(String, String)>,
+        /// Health of the service: up, degraded or down
+        #[arg(long, default_value_t = Health::Up, value_parser = parse::word::<Health>)]
+        health: Health,
+        /// Explanation of the health status
+        #[arg(long)]
+        reason: Option<String>,
+        /// Mark the service as down after this many milliseconds, unless it is added again
+        #[arg(long, value_name = "MS")]
+        ttl_ms: Option<u64>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Remove a service from the node and list its remaining instances
+    Remove {
+        /// Service name
+        name: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// List the services of all nodes and their health
+    List {
+        /// List only the instances of this service
+        name: Option<String>,
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+/// Connection and output options shared by the client commands.
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct Target {
+    /// URL of the node
+    #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = parse::text)]
+    pub(crate) url: String,
+    #[command(flatten)]
+    pub(crate) key: KeyArgs,
+    /// Name of the node's cluster. The cluster key is accepted only with the matching name
+    #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER", value_parser = parse::text)]
+    pub(crate) cluster: String,
+    /// Connect over plain HTTP without a cluster key
+    #[arg(long, env = "RUMORMILL_INSECURE", value_parser = parse::switch)]
+    pub(crate) insecure: bool,
+    /// Access token to use instead of the cluster key
+    #[arg(long, env = "RUMORMILL_TOKEN", hide_env_values = true, value_parser = parse::text)]
+    pub(crate) token: Option<String>,
+    /// Print JSON: a single value, or one value per line
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Validates a key before it is put into a URL path, because proxies normalise segments such as `..`.
+fn key(text: &str) -> Result<String, InvalidKey> {
+    Key::new(text).map(|key| key.as_str().to_owned())
+}
+
+fn integer(text: &str) -> Result<i64, String> {
+    text.parse().map_err(|_| "must be a whole number, such as 3 or -3".to_owned())
+}

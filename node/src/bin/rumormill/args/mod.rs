@@ -1,0 +1,558 @@
+//! The definition of the command line. Arguments are validated here as far as that needs no I/O; clap prints
+//! the error and exits with status 2.
+
+mod client;
+mod help;
+mod key;
+pub(crate) mod parse;
+
+pub(crate) use client::{
+    BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
+};
+pub(crate) use key::KeyArgs;
+
+use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
+use help::GroupedHelp;
+use rumormill_api::Role;
+use rumormill_core::{Mode, Strategy};
+use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN};
+use rumormill_node::maelstrom::Workload;
+use rumormill_node::trust::TOKEN_LIFETIME_MAX;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+/// Maximum number of nodes in a demo. Each needs a port and several connections.
+const DEMO_NODES_MAX: u16 = 1_000;
+
+#[derive(Debug, Parser)]
+#[command(
+    name = "rumormill",
+    version,
+    about = "An eventually consistent key-value store with gossip replication, service discovery and a dashboard",
+    after_help = "To get started, run `rumormill demo`. It starts five local nodes and opens the dashboard.",
+    max_term_width = help::WIDTH,
+    grouped_help()
+)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    pub(crate) log: LogArgs,
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+#[derive(Debug, Clone, Default, ClapArgs)]
+pub(crate) struct LogArgs {
+    /// Log filter for stderr: off, error, warn, info, debug, trace, or a list such as
+    /// rumormill_node=debug,warn [default: RUST_LOG, else info for `run` and warn for other commands]
+    #[arg(long, global = true, help_heading = "Logging", value_name = "LEVEL")]
+    pub(crate) log: Option<String>,
+    /// Log format [default: text]
+    #[arg(long, global = true, help_heading = "Logging", value_enum, ignore_case = true)]
+    pub(crate) log_format: Option<LogFormat>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum LogFormat {
+    Text,
+    Json,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Start a local cluster of real nodes and open the dashboard
+    Demo(DemoArgs),
+    /// Run one node in the foreground
+    Run(Box<RunArgs>),
+    /// Simulate a cluster without a real network
+    Sim(SimArgs),
+    /// Benchmark real nodes on this machine
+    Bench(BenchArgs),
+    /// Run as a Maelstrom node on stdin and stdout
+    Maelstrom(MaelstromArgs),
+    #[command(flatten)]
+    ClientCommand(ClientCommand),
+    /// Generate a cluster key
+    Keygen(KeygenArgs),
+    /// Create an access token for a client that should not have the cluster key
+    Token(TokenArgs),
+    /// Open a node's dashboard in a browser
+    Dashboard(DashboardArgs),
+    /// Print a shell completion script
+    Completions(CompletionsArgs),
+    /// Print the man page of rumormill or of one of its commands
+    Man(ManArgs),
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "\
+Examples:
+  maelstrom test -w broadcast --bin maelstrom-node --node-count 25 --rate 100 --latency 100 --time-limit 20
+where maelstrom-node is a script: exec rumormill maelstrom")]
+pub(crate) struct MaelstromArgs {
+    /// The workload: broadcast, g-set, g-counter or pn-counter. Required only for g-set, because Maelstrom
+    /// reads an empty set and an unused counter in the same way [default: detected]
+    #[arg(long)]
+    pub(crate) workload: Option<Workload>,
+    #[command(flatten)]
+    pub(crate) tuning: TuningArgs,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "\
+Examples:
+  rumormill keygen
+  rumormill keygen --key-file /etc/rumormill/key
+  rumormill keygen --print | kubectl create secret generic rumormill --from-file=key=/dev/stdin
+  rumormill keygen --add                                  # to rotate the key of a running cluster")]
+pub(crate) struct KeygenArgs {
+    #[command(flatten)]
+    pub(crate) key: KeyArgs,
+    /// Append a new key to the existing key file
+    #[arg(long)]
+    pub(crate) add: bool,
+    /// Print a new key instead of writing a file
+    #[arg(long, conflicts_with = "add")]
+    pub(crate) print: bool,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "\
+Roles (each includes the permissions of those above it):
+  metrics  read /metrics
+  read     read keys, members, services, configuration and trace
+  write    write keys, publish services, join as a browser client
+  admin    change the configuration, join and leave, forget members, revoke tokens
+
+Examples:
+  rumormill token --role read --for 30d
+  curl -H \"Authorization: Bearer $(rumormill token --role read)\" http://127.0.0.1:7700/api/v1/keys
+  rumormill revoke TOKEN")]
+pub(crate) struct TokenArgs {
+    /// The token's role: metrics, read, write or admin
+    #[arg(long, default_value_t = Role::Read)]
+    pub(crate) role: Role,
+    /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
+    #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = lifetime)]
+    pub(crate) lifetime: std::time::Duration,
+    #[command(flatten)]
+    pub(crate) key: KeyArgs,
+    /// Name of the cluster in which the token is valid
+    #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER")]
+    pub(crate) cluster: String,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct DashboardArgs {
+    /// The dashboard's role: read, write or admin
+    #[arg(long, default_value_t = Role::Admin)]
+    pub(crate) role: Role,
+    /// Print the link without opening a browser
+    #[arg(long)]
+    pub(crate) no_open: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+/// Parses a token lifetime: a number followed by s, m, h or d.
+fn lifetime(text: &str) -> Result<std::time::Duration, String> {
+    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 24 * 3_600)];
+    let read = units.iter().find_map(|(unit, seconds)| {
+        let number: u64 = text.strip_suffix(*unit)?.parse().ok()?;
+        number.checked_mul(*seconds).map(std::time::Duration::from_secs)
+    });
+    match read {
+        Some(time) if time.is_zero() || time > TOKEN_LIFETIME_MAX => {
+            Err("must be between 1s and 365d".to_owned())
+        }
+        Some(time) => Ok(time),
+        None => Err("must be a number followed by s, m, h or d, such as 30d".to_owned()),
+    }
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "\
+Examples:
+  source <(rumormill completions bash)
+  rumormill completions fish > ~/.config/fish/completions/rumormill.fish")]
+pub(crate) struct CompletionsArgs {
+    /// The shell to generate the script for
+    pub(crate) shell: clap_complete::Shell,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "\
+Examples:
+  rumormill man | man -l -
+  rumormill man run > /usr/local/share/man/man1/rumormill-run.1")]
+pub(crate) struct ManArgs {
+    /// The command to document [default: rumormill itself]
+    pub(crate) command: Vec<String>,
+}
+
+/// A scripted workload for a demo.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Scenario {
+    /// All nodes increment one counter concurrently and converge on the exact sum
+    Counter,
+    /// Settings change on different nodes, and a watcher on each node reports their arrival
+    Config,
+    /// Nodes fail and recover, and every node reports the health of all services
+    Health,
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "\
+Examples:
+  rumormill demo
+  rumormill demo --scenario counter
+  rumormill demo --nodes 20 --strategy plumtree --no-open
+  rumormill demo --processes")]
+pub(crate) struct DemoArgs {
+    /// Number of nodes
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=i64::from(DEMO_NODES_MAX)))]
+    pub(crate) nodes: u16,
+    /// Listen address of the first node; the others use the following ports
+    #[arg(long, default_value = DEFAULT_LISTEN)]
+    pub(crate) listen: SocketAddr,
+    /// Scripted workload to run [default: no workload]
+    #[arg(long, value_enum, conflicts_with = "manual")]
+    pub(crate) scenario: Option<Scenario>,
+    /// Run each node in its own process
+    #[arg(long)]
+    pub(crate) processes: bool,
+    /// Print a QR code that lets phones on this network join the cluster [default: this machine's address and
+    /// the port after the last node's]
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["processes", "manual", "insecure", "scenario"])]
+    pub(crate) room: Option<Option<SocketAddr>>,
+    /// Do not open the dashboard in a browser
+    #[arg(long)]
+    pub(crate) no_open: bool,
+    /// Run a minimal demo with fixed nodes and one string. Each press of Enter sends it to one random peer
+    #[arg(long, conflicts_with_all = ["processes", "no_open", "page", "origins", "hosts"])]
+    pub(crate) manual: bool,
+    #[command(flatten)]
+    pub(crate) key: KeyArgs,
+    /// Start the nodes without a cluster key
+    #[arg(long)]
+    pub(crate) insecure: bool,
+    #[command(flatten)]
+    pub(crate) pages: PageArgs,
+    #[command(flatten)]
+    pub(crate) tuning: TuningArgs,
+}
+
+#[derive(Debug, Clone, Default, ClapArgs)]
+#[command(after_help = "\
+Flags override environment variables (such as RUMORMILL_INTERVAL_MS for --interval-ms), which override the configuration \
+file. SIGHUP reloads the configuration. SIGTERM makes the node leave the cluster and exit.
+
+Examples:
+  rumormill run
+  rumormill run --name b --listen 127.0.0.1:7711 --join http://127.0.0.1:7700
+  rumormill run --config node.yaml --print-config
+  rumormill keygen && rumormill run --listen 0.0.0.0:7700 --advertise http://10.0.0.1:7700")]
+pub(crate) struct RunArgs {
+    /// Configuration file (.yaml, .yml, .toml or .json). A file that contains only a list is read as the
+    /// nodes to join
+    #[arg(long, value_name = "FILE", env = "RUMORMILL_CONFIG", value_parser = parse::path_flag())]
+    pub(crate) config: Option<PathBuf>,
+    /// Node name, unique in the cluster [default: the name in the data directory, else the host name and the
+    /// port]
+    #[arg(long)]
+    pub(crate) name: Option<String>,
+    /// Address and port for gossip, the HTTP API and the dashboard [default: 127.0.0.1:7700]
+    #[arg(long)]
+    pub(crate) listen: Option<String>,
+    /// URL at which other nodes reach this node, if it differs from the listen address
+    #[arg(long, value_name = "URL")]
+    pub(crate) advertise: Option<String>,
+    /// Serve DNS for NAME.service.rumormill and NAME.node.rumormill on this address, such as 127.0.0.1:7753
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) dns: Option<String>,
+    /// Tag that is visible to all members, such as zone=eu-1; can be repeated
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub(crate) tag: Vec<String>,
+    /// Seed node to join through; can be repeated. A host name may resolve to several nodes
+    #[arg(long, value_name = "URL")]
+    pub(crate) join: Vec<String>,
+    /// JSON or YAML file with a list of seed nodes
+    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    pub(crate) join_file: Option<PathBuf>,
+    /// Cluster name; nodes of other clusters are rejected [default: rumormill]
+    #[arg(long)]
+    pub(crate) cluster: Option<String>,
+    /// File with the cluster keys [default: the file that `rumormill keygen` writes, if it exists]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    pub(crate) key_file: Option<PathBuf>,
+    /// PEM certificate to present to browsers and other nodes [default: a self-signed certificate]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    pub(crate) tls_cert: Option<PathBuf>,
+    /// PEM private key of the certificate
+    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    pub(crate) tls_key: Option<PathBuf>,
+    /// PEM certificate of the CA that must have signed every node's certificate. Clients need no certificate
+    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    pub(crate) tls_ca: Option<PathBuf>,
+    /// Run without a cluster key, even if other machines can reach the node. Anyone who can connect can read
+    /// and write
+    #[arg(long)]
+    pub(crate) insecure: bool,
+    /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
+    /// automatically [default: keep data in memory only]
+    #[arg(long, value_name = "FOLDER", value_parser = parse::path_flag())]
+    pub(crate) data_dir: Option<PathBuf>,
+    /// Limit on the total size of keys and values [default: 1073741824]
+    #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) store_bytes_max: Option<u64>,
+    /// Limit on the store's estimated memory use; 0 disables it [default: derived from the cgroup memory limit, if any]
+    #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) store_memory_max: Option<u64>,
+    /// Time to keep serving after SIGTERM while /readyz reports not ready, in milliseconds [default: 1000]
+    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) drain_ms: Option<u64>,
+    /// Time limit for leaving the cluster gracefully, in milliseconds [default: 5000]
+    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) leave_timeout_ms: Option<u64>,
+    #[command(flatten)]
+    pub(crate) pages: PageArgs,
+    #[command(flatten)]
+    pub(crate) tuning: TuningArgs,
+    /// Print the configuration with the origin of each value, and exit
+    #[arg(long, help_heading = None)]
+    pub(crate) print_config: bool,
+    /// Print the configuration as JSON
+    #[arg(long, help_heading = None, requires = "print_config")]
+    pub(crate) json: bool,
+    /// Exit when stdin is closed, so that the node exits with its parent process
+    #[arg(long, hide = true)]
+    pub(crate) until_stdin_ends: bool,
+    /// The global logging options.
+    #[arg(skip)]
+    pub(crate) log: LogArgs,
+}
+
+/// The dashboard directory and the options for browser access.
+#[derive(Debug, Clone, Default, ClapArgs)]
+#[command(next_help_heading = "Browser access")]
+pub(crate) struct PageArgs {
+    /// Directory with the dashboard's files, as built by `cargo xtask bundle` [default: the built-in
+    /// dashboard]
+    #[arg(long, value_name = "FOLDER", value_parser = parse::path_flag())]
+    pub(crate) page: Option<PathBuf>,
+    /// Allow browser requests from this origin, such as `https://gossip.example`; can be repeated. The node's
+    /// own dashboard and those of nodes on loopback addresses are always allowed
+    #[arg(long, value_name = "ORIGIN")]
+    pub(crate) origins: Vec<String>,
+    /// Allow this name in the Host header; can be repeated. IP addresses, localhost and the names in the
+    /// node's configuration are always allowed
+    #[arg(long, value_name = "NAME")]
+    pub(crate) hosts: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default, ClapArgs)]
+#[command(next_help_heading = "Tuning")]
+pub(crate) struct TuningArgs {
+    /// Dissemination strategy: random, tree, hybrid or plumtree [default: hybrid]
+    #[arg(long, value_parser = parse::word::<Strategy>)]
+    pub(crate) strategy: Option<Strategy>,
+    /// Direction of an exchange with the random strategy: push, pull or push-pull [default: push-pull]
+    #[arg(long, value_parser = parse::word::<Mode>)]
+    pub(crate) mode: Option<Mode>,
+    /// Number of members contacted per round [default: 1]
+    #[arg(long, value_parser = whole::<u32>, allow_negative_numbers = true)]
+    pub(crate) fanout: Option<u32>,
+    /// Number of children per node in the broadcast tree [default: 2]
+    #[arg(long, value_parser = whole::<u32>, allow_negative_numbers = true)]
+    pub(crate) arity: Option<u32>,
+    /// Interval between gossip rounds, in milliseconds [default: 1000]
+    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) interval_ms: Option<u64>,
+    /// Time for a member to respond to a direct or indirect probe before it is suspected, in milliseconds
+    /// [default: 1000]
+    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) probe_ms: Option<u64>,
+    /// Rate limit for sending: unlimited, or JSON such as {"bucket": {"capacity": 256, "refill_per_s": 128,
+    /// "reserve": 32}}
+    #[arg(long)]
+    pub(crate) limiter: Option<String>,
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct SimArgs {
+    #[command(subcommand)]
+    pub(crate) command: Sim,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Sim {
+    /// Measure how a single write spreads through an idle cluster
+    Spread(SpreadArgs),
+    /// Run a scenario with all checkers, for one or more seeds
+    #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
+    Run(crate::sim::RunArgs),
+    /// Run random scenarios with all checkers until one finds a violation
+    #[command(
+        after_help = "Examples:\n  rumormill sim swarm --minutes 10\n  rumormill sim swarm --seeds 0..1000"
+    )]
+    Swarm(crate::sim::SwarmArgs),
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct SpreadArgs {
+    /// Number of nodes
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=i64::from(rumormill_sim::scenario::NODES_MAX)))]
+    pub(crate) nodes: u32,
+    /// Dissemination strategy: random, tree, hybrid or plumtree
+    #[arg(long, default_value_t = Strategy::default())]
+    pub(crate) strategy: Strategy,
+    /// Direction of an exchange with the random strategy: push, pull or push-pull
+    #[arg(long, default_value_t = Mode::default())]
+    pub(crate) mode: Mode,
+    /// Number of members contacted per round
+    #[arg(long, default_value_t = 1)]
+    pub(crate) fanout: u32,
+    /// Number of children per node in the broadcast tree
+    #[arg(long, default_value_t = 2)]
+    pub(crate) arity: u32,
+    /// Fraction of messages that are lost, from 0 to 1
+    #[arg(long, default_value_t = 0.0, value_parser = share)]
+    pub(crate) loss: f64,
+    /// One-way message latency, in milliseconds
+    #[arg(long, default_value_t = 10)]
+    pub(crate) latency_ms: u64,
+    /// Number of nodes in each zone except the last; 40,20 creates three zones
+    #[arg(long, value_delimiter = ',')]
+    pub(crate) zones: Vec<u32>,
+    /// One-way latency between zones, in milliseconds
+    #[arg(long, default_value_t = 80, requires = "zones")]
+    pub(crate) zone_latency_ms: u64,
+    /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
+    #[arg(long, value_parser = span)]
+    pub(crate) distances_ms: Option<(u64, u64)>,
+    /// Interval between gossip rounds, in milliseconds
+    #[arg(long, default_value_t = 1_000)]
+    pub(crate) interval_ms: u64,
+    /// Seed of the first run; later runs use the following seeds
+    #[arg(long, default_value_t = 1)]
+    pub(crate) seed: u64,
+    /// Number of runs
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) runs: u32,
+    /// Print one line of JSON per run
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct BenchArgs {
+    #[command(subcommand)]
+    pub(crate) command: Bench,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Bench {
+    /// Measure propagation latency, and the cost of writes and of an idle cluster
+    Spread(BenchSpreadArgs),
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "\
+Examples:
+  rumormill bench spread --nodes 100 --updates 200
+  rumormill bench spread --nodes 100 --processes --json | tail -1")]
+pub(crate) struct BenchSpreadArgs {
+    /// Number of nodes
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=5_000))]
+    pub(crate) nodes: u16,
+    /// Run each node in its own process
+    #[arg(long)]
+    pub(crate) processes: bool,
+    /// File with the cluster keys [default: no keys and no TLS]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    pub(crate) key_file: Option<PathBuf>,
+    /// Write to one shared key instead of one key per node. Each message then also names up to three earlier
+    /// writes
+    #[arg(long)]
+    pub(crate) one_key: bool,
+    /// Number of sequential writes, each on a random node
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) updates: u32,
+    /// Pause between the arrival of one write and the next write, in milliseconds
+    #[arg(long, default_value_t = 50)]
+    pub(crate) pause_ms: u64,
+    /// Duration of the idle measurement, in seconds
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    pub(crate) idle_s: u64,
+    /// Seed for choosing the nodes that write
+    #[arg(long, default_value_t = 1)]
+    pub(crate) seed: u64,
+    /// Listen address of the nodes. With --processes, the port is that of the first node
+    #[arg(long, default_value = "127.0.0.1:7800")]
+    pub(crate) listen: SocketAddr,
+    /// Print one line of JSON per write and one with the summary
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) tuning: TuningArgs,
+}
+
+fn whole<T: FromStr>(text: &str) -> Result<T, String> {
+    parse::bare(text).parse().map_err(|_| "must be a whole number".to_owned())
+}
+
+fn share(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        Ok(share) if (0.0..=1.0).contains(&share) => Ok(share),
+        _ => Err("must be a number from 0 to 1".to_owned()),
+    }
+}
+
+fn span(text: &str) -> Result<(u64, u64), String> {
+    let ends = text.split_once("..").and_then(|(min, max)| Some((min.parse().ok()?, max.parse().ok()?)));
+    ends.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory;
+    use rumormill_core::Duration;
+
+    #[test]
+    fn command_line_definition_is_consistent() {
+        Args::command().debug_assert();
+    }
+
+    #[test]
+    fn help_lists_every_command_once_and_only_general_ones_as_other() {
+        let help = Args::command().render_help().to_string();
+        for command in Args::command().get_subcommands() {
+            assert_eq!(help.matches(&format!("\n  {} ", command.get_name())).count(), 1, "{help}");
+        }
+        let other = help.split("\n\n").find(|section| section.starts_with("Other commands:"));
+        let names = other.expect("the last group").lines().skip(1).filter_map(|line| line.split(' ').nth(2));
+        assert_eq!(names.collect::<Vec<_>>(), ["completions", "man", "help"]);
+    }
+
+    #[test]
+    fn connection_and_logging_options_have_their_own_headings() {
+        let help =
+            Args::try_parse_from(["rumormill", "service", "add", "--help"]).expect_err("help").to_string();
+        for (heading, option) in
+            [("Connection:", "--key-file"), ("Logging:", "--log "), ("Options:", "--json")]
+        {
+            let section = help.split("\n\n").find(|section| section.starts_with(heading));
+            assert!(section.is_some_and(|section| section.contains(option)), "{heading} {help}");
+        }
+    }
+
+    #[test]
+    fn tuning_flags_override_defaults() {
+        let args = TuningArgs { interval_ms: Some(5_000), probe_ms: Some(300), ..TuningArgs::default() };
+        let tuning = args.tuning().expect("no limiter was given");
+        assert_eq!(tuning.interval_us, Duration::from_secs(5));
+        assert_eq!(tuning.probe_us, Duration::from_millis(300));
+        assert!(tuning.check().is_ok());
+    }
+}

@@ -1,0 +1,169 @@
+//! Records the value of each key for which the `--exec` command last ran.
+//!
+//! The `--state` file is in JSON Lines format. A [`Header`] is followed by one `[key, record]` line before
+//! and one after each run. The record is `null` once a deletion has been processed. The last line for a key
+//! takes precedence.
+
+use crate::support::exit::Exit;
+use crate::support::locked_file::LockedFile;
+use anyhow::{Context, ensure};
+use rumormill_api::exact::EntryView;
+use rumormill_core::Kind;
+use rumormill_node::draft::PRIVATE;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use xxhash_rust::xxh3::xxh3_128;
+
+const FORMAT: u32 = 1;
+
+/// The file is compacted once the number of appended lines reaches the number of keys plus this slack.
+const SLACK_LINES: usize = if cfg!(test) { 4 } else { 1_000 };
+
+#[derive(Serialize, Deserialize)]
+struct Header {
+    rumormill_watch: u32,
+    prefix: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Record {
+    pub(super) kind: Kind,
+    /// Hash of the processed value, or `None` if the run has not completed successfully.
+    done: Option<String>,
+}
+
+impl Record {
+    /// Returns the record of a run in progress. It matches no value, because a failed or interrupted run may
+    /// have had partial effects and must be repeated.
+    pub(super) fn begun(kind: Kind) -> Self {
+        Self { kind, done: None }
+    }
+
+    pub(super) fn done(entry: &EntryView) -> Self {
+        Self { kind: entry.kind, done: Some(format!("{:032x}", xxh3_128(entry.value.0.get().as_bytes()))) }
+    }
+}
+
+pub(super) struct Journal {
+    prefix: String,
+    records: BTreeMap<String, Record>,
+    file: Option<LockedFile>,
+    is_new: bool,
+    /// Number of lines that can be appended before the file is rewritten. It starts at zero because an
+    /// existing file may end in a partial line.
+    room: usize,
+}
+
+impl Journal {
+    pub(super) fn open(prefix: &str, file: Option<LockedFile>) -> anyhow::Result<Self> {
+        let mut records = None;
+        if let Some(path) = file.as_ref().map(LockedFile::path).filter(|path| path.exists()) {
+            let bytes = fs::read(path).with_context(|| format!("failed to read {}", path.display()))?;
+            let refuse =
+                |why| Exit::usage(format!("{}: {why}; pass a different file to --state", path.display()));
+            records = parse(prefix, &bytes).map_err(refuse)?;
+        }
+        let is_new = records.is_none();
+        Ok(Self { prefix: prefix.to_owned(), records: records.unwrap_or_default(), file, is_new, room: 0 })
+    }
+
+    /// Returns `true` if there was no saved state to resume from.
+    pub(super) fn is_new(&self) -> bool {
+        self.is_new
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
+        self.records.keys()
+    }
+
+    pub(super) fn record(&self, key: &str) -> Option<&Record> {
+        self.records.get(key)
+    }
+
+    /// Marks `entries` as processed without running the command.
+    pub(super) fn skip<'a>(&mut self, entries: impl Iterator<Item = &'a EntryView>) -> anyhow::Result<()> {
+        self.records.extend(entries.map(|entry| (entry.key.clone(), Record::done(entry))));
+        self.save(None)
+    }
+
+    pub(super) fn note(&mut self, key: &str, record: Option<Record>) -> anyhow::Result<()> {
+        let line = line(&(key, &record));
+        put(&mut self.records, key.to_owned(), record);
+        self.save(Some(&line))
+    }
+
+    /// Appends the line `new` to the file. Rewrites the whole file instead if there is no new line,
+    /// compaction is due or appending fails.
+    fn save(&mut self, new: Option<&str>) -> anyhow::Result<()> {
+        let Some(file) = &self.file else { return Ok(()) };
+        if self.room > 0 && new.is_some_and(|line| append(file, line).is_ok()) {
+            self.room -= 1;
+            return Ok(());
+        }
+        let mut text = line(&Header { rumormill_watch: FORMAT, prefix: self.prefix.clone() });
+        text.extend(self.records.iter().map(|record| line(&record)));
+        self.room = self.records.len() + SLACK_LINES;
+        let written = file.draft(&text, None, PRIVATE).and_then(|draft| draft.replace(file.path()));
+        written.with_context(|| format!("failed to write {}", file.path().display()))
+    }
+}
+
+fn append(file: &LockedFile, line: &str) -> io::Result<()> {
+    let mut file = File::options().append(true).open(file.path())?;
+    file.write_all(line.as_bytes())?;
+    file.sync_data()
+}
+
+fn line(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("records always encode") + "\n"
+}
+
+fn put(records: &mut BTreeMap<String, Record>, key: String, record: Option<Record>) {
+    match record {
+        Some(record) => records.insert(key, record),
+        None => records.remove(&key),
+    };
+}
+
+/// Parses a state file, ignoring a partial last line. Returns `None` for an empty file, such as one created
+/// by `mktemp`.
+fn parse(prefix: &str, bytes: &[u8]) -> anyhow::Result<Option<BTreeMap<String, Record>>> {
+    let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
+    let Some(first) = lines.next() else { return Ok(None) };
+    let header: Header = serde_json::from_slice(first).context("not a watch state file")?;
+    ensure!(header.rumormill_watch == FORMAT, "the state file was written by a newer version");
+    ensure!(header.prefix == prefix, "the state file belongs to the prefix '{}'", header.prefix);
+    let mut records = BTreeMap::new();
+    for (line, number) in lines.filter(|line| line.ends_with(b"\n")).zip(2..) {
+        let (key, record) =
+            serde_json::from_slice(line).with_context(|| format!("line {number} is corrupt"))?;
+        put(&mut records, key, record);
+    }
+    Ok(Some(records))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn state_file_is_compacted_and_survives_torn_write() {
+        let folder = std::env::temp_dir().join(format!("rumormill-journal-{}", std::process::id()));
+        fs::create_dir_all(&folder).expect("create directory");
+        let path = folder.join("state");
+        let stored = "{\"rumormill_watch\":1,\"prefix\":\"\"}\n[\"old\",{\"kind\":\"set\",\"done\":\"1\"}]\n[\"old\",nu";
+        fs::write(&path, stored).expect("write file");
+        let mut journal =
+            Journal::open("", Some(LockedFile::take(&path).expect("lock file"))).expect("open journal");
+        assert!(journal.record("old").is_some());
+        for run in 0..20 {
+            journal.note("key", (run % 2 == 0).then(|| Record::begun(Kind::Register))).expect("record run");
+            let text = fs::read_to_string(&path).expect("read file");
+            assert_eq!(parse("", text.as_bytes()).expect("valid").as_ref(), Some(&journal.records));
+            assert!(text.lines().count() <= 5 + SLACK_LINES, "{text}");
+        }
+        fs::remove_dir_all(folder).expect("remove directory");
+    }
+}

@@ -1,0 +1,174 @@
+//! Tracks and watches the data that a template reads.
+//!
+//! Dependencies are discovered during rendering: each read is recorded, and a watch is started for data that
+//! is not loaded yet. The output is used only if all data that the template read was loaded.
+
+use crate::args::Target;
+use crate::automation::subscription::{self, Mirror};
+use rumormill_api::ClusterView;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::Notify;
+use tokio::task::{AbortHandle, JoinSet};
+
+/// Maximum number of key watches, each of which uses a connection. Above this limit, watches are merged by
+/// shortening their prefixes.
+const WATCHES_MAX: usize = 16;
+
+/// State that the watch tasks write and the template reads. Everything runs on one thread, so the state
+/// cannot change during a render.
+#[derive(Clone, Default)]
+pub(super) struct Shared {
+    data: Arc<Mutex<Data>>,
+    changed: Arc<Notify>,
+}
+
+#[derive(Default)]
+pub(super) struct Data {
+    /// The loaded keys, indexed by watched prefix.
+    mirrors: BTreeMap<String, Mirror>,
+    cluster: Option<ClusterView>,
+    reads: Reads,
+}
+
+#[derive(Default)]
+struct Reads {
+    prefixes: BTreeSet<String>,
+    has_cluster: bool,
+    is_incomplete: bool,
+}
+
+impl Shared {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Data> {
+        self.data.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Data)) {
+        change(&mut self.lock());
+        self.changed.notify_one();
+    }
+}
+
+impl Data {
+    /// Records a read of `prefix` and returns a mirror that covers it, or `None` if none is loaded yet.
+    pub(super) fn keys(&mut self, prefix: &str) -> Option<&Mirror> {
+        let found = self.mirrors.iter().find(|(followed, _)| prefix.starts_with(*followed));
+        self.reads.prefixes.insert(prefix.to_owned());
+        self.reads.is_incomplete |= found.is_none();
+        found.map(|(_, mirror)| mirror)
+    }
+
+    /// Records a read of the members and services and returns them, or `None` if they are not loaded yet.
+    pub(super) fn cluster(&mut self) -> Option<&ClusterView> {
+        self.reads.has_cluster = true;
+        self.reads.is_incomplete |= self.cluster.is_none();
+        self.cluster.as_ref()
+    }
+}
+
+pub(super) struct Sources {
+    target: Target,
+    data: Shared,
+    followers: JoinSet<anyhow::Error>,
+    watches: BTreeMap<String, AbortHandle>,
+    follows_cluster: bool,
+}
+
+impl Sources {
+    pub(super) fn new(target: &Target) -> Self {
+        Self {
+            target: target.clone(),
+            data: Shared::default(),
+            followers: JoinSet::new(),
+            watches: BTreeMap::new(),
+            follows_cluster: false,
+        }
+    }
+
+    pub(super) fn data(&self) -> &Shared {
+        &self.data
+    }
+
+    /// Calls `render` repeatedly, loading missing data in between, until it reads only loaded data.
+    pub(super) async fn complete<T>(&mut self, render: impl Fn() -> T) -> anyhow::Result<T> {
+        loop {
+            let rendered = render();
+            let Reads { mut prefixes, has_cluster, is_incomplete } =
+                std::mem::take(&mut self.data.lock().reads);
+            let followed = self.watches.keys().cloned();
+            if !is_incomplete {
+                self.follow_keys(
+                    followed.filter(|it| prefixes.iter().any(|read| read.starts_with(it))).collect(),
+                );
+                return Ok(rendered);
+            }
+            prefixes.extend(followed);
+            self.follow_keys(cover(&prefixes, WATCHES_MAX));
+            if has_cluster && !std::mem::replace(&mut self.follows_cluster, true) {
+                let (target, data) = (self.target.clone(), self.data.clone());
+                let store = move |cluster| data.change(|data| data.cluster = Some(cluster));
+                self.followers.spawn(async move { subscription::values("cluster", &target, store).await });
+            }
+            self.changed().await?;
+        }
+    }
+
+    /// Waits for the data to change. Returns an error if a watch has failed permanently.
+    pub(super) async fn changed(&mut self) -> anyhow::Result<()> {
+        loop {
+            tokio::select! {
+                () = self.data.changed.notified() => return Ok(()),
+                Some(ended) = self.followers.join_next() => match ended {
+                    Err(error) if error.is_cancelled() => {}
+                    ended => return Err(ended?),
+                },
+            }
+        }
+    }
+
+    /// Starts and stops watches so that exactly `prefixes` are watched.
+    fn follow_keys(&mut self, prefixes: Vec<String>) {
+        for (prefix, watch) in self.watches.extract_if(.., |prefix, _| !prefixes.contains(prefix)) {
+            watch.abort();
+            self.data.lock().mirrors.remove(&prefix);
+        }
+        for prefix in prefixes {
+            let (target, data) = (self.target.clone(), self.data.clone());
+            self.watches.entry(prefix.clone()).or_insert_with(|| {
+                self.followers.spawn(async move {
+                    let store = |update| {
+                        data.change(|data| data.mirrors.entry(prefix.clone()).or_default().apply(update))
+                    };
+                    subscription::keys(&prefix, &target, store).await
+                })
+            });
+        }
+    }
+}
+
+/// Returns at most `most` prefixes such that every string in `wanted` starts with one of them. The strings
+/// are truncated to the greatest common length limit that achieves this.
+fn cover(wanted: &BTreeSet<String>, most: usize) -> Vec<String> {
+    let longest = wanted.iter().map(String::len).max().unwrap_or(0);
+    let mut covers = (0..=longest).rev().map(|length| {
+        let mut cover: Vec<&str> = wanted.iter().map(|it| &it[..it.floor_char_boundary(length)]).collect();
+        cover.sort_unstable();
+        cover.dedup_by(|later, kept| later.starts_with(*kept));
+        cover
+    });
+    let cover = covers.find(|cover| cover.len() <= most).expect("the empty prefix covers every key");
+    cover.into_iter().map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefixes_are_shortened_only_above_the_limit() {
+        let wanted = ["app/ä", "app/ö", "db/", "db/port"].map(str::to_owned).into();
+        assert_eq!(cover(&wanted, 3), ["app/ä", "app/ö", "db/"]);
+        assert_eq!(cover(&wanted, 2), ["app/", "db/"]);
+        assert_eq!(cover(&wanted, 1), [""]);
+    }
+}

@@ -1,0 +1,151 @@
+//! Watch streams that reconnect across node restarts, for commands that act on changes.
+//!
+//! Callers receive only complete snapshots from a node that is ready. A node that has just started may be
+//! missing keys and members, which would otherwise look like deletions.
+
+use crate::args::Target;
+use crate::commands::connect::{client, explain};
+use rumormill_api::exact::{EntryView, WatchEvent};
+use rumormill_core::Kind;
+use rumormill_node::client::{Client, ClientError, WatchStream, query_value};
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::sleep;
+use tracing::warn;
+
+/// Delay between reconnection attempts, roughly the startup time of a node.
+const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
+
+/// A local copy of the keys under one prefix.
+#[derive(Debug, Default)]
+pub(crate) struct Mirror(BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>);
+
+impl Mirror {
+    /// Returns the entry for `key`. If concurrent writes gave the key several kinds, returns the same entry
+    /// as `rumormill get`.
+    pub(crate) fn entry(&self, key: &str) -> Option<&EntryView> {
+        self.0.get(key)?.values().next().map(Box::as_ref)
+    }
+
+    pub(crate) fn entries(&self, prefix: &str) -> impl Iterator<Item = &EntryView> {
+        let keys = self.0.range(prefix.to_owned()..).take_while(move |(key, _)| key.starts_with(prefix));
+        keys.filter_map(|(key, _)| self.entry(key))
+    }
+
+    pub(crate) fn apply(&mut self, update: Update) {
+        let WatchEvent { key, kind, entry, .. } = match update {
+            Update::Snapshot(all) => return *self = all,
+            Update::Change(event) => *event,
+        };
+        let mut kinds = self.0.remove(&key).unwrap_or_default();
+        kinds.remove(&kind);
+        kinds.extend(entry.map(|entry| (kind, Box::new(entry))));
+        if !kinds.is_empty() {
+            self.0.insert(key, kinds);
+        }
+    }
+}
+
+pub(crate) enum Update {
+    /// All keys under the prefix. This is the first update on every connection.
+    Snapshot(Mirror),
+    Change(Box<WatchEvent>),
+}
+
+/// Watches the keys under `prefix` and passes each update to `emit`. Returns only on an error that retrying
+/// cannot fix.
+pub(crate) async fn keys(prefix: &str, target: &Target, mut tell: impl FnMut(Update)) -> anyhow::Error {
+    let path = format!("watch?prefix={}&last_event_id=0", query_value(prefix));
+    let mut snapshot = None;
+    let on_event = |event, stream: &WatchStream| {
+        match (event, &mut snapshot) {
+            (None, _) => snapshot = Some(Mirror::default()),
+            (Some(event), Some(snapshot)) => snapshot.apply(Update::Change(event)),
+            (Some(event), None) => tell(Update::Change(event)),
+        }
+        // The first event ID marks the end of the snapshot.
+        if let Some(snapshot) = snapshot.take_if(|_| stream.last_event_id().is_some()) {
+            tell(Update::Snapshot(snapshot));
+        }
+    };
+    events(&path, target, on_event).await
+}
+
+/// Watches `watch/{path}`, a stream in which every event is a complete value, and passes each value to
+/// `emit`. Returns only on an error that retrying cannot fix.
+pub(crate) async fn values<T: DeserializeOwned>(
+    path: &str,
+    target: &Target,
+    mut tell: impl FnMut(T),
+) -> anyhow::Error {
+    events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut tell)).await
+}
+
+async fn events<T: DeserializeOwned>(
+    path: &str,
+    target: &Target,
+    mut tell: impl FnMut(Option<T>, &WatchStream),
+) -> anyhow::Error {
+    let mut was_connected = false;
+    loop {
+        // Reread the key file on every attempt, because the cluster key may have been rotated.
+        let client = match client(target) {
+            Ok(client) => client,
+            Err(error) => return error,
+        };
+        let why = match open(path, &client).await {
+            Ok(Ok(mut stream)) => {
+                was_connected = true;
+                log_recovery();
+                loop {
+                    match stream.next_as().await {
+                        Ok(Some(event)) => tell(event, &stream),
+                        Ok(None) => break format!("{} closed the watch stream", target.url),
+                        Err(error) => break error.to_string(),
+                    }
+                }
+            }
+            Ok(Err(not_ready)) => not_ready,
+            Err(error @ ClientError::Untrusted { .. }) if !was_connected => return explain(error),
+            Err(error) if error.status().is_some_and(|it| it.is_client_error()) => return explain(error),
+            Err(error) => error.to_string(),
+        };
+        log_outage(&why);
+        sleep(RECONNECT_PAUSE).await;
+    }
+}
+
+/// Opens the stream if the node is ready. The inner error is the reason why the node is not ready.
+async fn open(path: &str, client: &Client) -> Result<Result<WatchStream, String>, ClientError> {
+    if let Err(why) = client.readiness().await? {
+        return Ok(Err(why));
+    }
+    let stream = client.follow(path, None).await?;
+    // Check again, because the node may have restarted between the two requests.
+    Ok(client.readiness().await?.map(|()| stream))
+}
+
+/// Logs why the node is unavailable. Each distinct reason is logged once per outage, regardless of the number
+/// of watches.
+pub(crate) fn log_outage(why: &str) {
+    if logged_reasons().insert(why.to_owned()) {
+        warn!(target: "rumormill::follow", "{why}; waiting for the node");
+    }
+}
+
+/// Logs the end of the current outage, if there is one.
+pub(crate) fn log_recovery() {
+    if !std::mem::take(&mut *logged_reasons()).is_empty() {
+        // Use the same level as for the outage, so that a log filter shows both messages or neither.
+        warn!(target: "rumormill::follow", "reconnected to the node");
+    }
+}
+
+/// Returns the reasons logged during the current outage. The set is global because a process watches only one
+/// node.
+fn logged_reasons() -> MutexGuard<'static, BTreeSet<String>> {
+    static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    LOGGED.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,473 @@
+//! `rumormill backup` and `rumormill restore`. A backup is JSON Lines with one key per line. It contains no
+//! members, tombstones or writer identities, so it can be restored into any cluster, and more than once.
+
+use super::connect::{Method, client, explain, print_json};
+use crate::args::{BackupArgs, RestoreArgs};
+use crate::support::exit::Exit;
+use crate::support::input;
+use crate::support::output::print;
+use anyhow::{bail, ensure};
+use futures_util::{StreamExt, stream};
+use hyper::{StatusCode, header};
+use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, SetChange};
+use rumormill_api::{CounterBody, ExtendedStatus, RevokeBody, SetKind, StatusView};
+use rumormill_core::store::{self, Key};
+use rumormill_core::{Generation, Kind};
+use rumormill_node::SyncState;
+use rumormill_node::client::{Client, ClientError, key_path, query_value};
+use rumormill_node::trust::{REVOKED_PREFIX, TokenId};
+use rumormill_node::write::OWN_PREFIX;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::HashMap;
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use tokio::time::sleep;
+use tracing::warn;
+
+/// Number of keys per listing request: about half a megabyte of small entries.
+const PAGE: u32 = 5_000;
+
+/// Number of concurrent writes during a restore.
+const CONCURRENCY: usize = 32;
+
+/// Number of attempts to restore a key that another client keeps changing.
+const TRIES: usize = 5;
+
+/// Maximum number of errors reported for an invalid file.
+const ERRORS_MAX: usize = 10;
+
+/// Backups with at least this many keys are compared with one full listing instead of one read per key.
+const LISTED_MIN: usize = 100;
+
+/// How long both commands wait for the node's first sync, and how often they poll.
+const READY_WAIT: Duration = Duration::from_secs(10);
+const READY_PAUSE: Duration = Duration::from_millis(100);
+
+/// One entry of a backup.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Line {
+    key: String,
+    kind: Kind,
+    value: Json,
+    /// Expiry time, in microseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    expires_us: Option<u64>,
+}
+
+impl Line {
+    /// Returns the token that this line revokes, if it is a revocation.
+    fn revoked_token(&self) -> Option<TokenId> {
+        self.key.strip_prefix(REVOKED_PREFIX)?.parse().ok()
+    }
+}
+
+/// The outcome of restoring one key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Restored {
+    Written,
+    /// The key had a different value, which was overwritten.
+    Replaced,
+    /// The key already has the value from the backup, or has another value that must not be overwritten.
+    Kept,
+    /// The entry's TTL has expired.
+    Expired,
+}
+
+pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
+    let client = client(&args.target)?;
+    let generation = wait_for_sync(&client, "back up", args.force).await?;
+    let export = |keys: Vec<EntryView>| {
+        let mut lines = String::new();
+        for EntryView { key, kind, value, expires_us, .. } in keys {
+            lines += &(serde_json::to_string(&Line { key, kind, value, expires_us })? + "\n");
+        }
+        print(&lines)
+    };
+    let mut revocations = Vec::new();
+    list(&client, REVOKED_PREFIX, |keys| {
+        revocations.extend(keys);
+        Ok(())
+    })
+    .await?;
+    if args.revocations {
+        export(revocations)?;
+    } else if !revocations.is_empty() {
+        warn!(
+            target: "rumormill::backup",
+            revocations = revocations.len(),
+            "the backup omits token revocations, so a cluster restored from it would accept the revoked tokens; \
+             use --revocations to include them"
+        );
+    }
+    list(&client, &args.prefix, |mut keys| {
+        keys.retain(|entry| !entry.key.starts_with(OWN_PREFIX));
+        export(keys)
+    })
+    .await?;
+    let status: StatusView = client.get("status").await.map_err(explain)?;
+    ensure!(
+        status.generation == generation,
+        "the node restarted during the backup; discard the output and retry"
+    );
+    Ok(())
+}
+
+/// Waits briefly until the node has a complete store, and returns its generation.
+///
+/// With `force`, a node that is ready but still missing data is accepted.
+async fn wait_for_sync(client: &Client, operation: &str, force: bool) -> anyhow::Result<Generation> {
+    let started = Instant::now();
+    loop {
+        let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
+        let reason = match status.extension.sync {
+            Some(sync) if sync.state == SyncState::Synced => return Ok(status.base.generation),
+            Some(sync) if sync.ready && force => {
+                warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");
+                return Ok(status.base.generation);
+            }
+            Some(sync) if sync.state == SyncState::Incomplete => bail!(
+                "cannot {operation}: the node is {sync}, so data is missing; use another node with --url, or \
+                 --force to continue anyway (see also `rumormill accept-loss --help`)"
+            ),
+            Some(sync) => format!("the node is {sync}"),
+            // Versions before 0.2.0 report only readiness.
+            None => match client.readiness().await.map_err(explain)? {
+                Ok(()) => return Ok(status.base.generation),
+                Err(reason) => reason,
+            },
+        };
+        ensure!(
+            started.elapsed() <= READY_WAIT,
+            "cannot {operation}: {reason}; retry later, or use another node with --url"
+        );
+        sleep(READY_PAUSE).await;
+    }
+}
+
+/// Passes all entries with the prefix to `take`, one result page at a time.
+async fn list(
+    client: &Client,
+    prefix: &str,
+    mut take: impl FnMut(Vec<EntryView>) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut from = String::new();
+    loop {
+        let path = format!("keys?prefix={}&limit={PAGE}{from}", query_value(prefix));
+        let KeyList { keys, next } = client.get(&path).await.map_err(explain)?;
+        take(keys)?;
+        let Some(next) = next else { return Ok(()) };
+        from = format!("&after={}", query_value(&next));
+    }
+}
+
+/// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is
+/// invalid.
+pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
+    let RestoreArgs { file, overwrite, dry_run, force, target } = args;
+    let path = file.as_deref().unwrap_or(Path::new("-"));
+    let name = if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() };
+    let lines = input::read(path).and_then(|text| parsed(&text));
+    let lines = lines.map_err(|why| Exit::usage(format!("{name}: {why}; nothing was written")))?;
+    let (client, all) = (client(target)?, lines.len());
+    wait_for_sync(&client, "restore", *force).await?;
+    let existing = if all < LISTED_MIN { None } else { Some(existing(&client).await?) };
+    let restorer = &Restorer { client, existing, overwrite: *overwrite, dry_run: *dry_run };
+    let restore_all = |lines: Vec<Line>| {
+        let done = stream::iter(lines).map(|line| async move { (restorer.restore(&line).await, line.key) });
+        done.buffer_unordered(CONCURRENCY)
+    };
+    // Revocations come first, so that a client without the admin role fails before it has restored any data.
+    let (revocations, data) = lines.into_iter().partition(|line| line.revoked_token().is_some());
+    let mut done = std::pin::pin!(restore_all(revocations).chain(restore_all(data)));
+    let (mut written, mut replaced, mut kept, mut ended, mut refused) =
+        (0_usize, 0_usize, 0_usize, 0_usize, 0_usize);
+    while let Some((restored, key)) = done.next().await {
+        match restored {
+            Ok(Restored::Written) => written += 1,
+            Ok(Restored::Replaced) => replaced += 1,
+            Ok(Restored::Kept) => kept += 1,
+            Ok(Restored::Expired) => ended += 1,
+            Err(error) => {
+                // Authorisation, readiness and connection errors would affect every remaining key.
+                let ends = match error.downcast_ref() {
+                    Some(ClientError::Refused(problem)) => [401, 403, 503].contains(&problem.status),
+                    Some(_) => true,
+                    None => false,
+                };
+                let error = error.downcast::<ClientError>().map_or_else(|other| other, explain);
+                if ends {
+                    let changed = written + replaced;
+                    let step =
+                        if key.starts_with(REVOKED_PREFIX) { "failed to restore a revocation: " } else { "" };
+                    bail!(
+                        "{step}{error}; {changed} of {all} keys were written; run the command again to resume"
+                    );
+                }
+                refused += 1;
+                warn!(target: "rumormill::backup", "'{key}': {error}");
+            }
+        }
+    }
+    if target.json {
+        let mut counts = json!({ "written": written, "kept": kept, "ended": ended, "refused": refused });
+        if *overwrite {
+            counts["replaced"] = replaced.into();
+        }
+        print_json(&counts)?;
+    } else {
+        let were = if *dry_run { "keys would be written" } else { "keys written" };
+        let others = if *overwrite {
+            format!("{replaced} replaced; {kept} unchanged")
+        } else {
+            format!("{kept} existing keys kept")
+        };
+        print(&format!("{written} {were}; {others}; {ended} expired\n"))?;
+    }
+    if refused > 0 {
+        bail!("{refused} keys could not be written; see the warnings above");
+    }
+    Ok(())
+}
+
+/// Parses a backup. Accepts JSON Lines, pretty-printed objects, or a single array.
+fn parsed(text: &str) -> Result<Vec<Line>, String> {
+    let (mut lines, mut errors) = (Vec::new(), Vec::new());
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<Json>();
+    let (mut number, mut counted) = (1, 0);
+    loop {
+        let begun = text.len() - text[values.byte_offset()..].trim_start().len();
+        number += text[counted..begun].matches('\n').count();
+        counted = begun;
+        let keys = match values.next() {
+            None => break,
+            Some(Ok(value)) => elements(&value).unwrap_or_else(|| vec![value]),
+            Some(Err(error)) => {
+                errors.push(format!("the entry at line {number} is not valid JSON ({error})"));
+                break;
+            }
+        };
+        for key in keys {
+            match serde_json::from_str::<Line>(key.0.get())
+                // serde reports the position within the entry, not within the file.
+                .map_err(|error| error.to_string().split(" at line").next().unwrap_or_default().to_owned())
+                .and_then(checked)
+            {
+                Ok(line) => lines.push(line),
+                Err(why) => errors.push(format!("line {number} is not a valid backup entry: {why}")),
+            }
+        }
+    }
+    let more = errors.len().saturating_sub(ERRORS_MAX);
+    errors.truncate(ERRORS_MAX);
+    match errors.is_empty() {
+        true => Ok(lines),
+        false if more == 0 => Err(errors.join("; ")),
+        false => Err(format!("{}; and {more} more", errors.join("; "))),
+    }
+}
+
+/// Returns the elements of a JSON array, or `None` for any other value.
+fn elements(value: &Json) -> Option<Vec<Json>> {
+    serde_json::from_str(value.0.get()).ok()
+}
+
+fn sum(value: &Json) -> Option<i64> {
+    serde_json::from_str(value.0.get()).ok()
+}
+
+/// Validates an entry and normalises its value, so that it compares equal to the node's encoding.
+fn checked(mut line: Line) -> Result<Line, String> {
+    Key::new(&line.key).map_err(|error| error.to_string())?;
+    if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {
+        return Err(format!("'{}' is a reserved key", line.key));
+    }
+    let value = store::Value::raw(&line.value.0).map_err(|error| format!("'{}': {error}", line.key))?;
+    line.value = Json(value.to_raw());
+    let expected = match (line.kind, &line.value) {
+        (Kind::Counter, value) if sum(value).is_none() => "a whole number",
+        (Kind::Set, value) if elements(value).is_none() => "a list",
+        (Kind::MultiValue, value) if elements(value).is_none_or(|values| values.is_empty()) => {
+            "a list of at least one value"
+        }
+        _ => return Ok(line),
+    };
+    Err(format!("'{}' is a {}, so its value must be {expected}", line.key, line.kind))
+}
+
+/// Returns all entries of the node, by key.
+async fn existing(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
+    let mut all = HashMap::new();
+    list(client, "", |keys| {
+        // If concurrent writes gave a key two kinds, reads return the first.
+        for entry in keys {
+            all.entry(entry.key.clone()).or_insert(entry);
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(all)
+}
+
+/// Restores single keys.
+struct Restorer {
+    client: Client,
+    /// The node's entries at the start of the restore, if they were listed.
+    existing: Option<HashMap<String, EntryView>>,
+    overwrite: bool,
+    dry_run: bool,
+}
+
+impl Restorer {
+    async fn restore(&self, line: &Line) -> anyhow::Result<Restored> {
+        let mut tries = 0;
+        loop {
+            tries += 1;
+            match self.try_to(line, tries == 1).await {
+                // Another client has changed the key since it was read.
+                Err(error) if has_changed(&error) && tries < TRIES => {}
+                done => return done,
+            }
+        }
+    }
+
+    async fn try_to(&self, line: &Line, is_first: bool) -> anyhow::Result<Restored> {
+        let Line { key, kind, value, expires_us } = line;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
+        let left = expires_us.map(|at| u128::from(at).saturating_sub(now) / 1_000);
+        if left == Some(0) {
+            return Ok(Restored::Expired);
+        }
+        let name = key_path(key);
+        let there = match &self.existing {
+            Some(existing) if is_first => existing.get(key).cloned(),
+            _ => match self.client.get::<EntryView>(&format!("keys/{name}")).await {
+                Ok(entry) => Some(entry),
+                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => None,
+                Err(error) => return Err(error.into()),
+            },
+        };
+        if let Some(token) = line.revoked_token() {
+            if there.is_none() && !self.dry_run {
+                let body = RevokeBody { token: token.to_string() };
+                self.client.send::<Value>(Method::POST, "revocations", Some(&body)).await?;
+            }
+            return Ok(if there.is_none() { Restored::Written } else { Restored::Kept });
+        }
+        let is_same_kind = there.as_ref().is_some_and(|entry| entry.kind == *kind);
+        let existing = there.as_ref().filter(|_| is_same_kind).map(|entry| &entry.value);
+        let (wanted, held) =
+            (elements(value).unwrap_or_default(), existing.and_then(elements).unwrap_or_default());
+        let adds = |from: &[Json], to: &[Json]| {
+            from.iter().filter(|it| !to.contains(it)).cloned().collect::<Vec<_>>()
+        };
+        let (missing, surplus) = (adds(&wanted, &held), adds(&held, &wanted));
+        let restored = match &there {
+            None => Restored::Written,
+            Some(_) if existing == Some(value) => return Ok(Restored::Kept),
+            // Missing set elements are always added. Surplus ones are removed only with `--overwrite`.
+            Some(_) if is_same_kind && *kind == Kind::Set && !self.overwrite => match missing.is_empty() {
+                true => return Ok(Restored::Kept),
+                false => Restored::Written,
+            },
+            Some(_) if self.overwrite => Restored::Replaced,
+            Some(_) if is_same_kind => return Ok(Restored::Kept),
+            Some(entry) => {
+                bail!(
+                    "the key is a {} in the cluster and a {kind} in the backup; use --overwrite to replace it",
+                    entry.kind
+                )
+            }
+        };
+        if self.dry_run {
+            return Ok(restored);
+        }
+        let mut condition = match &there {
+            Some(entry) => (header::IF_MATCH, format!("\"{}\"", entry.version)),
+            None => (header::IF_NONE_MATCH, "*".to_owned()),
+        };
+        if there.is_some() && !is_same_kind {
+            let is_still = [(condition.0, condition.1.as_str())];
+            self.client
+                .send_with::<Value>(Method::DELETE, &format!("keys/{name}"), &is_still, None::<&()>)
+                .await?;
+            condition = (header::IF_NONE_MATCH, "*".to_owned());
+        }
+        let condition = [(condition.0, condition.1.as_str())];
+        let kind = match kind {
+            Kind::Register => SetKind::Register,
+            Kind::MultiValue => SetKind::Conflict,
+            Kind::Set => {
+                let surplus = if self.overwrite { surplus } else { Vec::new() };
+                let changes =
+                    missing.into_iter().map(SetChange::Add).chain(surplus.into_iter().map(SetChange::Remove));
+                for change in changes {
+                    self.client.send::<Value>(Method::POST, &format!("sets/{name}"), Some(&change)).await?;
+                }
+                return Ok(restored);
+            }
+            Kind::Counter => {
+                let (wanted, existing) = (sum(value).unwrap_or(0), existing.and_then(sum).unwrap_or(0));
+                let body = CounterBody { by: wanted.wrapping_sub(existing) };
+                let path = format!("counters/{name}");
+                self.client.send_with::<Value>(Method::POST, &path, &condition, Some(&body)).await?;
+                return Ok(restored);
+            }
+        };
+        let ttl_ms = left.map(|ms| u64::try_from(ms).unwrap_or(u64::MAX));
+        let body = SetBody { value: value.clone(), ttl_ms, kind };
+        self.client.send_with::<Value>(Method::PUT, &format!("keys/{name}"), &condition, Some(&body)).await?;
+        Ok(restored)
+    }
+}
+
+fn has_changed(error: &anyhow::Error) -> bool {
+    let status = error.downcast_ref().and_then(ClientError::status);
+    status == Some(StatusCode::PRECONDITION_FAILED)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backup_is_parsed_in_any_json_layout() {
+        let value: Json = serde_json::from_str("1").expect("JSON");
+        let line = |key: &str| Line {
+            key: key.into(),
+            kind: Kind::Register,
+            value: value.clone(),
+            expires_us: None,
+        };
+        let expected = vec![line("a"), line("b")];
+        for text in [
+            "{\"key\":\"a\",\"kind\":\"register\",\"value\":1}\n\n{\"key\":\"b\",\"kind\":\"register\",\"value\":1}\n\n",
+            "{\n  \"key\": \"a\",\n  \"kind\": \"register\",\n  \"value\": 1\n}\n{\"key\":\"b\",\"kind\":\"register\",\"value\":1}",
+            "[{\"key\":\"a\",\"kind\":\"register\",\"value\":1}, {\"key\":\"b\",\"kind\":\"register\",\"value\":1}]",
+        ] {
+            assert_eq!(parsed(text), Ok(expected.clone()), "{text}");
+        }
+        assert_eq!(parsed("\n"), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn invalid_entry_is_reported_with_its_line() {
+        for (text, expected) in [
+            (
+                "\n{\"key\":\"a\",\"kind\":\"counter\",\"value\":1.5}",
+                "line 2 is not a valid backup entry: 'a' is a counter, so",
+            ),
+            ("{\"key\":\"a\",\"kind\":\"set\",\"value\":1}", "must be a list"),
+            ("{\"key\":\"a\",\"kind\":\"multi-value\",\"value\":[]}", "at least one value"),
+            ("{\"key\":\"a\",\"kind\":\"register\"}", "missing field `value`"),
+            ("{\"key\":\"\",\"kind\":\"register\",\"value\":1}", "line 1"),
+            ("{\"key\":\"rumormill:x\",\"kind\":\"register\",\"value\":1}", "a reserved key"),
+            ("{}\n{}\n{}", "line 1 is not a valid backup entry: missing field `key`; line 2"),
+            ("{\"key\":\"a\",\n\"kind\"", "the entry at line 1 is not valid JSON"),
+        ] {
+            let error = parsed(text).expect_err(text);
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+}

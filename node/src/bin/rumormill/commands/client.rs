@@ -1,0 +1,468 @@
+//! The commands that send requests to a running node. They print a table or, with `--json`, the node's JSON
+//! response.
+
+use super::connect::{Method, client, explain, plain, print_json};
+use super::{backup, keyring, owners, service};
+use crate::args::{ClientCommand, Target};
+use crate::automation::{exec, render, subscription};
+use crate::support::exit::Exit;
+use crate::support::input;
+use crate::support::output::{print, table, unread};
+use anyhow::anyhow;
+use futures_util::{StreamExt, stream};
+use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
+use rumormill_api::{
+    CapacityLevel, CapacityView, CounterBody, CounterView, DeleteView, DiskView, DnsView, ExtendedStatus,
+    JoinBody, JoiningView, MemberList, MemberView, Protection, RevokeBody, SetKind, StatusView, StoreView,
+    SyncView,
+};
+use rumormill_core::{Generation, Kind};
+use rumormill_node::SyncState;
+use rumormill_node::client::{Client, ClientError, key_path, query_value};
+use rumormill_node::trust::RENEW_BEFORE;
+use serde::Serialize;
+use serde_json::value::to_raw_value;
+use serde_json::{Value, json};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::time::sleep;
+use tracing::warn;
+
+/// Delay between the attempts of `watch` to reconnect.
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+
+/// Number of members that `report` queries concurrently, so that a few unreachable ones do not delay the
+/// others.
+const REPORT_CONCURRENCY: usize = 16;
+
+/// Maximum number of characters of a value that a table shows.
+const VALUE_CHARS_MAX: usize = 60;
+
+pub(crate) async fn run(ask: ClientCommand) -> anyhow::Result<()> {
+    match ask {
+        ClientCommand::Status(target) => status(&target).await,
+        ClientCommand::Members(target) => members(&target).await,
+        ClientCommand::Keys { prefix, target } => keys(&prefix, &target).await,
+        ClientCommand::Get { key, no_newline, target } => get(&key, no_newline, &target).await,
+        ClientCommand::Set { key, value, value_json, ttl_ms, target } => {
+            let value = if value == "-" { input::value().map_err(Exit::usage)? } else { value };
+            set(&key, &value, value_json, ttl_ms, &target).await
+        }
+        ClientCommand::Del { key, target } => delete(&key, &target).await,
+        ClientCommand::Incr { counter, by, target } => increment(&counter, by, &target).await,
+        ClientCommand::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
+        ClientCommand::Watch(args) => tokio::select! {
+            ended = watch(&args.prefix, &args.target) => ended,
+            () = unread() => Ok(()),
+        },
+        ClientCommand::Render(args) => render::run(&args).await,
+        ClientCommand::Service(command) => service::run(command).await,
+        ClientCommand::Owners(args) => owners::run(&args).await,
+        ClientCommand::Revoke { revoked, target } => revoke(revoked, &target).await,
+        ClientCommand::Backup(args) => backup::backup(&args).await,
+        ClientCommand::AcceptLoss(target) => accept_loss(&target).await,
+        ClientCommand::Restore(args) => backup::restore(&args).await,
+        ClientCommand::Keyring(target) => keyring::run(&target).await,
+        ClientCommand::Forget { node, target } => forget(&node, &target).await,
+        ClientCommand::Report(target) => report(&target).await,
+        ClientCommand::Leave(target) => leave(&target).await,
+        ClientCommand::Join { other, target } => join(other, &target).await,
+    }
+}
+
+async fn status(target: &Target) -> anyhow::Result<()> {
+    #[derive(Serialize)]
+    struct Whole {
+        #[serde(flatten)]
+        status: ExtendedStatus,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        dns: Option<DnsView>,
+    }
+    let client = client(target)?;
+    let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
+    // Older nodes and nodes without a DNS server do not have this route.
+    let dns: Option<DnsView> = client.get("dns").await.ok();
+    if target.json {
+        return print_json(&Whole { status, dns });
+    }
+    let ExtendedStatus { base: status, extension, .. } = status;
+    let members: Vec<String> =
+        status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
+    let (store, done) = (&status.store, &status.totals);
+    let rows = [
+        ("node", status.node.to_string()),
+        ("cluster", status.cluster.clone()),
+        ("status", status.status.to_string()),
+        ("address", status.address.clone().unwrap_or_else(|| "none (cannot be dialled)".to_owned())),
+        ("members", members.join(", ")),
+        ("store", format!("{} entries, {} writes seen, hash {}", store.keys, store.version, store.hash)),
+        ("capacity", capacity(store, extension.capacity.as_ref())),
+        ("sync", extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), sync)),
+        ("repair", repair(store)),
+        ("disk", disk(status.disk.as_ref())),
+        ("sent", format!("{} messages, {} bytes", done.sent_messages, done.sent_bytes)),
+        ("received", format!("{} messages, {} bytes", done.received_messages, done.received_bytes)),
+        ("limiter", limiter(done.tokens, done.throttled)),
+        ("links", done.links.to_string()),
+        ("strategy", strategy(&status)),
+        ("access", access(status.protection).to_owned()),
+        ("tls", tls(&status)),
+        ("uptime", seconds(status.uptime_ms)),
+        ("process", format!("{}, rumormill {}", status.pid, status.version)),
+    ];
+    let rows = rows.into_iter().chain(dns.map(|dns| ("dns", names(dns))));
+    print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
+}
+
+fn names(DnsView { listen, left_out }: DnsView) -> String {
+    if left_out.is_empty() {
+        listen
+    } else {
+        format!("{listen}; OMITTED, not valid DNS names: {}", left_out.join(", "))
+    }
+}
+
+fn capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
+    let Some(CapacityView { level, used_percent, bytes_max, memory, memory_max, .. }) = capacity else {
+        return "not reported by this version".to_owned();
+    };
+    let memory_max =
+        memory_max.map_or_else(|| "no limit".to_owned(), |max| format!("store_memory_max {max}"));
+    let usage = format!(
+        "{used_percent}% used: {} bytes of data (store_bytes_max {bytes_max}), about {memory} bytes of memory ({memory_max})",
+        store.bytes
+    );
+    let warning = match level {
+        CapacityLevel::NearlyFull => "NEARLY FULL",
+        CapacityLevel::Full => "FULL",
+        _ => return usage,
+    };
+    format!("{warning}, {usage}; delete keys, or raise the limit on all nodes")
+}
+
+fn disk(disk: Option<&DiskView>) -> String {
+    match disk {
+        None => "none; data is kept in memory only".to_owned(),
+        Some(DiskView { refused: Some(why), .. }) => format!("WRITES ARE FAILING: {why}"),
+        Some(DiskView { commits, .. }) => format!("{commits} commits"),
+    }
+}
+
+fn sync(sync: &SyncView) -> String {
+    match sync.state {
+        SyncState::Incomplete => format!(
+            "{sync}; DATA IS MISSING, do not restart other nodes (see `rumormill accept-loss --help`)"
+        ),
+        _ => sync.to_string(),
+    }
+}
+
+async fn accept_loss(target: &Target) -> anyhow::Result<()> {
+    let sync: SyncView =
+        client(target)?.send(Method::POST, "sync/accept-loss", None::<&()>).await.map_err(explain)?;
+    if target.json { print_json(&sync) } else { print(&format!("the node is {sync}\n")) }
+}
+
+fn repair(store: &StoreView) -> String {
+    match &store.repair {
+        Some(repair) => format!("{} of {} entries, from {}", repair.keys, repair.of, repair.from),
+        None => "none in progress".to_owned(),
+    }
+}
+
+fn limiter(tokens: Option<u32>, throttled: u64) -> String {
+    match tokens {
+        Some(tokens) => format!("{tokens} tokens left, {throttled} sends deferred"),
+        None => "none".to_owned(),
+    }
+}
+
+fn access(protection: Protection) -> &'static str {
+    match protection {
+        Protection::Key => "requires the cluster key or a token",
+        Protection::Loopback => "this machine only; no cluster key",
+        Protection::None => {
+            "INSECURE: anyone who can connect can read and write; create a key with `rumormill keygen`"
+        }
+    }
+}
+
+/// Describes the node's TLS certificate, with a warning if it expires soon.
+fn tls(status: &StatusView) -> String {
+    const DAY_US: u64 = 24 * 3_600 * 1_000_000;
+    let Some(expires_us) = status.certificate_expires_us else {
+        let is_spoken = status.protection == Protection::Key;
+        return if is_spoken { "self-signed certificate" } else { "none" }.to_owned();
+    };
+    let left_us = expires_us.saturating_sub(status.at_us);
+    match left_us / DAY_US {
+        _ if left_us == 0 => "THE CERTIFICATE HAS EXPIRED: browsers reject it; renew it".to_owned(),
+        days if Duration::from_micros(left_us) < RENEW_BEFORE => {
+            format!("THE CERTIFICATE EXPIRES in {days} days; renew it")
+        }
+        days => format!("configured certificate, valid for {days} days"),
+    }
+}
+
+fn strategy(status: &StatusView) -> String {
+    let tuning = &status.tuning;
+    format!(
+        "{}, fanout {}, arity {}, one round every {}",
+        tuning.strategy, tuning.fanout, tuning.arity, tuning.interval_us
+    )
+}
+
+async fn members(target: &Target) -> anyhow::Result<()> {
+    let list: MemberList = client(target)?.get("members").await.map_err(explain)?;
+    if target.json {
+        return print_json(&list);
+    }
+    let rows: Vec<_> = list
+        .members
+        .iter()
+        .map(|member| {
+            let note = match (member.is_self, member.linked, member.unanswered_ms) {
+                (true, ..) => Some("the asked node".to_owned()),
+                (_, _, Some(ms)) => Some(format!("owes an answer for {}", seconds(ms))),
+                (_, true, None) => Some("linked".to_owned()),
+                _ => None,
+            };
+            let tags = member.tags.iter().map(|(name, value)| format!("{name}={value}"));
+            let note = note.into_iter().chain(tags).collect::<Vec<_>>().join(", ");
+            let address = member.address.clone().unwrap_or_default();
+            [member.id.to_string(), member.status.to_string(), address, started(member.generation), note]
+        })
+        .collect();
+    print(&table(["NODE", "STATUS", "ADDRESS", "STARTED", "NOTE"], &rows))
+}
+
+async fn keys(prefix: &str, target: &Target) -> anyhow::Result<()> {
+    let path = format!("keys?prefix={}", query_value(prefix));
+    let list: KeyList = client(target)?.get(&path).await.map_err(explain)?;
+    if target.json {
+        return print_json(&list);
+    }
+    let rows: Vec<_> = list
+        .keys
+        .iter()
+        .map(|entry| {
+            let author = entry.author.as_ref().map_or_else(String::new, ToString::to_string);
+            [entry.key.clone(), entry.kind.to_string(), shown(&entry.value), author]
+        })
+        .collect();
+    print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
+}
+
+async fn get(key: &str, no_newline: bool, target: &Target) -> anyhow::Result<()> {
+    let path = format!("keys/{}", key_path(key));
+    let entry: EntryView = client(target)?.get(&path).await.map_err(explain)?;
+    if target.json {
+        return print_json(&entry);
+    }
+    print(&format!("{}{}", plain(&entry.value), if no_newline { "" } else { "\n" }))
+}
+
+async fn set(
+    key: &str,
+    value: &str,
+    value_json: bool,
+    ttl_ms: Option<u64>,
+    target: &Target,
+) -> anyhow::Result<()> {
+    let value = if value_json {
+        let why = |error| {
+            Exit::usage(format!("'{value}' is not JSON ({error}); omit --value-json to store a string"))
+        };
+        serde_json::from_str(value).map_err(why)?
+    } else {
+        Json(to_raw_value(value)?)
+    };
+    let path = format!("keys/{}", key_path(key));
+    let body = SetBody { value, ttl_ms, kind: SetKind::Register };
+    let entry: EntryView = client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain)?;
+    if target.json {
+        print_json(&entry)
+    } else {
+        print(&format!("{} = {}\n", entry.key, plain(&entry.value)))
+    }
+}
+
+async fn delete(key: &str, target: &Target) -> anyhow::Result<()> {
+    let path = format!("keys/{}", key_path(key));
+    let gone: DeleteView = client(target)?.send(Method::DELETE, &path, None::<&()>).await.map_err(explain)?;
+    if target.json {
+        print_json(&gone)
+    } else if gone.deleted {
+        print(&format!("{} was deleted\n", gone.key))
+    } else {
+        print(&format!("{} does not exist\n", gone.key))
+    }
+}
+
+async fn increment(counter: &str, by: i64, target: &Target) -> anyhow::Result<()> {
+    let path = format!("counters/{}", key_path(counter));
+    let body = CounterBody { by };
+    let sum: CounterView = client(target)?.send(Method::POST, &path, Some(&body)).await.map_err(explain)?;
+    if target.json { print_json(&sum) } else { print(&format!("{} = {}\n", sum.name, sum.value)) }
+}
+
+async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
+    let mut changes = client(target)?.watch(prefix, None).await.map_err(explain)?;
+    loop {
+        let why = match changes.next_as::<WatchEvent>().await {
+            Ok(Some(Some(change))) => {
+                if target.json {
+                    print_json(&change)?
+                } else {
+                    print(&format_change(&change))?
+                }
+                continue;
+            }
+            Ok(Some(None)) => {
+                warn!(
+                    target: "rumormill::ask",
+                    "the watch could not be resumed; all current keys follow, and any other key no longer exists"
+                );
+                if target.json {
+                    print_json(&json!({ "reset": true }))?;
+                }
+                continue;
+            }
+            Ok(None) => format!("{} closed the watch stream", target.url),
+            Err(error) => error.to_string(),
+        };
+        subscription::log_outage(&why);
+        while let Err(error) = changes.resume().await {
+            if matches!(error, ClientError::Refused(ref problem) if problem.status < 500) {
+                return Err(explain(error));
+            }
+            subscription::log_outage(&error.to_string());
+            sleep(RECONNECT_DELAY).await;
+        }
+        subscription::log_recovery();
+    }
+}
+
+fn format_change(change: &WatchEvent) -> String {
+    let from = change.from.as_ref().map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
+    // Counters and sets that existed before the watch began have no timestamp.
+    let is_known = change.at_us > 0;
+    let (time, from) =
+        if is_known { (clock(change.at_us), from) } else { ("  was there  ".to_owned(), String::new()) };
+    let key = &change.key;
+    let kind = if change.kind == Kind::Register { String::new() } else { format!(" ({})", change.kind) };
+    match &change.entry {
+        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", shown(&entry.value)),
+        None => format!("{time}  {key}{kind} is gone  {from}\n"),
+    }
+}
+
+async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {
+    let path = format!("members/{}", key_path(node));
+    let list: MemberList = client(target)?.send(Method::DELETE, &path, None::<&()>).await.map_err(explain)?;
+    if target.json {
+        return print_json(&list);
+    }
+    print(&format!("{node} is marked as left and will be removed from all member lists within 30 s\n"))
+}
+
+/// Collects diagnostics from all members. The result has an error in place of each member that did not
+/// respond.
+async fn report(target: &Target) -> anyhow::Result<()> {
+    let asked = client(target)?;
+    let list: MemberList = asked.get("members").await.map_err(explain)?;
+    let ask = async |member: &MemberView| {
+        let said = match &member.address {
+            _ if member.is_self => diagnostics(&asked).await,
+            Some(address) => match asked.at_member(address) {
+                Ok(client) => diagnostics(&client.meant_for(&member.id)).await,
+                Err(error) => Err(error),
+            },
+            None => Ok(json!({ "error": "it cannot be dialled" })),
+        };
+        let said = said.unwrap_or_else(|error| json!({ "error": error.to_string() }));
+        json!({ "node": member.id, "status_here": member.status, "said": said })
+    };
+    let nodes: Vec<Value> = stream::iter(&list.members).map(ask).buffered(REPORT_CONCURRENCY).collect().await;
+    print_json(&json!({ "asked": target.url, "by": env!("CARGO_PKG_VERSION"), "nodes": nodes }))
+}
+
+async fn diagnostics(node: &Client) -> Result<Value, ClientError> {
+    let mut said = serde_json::Map::new();
+    for part in ["status", "members", "services", "config", "minutes", "trace"] {
+        said.insert(part.to_owned(), node.get(part).await?);
+    }
+    Ok(said.into())
+}
+
+async fn leave(target: &Target) -> anyhow::Result<()> {
+    let client = client(target)?;
+    let status: StatusView = client.send(Method::POST, "leave", None::<&()>).await.map_err(explain)?;
+    if target.json {
+        print_json(&status)
+    } else {
+        print(&format!("{} has left '{}'\n", status.node, status.cluster))
+    }
+}
+
+async fn join(other: String, target: &Target) -> anyhow::Result<()> {
+    let body = JoinBody { url: other };
+    let joining: JoiningView =
+        client(target)?.send(Method::POST, "join", Some(&body)).await.map_err(explain)?;
+    if target.json {
+        print_json(&joining)?;
+    }
+    let JoinBody { url } = body;
+    match joining.found {
+        None => Err(anyhow!(
+            "the join through {url} has not succeeded yet; {} keeps retrying, and its log shows the cause",
+            target.url
+        )),
+        Some(_) if target.json => Ok(()),
+        Some(found) => print(&format!(
+            "joined through {found}; `rumormill members --url {}` lists the members\n",
+            target.url
+        )),
+    }
+}
+
+async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
+    let body = RevokeBody { token };
+    let revoked: RevokeBody =
+        client(target)?.send(Method::POST, "revocations", Some(&body)).await.map_err(explain)?;
+    if target.json {
+        return print_json(&revoked);
+    }
+    print(&format!("the token {} is revoked\n", revoked.token))
+}
+
+/// Returns the value's JSON text, truncated for a table.
+fn shown(value: &Json) -> String {
+    let text = value.0.get();
+    if text.chars().count() <= VALUE_CHARS_MAX {
+        return text.to_owned();
+    }
+    let cut: String = text.chars().take(VALUE_CHARS_MAX - 1).collect();
+    format!("{cut}…")
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{}.{} s", ms / 1_000, ms % 1_000 / 100)
+}
+
+/// Formats the time since a node started. The generation of a native node is its start time in milliseconds.
+fn started(generation: Generation) -> String {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    let ago = u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(generation.0) / 1_000;
+    match ago {
+        0..60 => format!("{ago} s ago"),
+        60..3_600 => format!("{} min ago", ago / 60),
+        3_600..172_800 => format!("{} h ago", ago / 3_600),
+        _ => format!("{} days ago", ago / 86_400),
+    }
+}
+
+/// Formats a Unix time in microseconds as the time of day in UTC.
+fn clock(us: u64) -> String {
+    let (ms, day) = (us / 1_000 % 1_000, us / 1_000_000 % 86_400);
+    format!("{:02}:{:02}:{:02}.{ms:03}Z", day / 3_600, day / 60 % 60, day % 60)
+}

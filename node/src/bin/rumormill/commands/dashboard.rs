@@ -1,0 +1,48 @@
+//! `rumormill dashboard`: opens a node's dashboard in a browser.
+//!
+//! If the cluster has a key, the link contains a single-use login code issued by the node.
+
+use super::connect;
+use crate::args::DashboardArgs;
+use crate::support::output::print;
+use rumormill_api::{CodeBody, CodeView, Role};
+use rumormill_node::client::{Client, ClientError};
+use std::io::{IsTerminal, stdout};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
+    let client = connect::client(&args.target)?;
+    let link = link(&client, args.role, None).await.map_err(connect::explain)?;
+    print(&format!("{link}\n"))?;
+    if !args.no_open && stdout().is_terminal() && !open(&link) {
+        println!("Failed to start a browser. Open the link manually.");
+    }
+    Ok(())
+}
+
+/// Returns a link to the node's dashboard. Its login code can be used once and expires after `lifetime`, or
+/// after one minute by default.
+pub(crate) async fn link(
+    client: &Client,
+    role: Role,
+    lifetime: Option<Duration>,
+) -> Result<String, ClientError> {
+    let ttl_ms = lifetime.map(|lifetime| u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
+    let body = CodeBody { role, ttl_ms };
+    let made: CodeView = client.send(hyper::Method::POST, "codes", Some(&body)).await?;
+    let code = made.code.map_or_else(String::new, |code| format!("#code={code}"));
+    Ok(format!("{}/{code}", client.url()))
+}
+
+/// Opens `url` in the default browser. Returns `false` if the system's launcher cannot be started.
+pub(crate) fn open(url: &str) -> bool {
+    let (program, arguments): (&str, &[&str]) = match std::env::consts::OS {
+        "macos" => ("open", &[]),
+        "windows" => ("cmd", &["/C", "start"]),
+        _ => ("xdg-open", &[]),
+    };
+    let mut command = Command::new(program);
+    command.args(arguments).arg(url).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    command.spawn().is_ok()
+}

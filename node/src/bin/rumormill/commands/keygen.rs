@@ -1,0 +1,28 @@
+//! `rumormill keygen`: generates a cluster key and, by default, stores it where nodes and client commands
+//! look for it.
+
+use crate::args::KeygenArgs;
+use crate::support::exit::Exit;
+use crate::support::output::print;
+use rumormill_node::trust::{Key, file};
+
+pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
+    if args.print {
+        return print(&format!("{}\n", Key::random().to_secret_text()));
+    }
+    let nowhere = || Exit::usage("cannot determine your configuration directory; pass --key-file");
+    let path = args.key.key_file.or_else(file::default_path).ok_or_else(nowhere)?;
+    let shown = path.display();
+    if args.add {
+        file::add(&path)?;
+        return print(&format!(
+            "Added a new cluster key to {shown}\nCopy the file to every machine in the cluster. Once all nodes have loaded it, \
+             remove the old key's line from every copy.\n"
+        ));
+    }
+    file::create(&path)?;
+    print(&format!(
+        "Wrote a new cluster key to {shown}\nCopy the file to every machine in the cluster. Protect it like a password: \
+         it grants full access to the cluster.\n"
+    ))
+}

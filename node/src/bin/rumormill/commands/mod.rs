@@ -1,0 +1,12 @@
+//! Short-lived commands: requests to a running node, credentials and reference output.
+
+pub(crate) mod client;
+pub(crate) mod connect;
+mod backup;
+pub(crate) mod dashboard;
+pub(crate) mod keygen;
+mod keyring;
+mod owners;
+pub(crate) mod reference;
+mod service;
+pub(crate) mod token;

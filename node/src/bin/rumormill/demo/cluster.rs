@@ -1,0 +1,67 @@
+//! The nodes of a demo or benchmark, and API clients for them. The nodes run in this process or as child
+//! processes.
+
+use crate::config::Pages;
+use crate::server::start_error;
+use rumormill_core::Tuning;
+use rumormill_node::builder::DEFAULT_CLUSTER;
+use rumormill_node::client::{Client, ClientError};
+use rumormill_node::trust::Keys;
+use rumormill_node::{Node, NodeHandle};
+use std::net::SocketAddr;
+
+/// The name and listen address of a demo node.
+#[derive(Debug, Clone)]
+pub(crate) struct NodeSpec {
+    pub(crate) name: String,
+    pub(crate) listen: SocketAddr,
+}
+
+impl NodeSpec {
+    pub(crate) fn url(&self) -> String {
+        format!("http://{}", self.listen)
+    }
+}
+
+/// The cluster on which a scenario runs.
+#[derive(Debug)]
+pub(crate) struct DemoCluster {
+    pub(crate) specs: Vec<NodeSpec>,
+    pub(crate) tuning: Tuning,
+    pub(crate) pages: Pages,
+    /// The cluster keys, or `None` for an insecure cluster.
+    pub(crate) keys: Option<Keys>,
+    /// The in-process nodes, in the same order as `specs`. Empty if the nodes are child processes.
+    pub(crate) nodes: Vec<NodeHandle>,
+}
+
+impl DemoCluster {
+    pub(crate) fn clients(&self) -> Result<Vec<Client>, ClientError> {
+        self.specs.iter().map(|place| client(place, self.keys.as_ref())).collect()
+    }
+
+    /// Starts the node at index `at` and joins it through the node at index `through`, unless the two are
+    /// equal.
+    pub(crate) async fn start(&self, at: usize, through: usize) -> anyhow::Result<NodeHandle> {
+        let NodeSpec { name, listen } = &self.specs[at];
+        let mut builder = Node::builder().name(name.clone()).listen(listen.to_string());
+        builder = self.pages.apply_to(builder.tuning(self.tuning));
+        builder = match &self.keys {
+            Some(keys) => builder.keys(keys.clone()),
+            None => builder.insecure(),
+        };
+        if at != through {
+            builder = builder.join(self.specs[through].url());
+        }
+        builder.start().await.map_err(start_error::explain)
+    }
+}
+
+/// Creates an API client for a demo node.
+pub(crate) fn client(place: &NodeSpec, keys: Option<&Keys>) -> Result<Client, ClientError> {
+    let client = Client::new(&place.url())?;
+    Ok(match keys {
+        Some(keys) => client.with_keys(keys, DEFAULT_CLUSTER),
+        None => client,
+    })
+}

@@ -1,0 +1,121 @@
+//! `rumormill demo`: runs a cluster of real nodes in this process, on consecutive ports.
+
+use super::cluster::{DemoCluster, NodeSpec, client};
+use super::{audience, scenarios};
+use crate::args::{DemoArgs, Scenario};
+use crate::commands::{connect, dashboard};
+use crate::config;
+use crate::support::exit::Exit;
+use crate::support::{key_file, output, signals};
+use rumormill_api::Role;
+use rumormill_node::NodeHandle;
+use rumormill_node::trust::Keys;
+use std::io::{IsTerminal, Write, stdout};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// Lifetime of the login code in the printed dashboard link.
+const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
+
+pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
+    let pages = config::pages(&args.pages, std::env::vars_os()).map_err(config::Invalid::into_error)?;
+    let (specs, tuning) = (specs(&args)?, args.tuning.tuning()?);
+    let keys = key_file::for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
+    let mut cluster = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
+    for at in 0..cluster.specs.len() {
+        match cluster.start(at, 0).await {
+            Ok(node) => cluster.nodes.push(node),
+            Err(error) => {
+                end(&cluster.nodes).await;
+                return Err(error);
+            }
+        }
+    }
+    let pid = std::process::id();
+    print_nodes(&cluster.specs, |_| pid);
+    let _room = match args.room {
+        Some(address) => Some(audience::open(address, &cluster).await?),
+        None => None,
+    };
+    announce(&args, &cluster.specs, cluster.keys.as_ref()).await?;
+    let outcome = tokio::select! {
+        () = signals::end() => Ok(()),
+        outcome = play_on(args.scenario, &mut cluster) => outcome,
+    };
+    println!("stopping");
+    end(&cluster.nodes).await;
+    outcome
+}
+
+/// Runs the scenario, if any, and then keeps the cluster running. Returns only if the scenario fails.
+pub(crate) async fn play_on(scenario: Option<Scenario>, cluster: &mut DemoCluster) -> anyhow::Result<()> {
+    if let Some(scenario) = scenario {
+        scenarios::play(scenario, cluster).await?;
+    }
+    std::future::pending().await
+}
+
+async fn end(nodes: &[NodeHandle]) {
+    let stops: Vec<_> =
+        nodes.iter().cloned().map(|node| tokio::spawn(async move { node.shutdown().await })).collect();
+    for stop in stops {
+        // The panic hook has already reported any panic.
+        let _ = stop.await;
+    }
+}
+
+/// Assigns a name and a consecutive port to each node. Names are zero-padded so that they sort numerically.
+pub(crate) fn specs(args: &DemoArgs) -> anyhow::Result<Vec<NodeSpec>> {
+    let (first, count) = (args.listen, args.nodes);
+    let why = if first.port() == 0 {
+        Some("uses port 0, but a demo needs consecutive ports; choose a fixed port".to_owned())
+    } else if first.ip().is_unspecified() {
+        Some(format!("is a wildcard address; choose a specific one, such as 127.0.0.1:{}", first.port()))
+    } else if first.port().checked_add(count - 1).is_none() {
+        Some(format!("is too high for {count} consecutive ports; choose a lower port"))
+    } else {
+        None
+    };
+    if let Some(why) = why {
+        return Err(Exit::usage(format!("--listen {first} {why}")));
+    }
+    let digits = count.to_string().len();
+    Ok((0..count)
+        .map(|at| NodeSpec {
+            name: format!("n{:0digits$}", at + 1),
+            listen: SocketAddr::new(first.ip(), first.port() + at),
+        })
+        .collect())
+}
+
+pub(crate) fn print_nodes(specs: &[NodeSpec], pid: impl Fn(usize) -> u32) {
+    let row = |(at, place): (usize, &NodeSpec)| {
+        [place.name.clone(), place.url(), format!("ws://{}/gossip", place.listen), pid(at).to_string()]
+    };
+    let rows: Vec<_> = specs.iter().enumerate().map(row).collect();
+    print!("{}", output::table(["NODE", "DASHBOARD AND API", "GOSSIP", "PID"], &rows));
+}
+
+/// Prints the dashboard link, and opens it in a browser if stdout is a terminal.
+pub(crate) async fn announce(args: &DemoArgs, specs: &[NodeSpec], keys: Option<&Keys>) -> anyhow::Result<()> {
+    let client = client(&specs[0], keys)?;
+    // Login codes are single-use, so the printed link and the browser each get their own.
+    let link =
+        async || dashboard::link(&client, Role::Admin, Some(LINK_LIFETIME)).await.map_err(connect::explain);
+    println!("\nDashboard: {}", link().await?);
+    if keys.is_some() {
+        // Use the path that the binary was started with, because it may not be on `PATH`.
+        let program = std::env::args().next().unwrap_or_else(|| "rumormill".to_owned());
+        println!(
+            "The link works once and expires in an hour. To get a new one: {program} dashboard --url {}",
+            client.url()
+        );
+    }
+    println!("Ctrl-C stops the demo.");
+    // Flush so that a reader on a pipe sees the output immediately.
+    let _ = stdout().flush();
+    if !args.no_open && stdout().is_terminal() && !dashboard::open(&link().await?) {
+        println!("Failed to start a browser. Open the link manually.");
+    }
+    Ok(())
+}

@@ -1,0 +1,254 @@
+//! The demo scenarios: concurrent counter increments, configuration changes delivered to watchers, and
+//! service health during a node failure.
+//!
+//! Scenarios use the HTTP API, so they work with both in-process nodes and child processes. The dashboard and
+//! the CLI can be used while a scenario runs.
+
+use super::cluster::DemoCluster;
+use crate::args::Scenario;
+use crate::support::output;
+use anyhow::{Context, bail};
+use rumormill_api::{CounterBody, CounterView, EntryView, ServiceBody, ServiceList, SetBody, SetKind};
+use rumormill_core::Health;
+use rumormill_node::client::{Client, ClientError, WatchItem};
+use serde::Serialize;
+use serde_json::json;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+/// Number of increments per node.
+const INCREMENTS: i64 = 100;
+
+/// Key of the counter that all nodes increment.
+const COUNTER: &str = "demo/hits";
+
+/// Key prefix of the settings.
+const SETTINGS: &str = "demo/";
+
+/// Name of the service that each node publishes.
+const SERVICE: &str = "web";
+
+/// Delay between steps, which gives the user time to read the output.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Polling interval while waiting for the nodes to converge.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Maximum time for the nodes to converge: twice the longest suspicion timeout with the default tuning.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// Runs a scenario and leaves the cluster in its final state.
+pub(crate) async fn play(scenario: Scenario, cluster: &mut DemoCluster) -> anyhow::Result<()> {
+    println!();
+    match scenario {
+        Scenario::Counter => counter(cluster).await,
+        Scenario::Config => config(cluster).await,
+        Scenario::Health => health(cluster).await,
+    }
+}
+
+async fn counter(cluster: &DemoCluster) -> anyhow::Result<()> {
+    let (clients, count) = (cluster.clients()?, cluster.specs.len());
+    let expected = INCREMENTS * i64::try_from(count)?;
+    println!(
+        "{count} nodes increment '{COUNTER}' concurrently, {INCREMENTS} times each, without coordination."
+    );
+    println!("The dashboard shows each node's current value of the counter.");
+    let begun = Instant::now();
+    let mut adding = JoinSet::new();
+    for client in clients.clone() {
+        adding.spawn(async move {
+            for _ in 0..INCREMENTS {
+                let body = CounterBody { by: 1 };
+                let _: CounterView = send(&client, hyper::Method::POST, &counter_path(), &body).await?;
+            }
+            Ok::<_, ClientError>(())
+        });
+    }
+    while let Some(added) = adding.join_next().await {
+        added??;
+    }
+    let added_ms = begun.elapsed().as_millis();
+    let mut sums = vec![0; count];
+    while sums.iter().any(|sum| *sum != expected) {
+        for (client, sum) in clients.iter().zip(&mut sums) {
+            *sum = client.get::<CounterView>(&counter_path()).await?.value;
+        }
+        if begun.elapsed() > LIMIT {
+            bail!("the counter did not converge: expected {expected}, but the nodes read {sums:?}");
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    let rows: Vec<_> =
+        cluster.specs.iter().zip(&sums).map(|(place, sum)| [place.name.clone(), sum.to_string()]).collect();
+    print!("{}", output::table(["NODE", "READS"], &rows));
+    println!(
+        "All nodes agree: {count} × {INCREMENTS} = {expected}. Written in {added_ms} ms, converged after {} ms.",
+        begun.elapsed().as_millis()
+    );
+    println!("Try it yourself: rumormill incr {COUNTER} 5 --url {}", cluster.specs[count - 1].url());
+    Ok(())
+}
+
+fn counter_path() -> String {
+    format!("counters/{}", rumormill_node::client::key_path(COUNTER))
+}
+
+async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
+    let clients = cluster.clients()?;
+    println!("The nodes take turns writing settings. A watcher on each node reports when they arrive.");
+    let (tell, mut told) = mpsc::channel(1_024);
+    let mut watchers = JoinSet::new();
+    for (place, client) in cluster.specs.iter().zip(&clients) {
+        let mut follow = client.watch(SETTINGS, None).await?;
+        let (name, tell) = (place.name.clone(), tell.clone());
+        watchers.spawn(async move {
+            while let Ok(Some(next)) = follow.next().await {
+                let WatchItem::Event(event) = next else { continue };
+                if tell.send((name.clone(), Instant::now(), event)).await.is_err() {
+                    return;
+                }
+            }
+        });
+    }
+    drop(tell);
+    let settings = [
+        ("mode", json!("dark")),
+        ("limit", json!(250)),
+        ("features", json!(["search", "export"])),
+        ("mode", json!("light")),
+    ];
+    for (number, (key, value)) in settings.into_iter().enumerate() {
+        let at = number % clients.len();
+        let path = format!("keys/{}", rumormill_node::client::key_path(&format!("{SETTINGS}{key}")));
+        println!("\n{} sets {SETTINGS}{key} = {value}", cluster.specs[at].name);
+        let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
+        let begun = Instant::now();
+        let entry: EntryView = send(&clients[at], hyper::Method::PUT, &path, &body).await?;
+        let mut missing = clients.len();
+        while missing > 0 {
+            let next = tokio::time::timeout_at(begun + LIMIT, told.recv()).await;
+            let (name, at, event) = next
+                .context("timed out waiting for a change to reach all watchers")?
+                .context("all watch streams closed")?;
+            if event.entry.as_ref().is_some_and(|told| told.version == entry.version && told.key == entry.key)
+            {
+                missing -= 1;
+                let from = event
+                    .from
+                    .as_ref()
+                    .map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
+                println!("  {name} received it after {:.1} ms, {from}", (at - begun).as_secs_f64() * 1_000.0);
+            }
+        }
+        sleep(PAUSE).await;
+    }
+    println!("\nTry it yourself: rumormill set {SETTINGS}mode blue --url {}", cluster.specs[0].url());
+    while let Some((name, _, event)) = told.recv().await {
+        let value = event.entry.map_or_else(|| "(removed)".to_owned(), |entry| entry.value.to_string());
+        println!("  {name}: {} = {value}", event.key);
+    }
+    bail!("all nodes have stopped")
+}
+
+async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
+    let clients = cluster.clients()?;
+    println!("Each node publishes the health of its service '{SERVICE}'; every node sees all of them.");
+    println!("The dashboard shows the health in its member list.");
+    for client in &clients {
+        publish(client, Health::Up, "").await?;
+    }
+    let everyone: Vec<usize> = (0..clients.len()).collect();
+    for at in &everyone {
+        seen(cluster, &clients, &everyone, *at, Health::Up).await?;
+    }
+    println!("\nEvery node sees all {} instances as up.", clients.len());
+    let last = clients.len() - 1;
+    sleep(PAUSE).await;
+    step(cluster, "reports its service as degraded");
+    publish(&clients[last], Health::Degraded, "the database is slow").await?;
+    seen(cluster, &clients, &everyone, last, Health::Degraded).await?;
+    sleep(PAUSE).await;
+    step(cluster, "reports its service as healthy again");
+    publish(&clients[last], Health::Up, "").await?;
+    seen(cluster, &clients, &everyone, last, Health::Up).await?;
+    if cluster.nodes.is_empty() || last == 0 {
+        println!("\nStop a node's process (kill PID) to see its service marked as down.");
+        return Ok(());
+    }
+    sleep(PAUSE).await;
+    step(cluster, "crashes. Its peers suspect it and then mark it as down");
+    cluster.nodes[last].shutdown().await;
+    seen(cluster, &clients, &everyone[..last], last, Health::Down).await?;
+    sleep(PAUSE).await;
+    step(cluster, "restarts and publishes its service again");
+    cluster.nodes[last] = cluster.start(last, 0).await?;
+    publish(&clients[last], Health::Up, "").await?;
+    seen(cluster, &clients, &everyone, last, Health::Up).await?;
+    println!(
+        "\nTry it yourself: curl -X POST {}/api/v1/services -H 'content-type: application/json' \\",
+        cluster.specs[0].url()
+    );
+    println!("  -d '{{\"name\": \"{SERVICE}\", \"health\": \"degraded\", \"reason\": \"lunch\"}}'");
+    Ok(())
+}
+
+fn step(cluster: &DemoCluster, what: &str) {
+    println!("\n{} {what}.", cluster.specs.last().map_or("", |place| &place.name));
+}
+
+async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), ClientError> {
+    let (name, reason) = (SERVICE.to_owned(), reason.to_owned());
+    let body = ServiceBody { name, health, reason, ..ServiceBody::default() };
+    send::<ServiceList>(client, hyper::Method::POST, "services", &body).await.map(drop)
+}
+
+/// Waits until every node in `by` sees the service of node `of` with the given health, and prints how long
+/// each one took.
+async fn seen(
+    cluster: &DemoCluster,
+    clients: &[Client],
+    by: &[usize],
+    of: usize,
+    health: Health,
+) -> anyhow::Result<()> {
+    let begun = Instant::now();
+    let whose = &cluster.specs[of].name;
+    let mut waiting = by.to_vec();
+    while !waiting.is_empty() {
+        let mut still = Vec::new();
+        for at in waiting {
+            let list: ServiceList = clients[at].get("services").await?;
+            let service = list.services.into_iter().find(|service| service.node.as_str() == whose);
+            match service.filter(|service| service.health == health) {
+                Some(service) => {
+                    let reason = if service.reason.is_empty() {
+                        String::new()
+                    } else {
+                        format!(" ({})", service.reason)
+                    };
+                    let ms = begun.elapsed().as_millis();
+                    println!("  {} sees {whose} {health}{reason} after {ms} ms", cluster.specs[at].name);
+                }
+                None => still.push(at),
+            }
+        }
+        waiting = still;
+        if begun.elapsed() > LIMIT {
+            bail!("some nodes still do not see {whose} as {health} after {} s", LIMIT.as_secs());
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+async fn send<T: serde::de::DeserializeOwned>(
+    client: &Client,
+    method: hyper::Method,
+    path: &str,
+    body: &impl Serialize,
+) -> Result<T, ClientError> {
+    client.send(method, path, Some(body)).await
+}

@@ -1,0 +1,6 @@
+//! `rumormill run`: a node as a long-running service.
+
+pub(crate) mod run;
+mod checks;
+pub(crate) mod start_error;
+mod systemd;

@@ -1,0 +1,264 @@
+//! `rumormill run`: runs one node until a signal or the `leave` command stops it. SIGHUP reloads the
+//! configuration.
+//!
+//! A node that loses a name conflict exits with an error, so that a supervisor can distinguish this from a
+//! requested leave. So does a node that is stopped while it cannot save its latest changes.
+
+use super::checks::Checks;
+use super::{start_error, systemd};
+use crate::args::RunArgs;
+use crate::config::{self, Settings, known};
+use crate::support::key_file;
+use crate::support::key_file::Watched;
+use crate::support::logs::Log;
+use crate::support::signals::{self, Termination};
+use anyhow::{Context, anyhow};
+use rumormill_core::Address;
+use rumormill_node::dns::DnsServer;
+use rumormill_node::trust::file::default_path;
+use rumormill_node::trust::{KeyFileError, Keys};
+use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle};
+use std::io::{IsTerminal, stdin};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::time::{sleep, timeout};
+use tracing::{error, info, warn};
+
+pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) -> anyhow::Result<()> {
+    let mut builder = Node::builder()
+        .cluster(&settings.cluster)
+        .listen(&settings.listen)
+        .tuning(settings.tuning)
+        .store_bytes_max(settings.store_bytes_max)
+        .log(log.clone());
+    builder = settings.pages.apply_to(builder);
+    let keys = if settings.insecure { None } else { key_file::find(settings.key_file.as_deref())? };
+    let key_file = keys.as_ref().map_or_else(|| "none".to_owned(), |(path, _)| path.display().to_string());
+    if let Some((_, keys)) = &keys {
+        builder = builder.keys(keys.clone());
+    }
+    if let Some(file) = settings.key_file.clone().or_else(default_path) {
+        builder = builder.commands_key(file);
+    }
+    let mut watched = Watched::new(keys);
+    if settings.insecure {
+        builder = builder.insecure();
+    }
+    if let Some(files) = &settings.certificate {
+        builder = builder.certificate(files.clone());
+    }
+    if let Some(name) = &settings.name {
+        builder = builder.name(name);
+    }
+    if let Some(folder) = &settings.data_dir {
+        builder = builder.data_dir(folder);
+    }
+    if let Some(bytes) = settings.store_memory_max {
+        builder = builder.store_memory_max(bytes);
+    }
+    if let Some(advertise) = &settings.advertise {
+        builder = builder.advertise(advertise);
+    }
+    for (name, value) in &settings.tags {
+        builder = builder.tag(name, value);
+    }
+    if let Some(zone_tag) = &settings.zone_tag {
+        builder = builder.zone_tag(zone_tag);
+    }
+    for url in &settings.join {
+        builder = builder.join(url);
+    }
+    // Install the signal handlers first, so that a signal during startup is not lost.
+    let (mut ends, mut hangups) = (signals::Terminations::new()?, signals::Hangups::new()?);
+    let node = start_with_dns(builder, &settings).await?;
+    info!(target: "rumormill::run", node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
+    let mut checks = Checks::default();
+    checks.configure(&settings.services, &node).await;
+    let ready = node.clone();
+    tokio::spawn(async move {
+        if ready.ready().await.is_ok() {
+            systemd::is_ready();
+        }
+    });
+    let in_terminal = stdin().is_terminal();
+    let parent = stdin_ended(args.until_stdin_ends);
+    tokio::pin!(parent);
+    loop {
+        tokio::select! {
+            end = ends.next() => {
+                systemd::stops();
+                if end == Termination::System {
+                    drain(&node, &settings, &mut ends).await;
+                }
+                leave(&node, &settings, &mut ends).await;
+                warn_of_unreplicated_keys(&node, &args, &settings).await;
+                break;
+            }
+            () = hangups.next() => {
+                // Closing a terminal also sends SIGHUP, and a node that was started in that terminal should
+                // then exit.
+                if in_terminal && !stdin().is_terminal() {
+                    leave(&node, &settings, &mut ends).await;
+                    break;
+                }
+                settings = reload(&args, settings, &node, &log).await;
+                checks.configure(&settings.services, &node).await;
+                watched.poll_now();
+            }
+            keys = watched.changed() => exchange(&node, keys).await,
+            () = &mut parent => {
+                info!(target: "rumormill::run", "the parent process closed stdin; stopping");
+                break;
+            }
+            ending = node.left() => {
+                warn_of_unreplicated_keys(&node, &args, &settings).await;
+                node.shutdown().await;
+                return match ending {
+                    ExitReason::NameTaken { other } => Err(name_taken(&node, other)),
+                    ExitReason::Failed => Err(anyhow!("the engine failed, which is a bug; restart the node")),
+                    _ => Ok(()),
+                };
+            }
+        }
+    }
+    node.shutdown_checked().await.map_err(unsaved)?;
+    info!(target: "rumormill::run", "stopped");
+    Ok(())
+}
+
+fn unsaved(error: FlushError) -> anyhow::Error {
+    let cause = match error {
+        FlushError::Refused(why) => why,
+        _ => "the write did not complete in time".to_owned(),
+    };
+    anyhow!(
+        "failed to save the latest changes before exiting: {cause}; changes that no other node received are lost. \
+         Check the data directory's disk before restarting"
+    )
+}
+
+/// Starts the node and its DNS server. The DNS port is bound first, so that the node does not join its
+/// cluster and then exit.
+async fn start_with_dns(builder: NodeBuilder, settings: &Settings) -> anyhow::Result<NodeHandle> {
+    let Some(listen) = &settings.dns else { return builder.start().await.map_err(start_error::explain) };
+    let dns = DnsServer::bind(listen).await;
+    let dns =
+        dns.with_context(|| format!("cannot serve DNS on {listen} (choose another address with --dns)"))?;
+    if !dns.local_addr().ip().is_loopback() {
+        warn!(
+            target: "rumormill::run",
+            dns = listen,
+            "DNS is unauthenticated: anyone who can reach this address can look up nodes and services"
+        );
+    }
+    let node = builder.start().await.map_err(start_error::explain)?;
+    dns.start(&node, settings.dns_ttl_s).await?;
+    Ok(node)
+}
+
+fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
+    let at = other.map_or_else(String::new, |other| format!(" at {other}"));
+    anyhow!(
+        "the cluster has another node{at} with the name '{}'; start this one with another --name",
+        node.id()
+    )
+}
+
+/// Reports the node as not ready and keeps serving for `drain_ms`, so that load balancers stop sending
+/// requests.
+async fn drain(node: &NodeHandle, settings: &Settings, ends: &mut signals::Terminations) {
+    info!(target: "rumormill::run", for_ms = settings.drain_ms, "shutting down; reporting not ready while requests drain");
+    // A node that has stopped is not ready anyway.
+    let _ = node.drain().await;
+    tokio::select! {
+        () = sleep(Duration::from_millis(settings.drain_ms)) => {}
+        _ = ends.next() => info!(target: "rumormill::run", "received a second signal; skipping the drain period"),
+    }
+}
+
+/// Leaves the cluster gracefully. Gives up after `leave_timeout_ms` or on a second signal.
+async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Terminations) {
+    info!(target: "rumormill::run", "leaving the cluster");
+    let limit = Duration::from_millis(settings.leave_timeout_ms);
+    tokio::select! {
+        left = timeout(limit, node.leave_within(limit)) => if left.is_err() {
+            warn!(target: "rumormill::run", after_ms = settings.leave_timeout_ms, "graceful leave timed out; peers will detect this node as down");
+        },
+        _ = ends.next() => warn!(target: "rumormill::run", "received another signal; exiting without a graceful leave"),
+    }
+}
+
+/// Warns about keys that no other node is known to have. There is no warning if the node has a data
+/// directory, or if a parent process stops all nodes together, as a demo does.
+async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: &Settings) {
+    if let Ok(keys @ 1..) = node.left_behind().await
+        && settings.data_dir.is_none()
+        && !args.until_stdin_ends
+    {
+        warn!(
+            target: "rumormill::run",
+            keys,
+            "some keys may be lost: no other node is known to have them, and this node has no data directory. If other nodes remain, increase leave_timeout_ms to allow more time for the handoff"
+        );
+    }
+}
+
+async fn exchange(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
+    let exchanged = match keys {
+        Ok(keys) => node.exchange_keys(&keys).await.map_err(|error| error.to_string()),
+        Err(error) => Err(error.to_string()),
+    };
+    match exchanged {
+        Ok(()) => info!(target: "rumormill::run", "reloaded the cluster keys"),
+        Err(why) => {
+            error!(target: "rumormill::run", %why, "failed to reload the key file; keeping the previous keys")
+        }
+    }
+}
+
+/// Reloads the settings that can change at run time. Keeps the previous settings if the configuration is
+/// invalid.
+async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log) -> Settings {
+    let next = match config::load(args, std::env::vars_os()) {
+        Ok(next) => next,
+        Err(invalid) => {
+            error!(target: "rumormill::run", %invalid, "failed to reload the configuration; keeping the previous settings");
+            return settings;
+        }
+    };
+    // The filter may have been changed through the HTTP API.
+    if next.log != settings.log || next.log.as_ref().is_some_and(|filter| *filter != log.filter()) {
+        let filter = next.log.as_deref().unwrap_or("info");
+        if let Err(why) = node.set_log_filter(filter).await {
+            error!(target: "rumormill::run", %why, "failed to reload the configuration; keeping the previous settings");
+            return settings;
+        }
+    }
+    if let Err(why) = node.tune(next.tuning).await {
+        error!(target: "rumormill::run", %why, "failed to apply the reloaded configuration");
+        return settings;
+    }
+    info!(target: "rumormill::run", log = log.filter(), tuning = ?next.tuning, "reloaded the configuration");
+    let fixed = known()
+        .into_iter()
+        .filter(|key| key.field.is_none() && !["log", "services"].contains(&key.name.as_str()));
+    let changed = fixed.filter(|key| {
+        next.origins.get(&key.name).map(|now| &now.0) != settings.origins.get(&key.name).map(|was| &was.0)
+    });
+    let changed: Vec<String> = changed.map(|key| key.name).collect();
+    if !changed.is_empty() {
+        warn!(target: "rumormill::run", keys = changed.join(", "), "these settings take effect only after a restart");
+    }
+    // Keep the old values of the other settings, so that the next reload warns about them again.
+    Settings { log: next.log, tuning: next.tuning, services: next.services, ..settings }
+}
+
+async fn stdin_ended(wanted: bool) {
+    if !wanted {
+        std::future::pending::<()>().await;
+    }
+    let mut scratch = [0; 256];
+    let mut stdin = tokio::io::stdin();
+    while stdin.read(&mut scratch).await.is_ok_and(|read| read > 0) {}
+}

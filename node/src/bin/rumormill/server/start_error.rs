@@ -1,0 +1,33 @@
+//! Turns a node's start errors into messages that name the flag to change.
+
+use crate::support::exit::Exit;
+use anyhow::anyhow;
+use rumormill_node::StartError;
+use std::io;
+
+pub(crate) fn explain(error: StartError) -> anyhow::Error {
+    match error {
+        StartError::Listen { listen, source } if source.kind() == io::ErrorKind::AddrInUse => anyhow!(
+            "{listen} is in use by another program; choose another port with --listen, or stop that program"
+        ),
+        StartError::Listen { listen, source } => {
+            anyhow!("cannot listen on {listen} ({source}); choose another address with --listen")
+        }
+        StartError::Disk { .. } => anyhow!("{error}"),
+        StartError::Name { .. } => Exit::usage(format!("{error}; choose another with --name")),
+        StartError::Advertise(local) => {
+            let example = format!("--advertise http://THIS-HOST:{}", local.port());
+            Exit::usage(format!("{error}; set one with --advertise, for example {example}"))
+        }
+        StartError::NoKey(_) => Exit::usage(format!(
+            "{error}; create a key with `rumormill keygen` and copy it to all machines of the cluster, or allow \
+             unauthenticated access with --insecure"
+        )),
+        StartError::OutOfReach(_) => Exit::usage(format!(
+            "{error}; listen on an address that the other nodes can reach, for example --listen 0.0.0.0:7700 --advertise \
+             http://THIS-HOST:7700"
+        )),
+        StartError::Page(_) => Exit::usage(format!("{error}; `cargo xtask bundle` builds one in dist/")),
+        error => Exit::usage(error),
+    }
+}

@@ -1,0 +1,23 @@
+//! Status notifications for systemd units with `Type=notify`. They have no effect outside systemd.
+
+#[cfg(unix)]
+use sd_notify::{NotifyState, notify};
+
+/// Notifies systemd that the node is ready, so that dependent units can start.
+pub(crate) fn is_ready() {
+    #[cfg(unix)]
+    send(NotifyState::Ready);
+}
+
+/// Notifies systemd that the node is shutting down.
+pub(crate) fn stops() {
+    #[cfg(unix)]
+    send(NotifyState::Stopping);
+}
+
+#[cfg(unix)]
+fn send(state: NotifyState<'_>) {
+    if let Err(error) = notify(&[state]) {
+        tracing::warn!(target: "rumormill::systemd", %error, "failed to send a status notification to systemd");
+    }
+}

@@ -1,0 +1,132 @@
+//! Output to stdout: aligned tables, coloured on a terminal, and print macros that do not panic on a closed
+//! pipe.
+
+use anstream::{AutoStream, ColorChoice};
+use anstyle::{AnsiColor, Style};
+use anyhow::Context;
+use std::io::{self, Write, stdout};
+
+/// Headings of the columns whose values are coloured.
+const COLOURED: [&str; 2] = ["STATUS", "HEALTH"];
+
+/// Formats a heading and rows as a table. Each column is as wide as its widest cell.
+pub(crate) fn table<const N: usize>(heading: [&str; N], rows: &[[String; N]]) -> String {
+    // This also honours `NO_COLOR`, `CLICOLOR_FORCE` and `TERM=dumb`.
+    format_table(heading, rows, AutoStream::choice(&stdout()) != ColorChoice::Never)
+}
+
+fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], coloured: bool) -> String {
+    let width = |column: usize| {
+        let cells = rows.iter().map(|row| row[column].chars().count());
+        cells.chain([heading[column].chars().count()]).max().unwrap_or(0)
+    };
+    let widths: Vec<usize> = (0..N).map(width).collect();
+    let line = |cells: [&str; N], style: &dyn Fn(usize) -> Style| {
+        // Stop at the last non-empty cell to avoid trailing whitespace.
+        let last = cells.iter().rposition(|cell| !cell.is_empty()).unwrap_or(0);
+        let mut line = String::new();
+        for (column, cell) in cells.iter().enumerate().take(last + 1) {
+            let style = if coloured { style(column) } else { Style::new() };
+            let gap = if column == last { 0 } else { widths[column] - cell.chars().count() + 2 };
+            line.push_str(&format!("{style}{cell}{style:#}{:gap$}", ""));
+        }
+        line.push('\n');
+        line
+    };
+    let mut text = line(heading, &|_| Style::new().bold());
+    for row in rows {
+        let style = |column: usize| {
+            if COLOURED.contains(&heading[column]) { colour(&row[column]) } else { Style::new() }
+        };
+        text.push_str(&line(row.each_ref().map(String::as_str), &style));
+    }
+    text
+}
+
+/// Returns the style for a member status or service health.
+fn colour(word: &str) -> Style {
+    let of = |colour: AnsiColor| colour.on_default();
+    match word {
+        "alive" | "up" => of(AnsiColor::Green),
+        "joining" | "suspect" | "leaving" | "degraded" => of(AnsiColor::Yellow),
+        "down" => of(AnsiColor::Red),
+        "left" => Style::new().dimmed(),
+        _ => Style::new(),
+    }
+}
+
+/// Writes `text` to stdout and flushes it. Exits with status 0 if the reader has closed the pipe, as `head`
+/// does.
+pub(crate) fn print(text: &str) -> anyhow::Result<()> {
+    let mut out = stdout().lock();
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
+        outcome => outcome.context("failed to write to stdout"),
+    }
+}
+
+/// Replaces `std::println!`, which panics if stdout is closed.
+macro_rules! println {
+    () => { $crate::support::output::say("\n") };
+    ($($text:tt)*) => { $crate::support::output::say(&format!("{}\n", format_args!($($text)*))) };
+}
+
+/// Replaces `std::print!`, which panics if stdout is closed.
+macro_rules! print {
+    ($($text:tt)*) => { $crate::support::output::say(&format!($($text)*)) };
+}
+
+/// Replaces `std::eprintln!` with a version that ignores write errors.
+macro_rules! eprintln {
+    ($($text:tt)*) => { drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{}\n", format_args!($($text)*)))) };
+}
+
+pub(crate) fn say(text: &str) {
+    if let Err(error) = print(text) {
+        eprintln!("error: {error:#}");
+        std::process::exit(1);
+    }
+}
+
+/// Waits until the reader closes stdout. This lets `watch | head -1` exit without waiting for a second line
+/// of output.
+#[cfg(unix)]
+pub(crate) async fn unread() {
+    use rustix::event::{PollFd, PollFlags, poll};
+    let waits = tokio::task::spawn_blocking(|| {
+        let out = stdout();
+        let mut watched = [PollFd::new(&out, PollFlags::empty())];
+        // With no events requested, `poll` returns only for an error or a hangup.
+        while poll(&mut watched, None).is_err() {}
+    });
+    // The task cannot fail, and the runtime does not wait for it at shutdown.
+    let _ = waits.await;
+}
+
+#[cfg(not(unix))]
+pub(crate) async fn unread() {
+    std::future::pending().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_align() {
+        let rows = [["a".to_owned(), "1".to_owned()], ["longer".to_owned(), "22".to_owned()]];
+        assert_eq!(format_table(["NAME", "N"], &rows, false), "NAME    N\na       1\nlonger  22\n");
+    }
+
+    #[test]
+    fn coloured_status_keeps_column_alignment() {
+        let rows = [["a", "down", ""], ["down", "alive", "note"]].map(|row| row.map(str::to_owned));
+        let heading = ["NODE", "STATUS", "NOTE"];
+        let plain = "NODE  STATUS  NOTE\na     down\ndown  alive   note\n";
+        assert_eq!(format_table(heading, &rows, false), plain);
+        let coloured = format_table(heading, &rows, true);
+        assert!(coloured.starts_with("\x1b[1mNODE\x1b[0m  \x1b[1mSTATUS\x1b[0m"), "{coloured:?}");
+        assert!(coloured.contains("\na     \x1b[31mdown\x1b[0m\n"), "{coloured:?}");
+        assert!(coloured.contains("\ndown  \x1b[32malive\x1b[0m   note\n"), "{coloured:?}");
+    }
+}

@@ -1,0 +1,224 @@
+//! Opens an outbound gossip link, and turns each failure into a message for the operator.
+
+use super::socket::{failure, socket_config};
+use crate::net::address::{self, at, pinned};
+use crate::net::faults::Wire;
+use crate::net::resolver;
+use crate::runtime::clock::Clock;
+use crate::trust::{self, Credential, KEY, NoKey, Proofs, Stream};
+use hyper::{StatusCode, Uri, header};
+use rumormill_core::engine::LinkFailure;
+use rumormill_core::{Address, Codec};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::client_async_with_config;
+use tokio_tungstenite::tungstenite::Error;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+use tokio_tungstenite::tungstenite::handshake::client::{Request, Response};
+
+/// Time limit for connecting and for the handshake. It does not include name resolution.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// An established WebSocket with a negotiated gossip subprotocol.
+pub(crate) struct Dialled {
+    pub(crate) socket: WebSocketStream<Stream>,
+    pub(crate) codec: Codec,
+    /// The cluster key that authenticated the link, if any.
+    pub(crate) credential: Option<Credential>,
+    /// The peer's socket address and its clock offset in microseconds (positive if the peer is ahead), if
+    /// known.
+    pub(crate) ahead: Option<(SocketAddr, i64)>,
+}
+
+/// A failed dial, with a message for the operator and, for network errors, a classification for the engine.
+#[derive(Debug)]
+pub(crate) struct Undialled {
+    pub(crate) failure: Option<LinkFailure>,
+    pub(crate) reason: String,
+    /// Whether the peer responded and rejected the link. Retrying does not fix such a failure.
+    pub(crate) is_refused: bool,
+}
+
+impl From<String> for Undialled {
+    fn from(reason: String) -> Self {
+        Self { failure: None, reason, is_refused: false }
+    }
+}
+
+/// Opens a link to `address`. `own` is this node's advertised address.
+pub(crate) async fn dial(
+    address: &Address,
+    own: Option<&Address>,
+    proofs: Option<&Arc<Proofs>>,
+    wire: Option<&Wire>,
+    clock: &Clock,
+) -> Result<Dialled, Undialled> {
+    if wire.is_some_and(Wire::is_cut) {
+        return Err("blocked by an injected network partition".to_owned().into());
+    }
+    let (url, number) = pinned(address.as_str());
+    let uri: Uri = url.parse().map_err(|error| format!("not a URL: {error}"))?;
+    if uri.scheme_str() != Some("ws") {
+        let reason =
+            "wss:// is not supported; use ws://, which uses TLS automatically if a cluster key is set";
+        return Err(reason.to_owned().into());
+    }
+    let port = uri.port_u16().unwrap_or(80);
+    let candidates = match number {
+        Some(number) => vec![(number, port).into()],
+        None => resolver::look_up(address.host(), port).await.map_err(|error| describe(&error))?,
+    };
+    match timeout(CONNECT_TIMEOUT, connect(address, &uri, &candidates, own, proofs, clock)).await {
+        Ok(outcome) => outcome,
+        Err(_) => {
+            let reason = format!("no response within {} s", CONNECT_TIMEOUT.as_secs());
+            Err(Undialled { failure: Some(LinkFailure::NoAnswer), reason, is_refused: false })
+        }
+    }
+}
+
+async fn connect(
+    address: &Address,
+    uri: &Uri,
+    candidates: &[SocketAddr],
+    own: Option<&Address>,
+    proofs: Option<&Arc<Proofs>>,
+    clock: &Clock,
+) -> Result<Dialled, Undialled> {
+    let connected = TcpStream::connect(candidates).await;
+    let stream =
+        connected.map_err(|error| Undialled { failure: failure(&error), ..describe(&error).into() })?;
+    // Gossip frames are small and latency-sensitive.
+    stream.set_nodelay(true).map_err(|error| describe(&error))?;
+    let remote = stream.peer_addr().map_err(|error| describe(&error))?;
+    check_reach(own, address, remote.ip())?;
+    let (stream, introduction) = trust::begin(stream, proofs).await.map_err(|error| describe(&error))?;
+    let mut request = request(uri)?;
+    let offer = introduction.offer();
+    let has_key = offer.is_some();
+    request.headers_mut().extend(offer.map(|offer| (KEY, offer)));
+    let asked = clock.now();
+    let opened = client_async_with_config(request, stream, Some(socket_config(false))).await;
+    let (socket, response) =
+        opened.map_err(|error| Undialled { is_refused: true, ..refused(error, has_key).into() })?;
+    let ahead = clock.compare(response.headers(), asked).map(|ahead_us| (remote, ahead_us));
+    let no_key = |NoKey| Undialled {
+        is_refused: true,
+        ..Undialled::from("the peer has none of this cluster's keys".to_owned())
+    };
+    let credential = introduction.check(response.headers()).map_err(no_key)?;
+    Ok(Dialled { socket, codec: negotiated(&response)?, credential, ahead })
+}
+
+/// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not
+/// enough, because the peer's name may not have resolved then.
+fn check_reach(own: Option<&Address>, address: &Address, remote: IpAddr) -> Result<(), String> {
+    match (own, at(address, remote)) {
+        (Some(own), Some(there)) => {
+            address::check_reach(own, &[there]).map_err(|error| format!("{error}; set --advertise"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn request(uri: &Uri) -> Result<Request, String> {
+    let mut request = uri.clone().into_client_request().map_err(|error| error.to_string())?;
+    let offered = Codec::ALL.map(Codec::subprotocol).join(", ");
+    let offered = offered.parse().expect("subprotocol names are valid in headers");
+    request.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, offered);
+    Ok(request)
+}
+
+fn negotiated(response: &Response) -> Result<Codec, String> {
+    let chosen = response.headers().get(header::SEC_WEBSOCKET_PROTOCOL);
+    let chosen = chosen.and_then(|value| value.to_str().ok());
+    Codec::ALL
+        .into_iter()
+        .find(|codec| Some(codec.subprotocol()) == chosen)
+        .ok_or_else(|| "the peer supports WebSocket but no Rumormill subprotocol".to_owned())
+}
+
+fn refused(error: Error, has_key: bool) -> String {
+    match error {
+        // A response with a key proof means that the peer accepted this node's key, so the certificate is at
+        // fault.
+        Error::Http(response)
+            if response.status() == StatusCode::FORBIDDEN && response.headers().contains_key(KEY) =>
+        {
+            "the peer requires a certificate in addition to the cluster key; use one signed by the \
+             cluster's CA (--tls-cert, --tls-key)"
+                .to_owned()
+        }
+        Error::Http(response)
+            if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&response.status()) =>
+        {
+            if has_key && response.status() == StatusCode::UNAUTHORIZED {
+                "the peer was started without a key; restart it with this cluster's key file (--key-file)"
+            } else if has_key {
+                "no key matched on the peer; use the same key file and the same cluster name on all nodes"
+            } else {
+                "the peer requires a cluster key; start this node with the same key file (--key-file)"
+            }
+            .to_owned()
+        }
+        Error::Http(response) if response.status() == StatusCode::SERVICE_UNAVAILABLE => {
+            "the peer is at its connection limit (HTTP 503)".to_owned()
+        }
+        Error::Http(response) => {
+            format!(
+                "the peer responded with HTTP {} instead of a WebSocket upgrade; is it a Rumormill node?",
+                response.status()
+            )
+        }
+        Error::Protocol(error) => {
+            format!("the WebSocket handshake failed ({error}); is it a Rumormill node?")
+        }
+        Error::Io(error) => describe(&error),
+        error => error.to_string(),
+    }
+}
+
+fn describe(error: &io::Error) -> String {
+    if trust::is_plaintext_peer(error) {
+        return "the peer does not use TLS, so it has no cluster key; start it with this cluster's key file \
+             (--key-file)"
+            .to_owned();
+    }
+    if trust::is_uncertified(error) {
+        return "the peer's certificate is not signed by this node's CA (--tls-ca); issue the peer a \
+             certificate from that CA"
+            .to_owned();
+    }
+    match error.kind() {
+        io::ErrorKind::ConnectionRefused => "connection refused; is a node running there?".to_owned(),
+        io::ErrorKind::ConnectionReset | io::ErrorKind::UnexpectedEof => {
+            "the connection closed during the handshake; is it a Rumormill node?".to_owned()
+        }
+        _ => error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Covers a seed whose name did not resolve when the join was requested.
+    #[test]
+    fn loopback_node_does_not_join_name_that_resolves_to_remote_host() {
+        let address = |text| Address::new(text).expect("a URL");
+        let (own, name) = (address("ws://127.0.0.1:7701/gossip"), address("ws://seed.test:7700/gossip"));
+        let reached = |remote: &str| check_reach(Some(&own), &name, remote.parse().expect("a number"));
+        assert_eq!(reached("127.0.0.1"), Ok(()));
+        // A documentation address (RFC 5737), which is never local.
+        let why = reached("192.0.2.1").expect_err("a remote peer cannot reach a loopback address");
+        assert!(
+            why.contains("cannot reach this one at ws://127.0.0.1:7701") && why.contains("--advertise"),
+            "{why}"
+        );
+    }
+}

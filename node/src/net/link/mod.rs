@@ -1,0 +1,317 @@
+//! Runs each gossip link as a task that sends and receives WebSocket frames, including the close code and
+//! reason.
+//!
+//! Inbound and outbound links use the same code, and `dial` opens the outbound ones. The engine interprets
+//! the frames and decides which links should exist.
+
+mod dial;
+mod socket;
+
+pub(crate) use dial::{Dialled, Undialled, dial};
+pub(crate) use socket::socket_config;
+
+use super::faults::Wire;
+use crate::trust::{Credential, ended};
+use bytes::Bytes;
+use futures_util::{FutureExt, Sink, SinkExt, Stream};
+use rumormill_core::engine::LinkFailure;
+use rumormill_core::transport::CONTROL_FRAMES_MAX;
+use rumormill_core::wire::{FRAME_BYTES_MAX, Refusal};
+use rumormill_core::{CloseCode, Codec, LinkId};
+use std::borrow::Cow;
+use std::future::poll_fn;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::error::{CapacityError, ProtocolError};
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
+use tokio_tungstenite::tungstenite::protocol::frame::Utf8Bytes;
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+/// Maximum number of frames in a link's send queue. It equals the number of frames that the engine emits
+/// before it closes a link as stalled.
+pub const LINK_QUEUE_MAX: usize = CONTROL_FRAMES_MAX;
+
+/// Time limit for a closing link to flush its queue and for the peer to close its end. It allows several
+/// round trips on any network.
+pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// An event that a link task reports to the driver.
+#[derive(Debug)]
+pub(crate) enum LinkEvent {
+    /// An outbound link is established. See [`Dialled::ahead`].
+    Up { link: LinkId, codec: Codec, ahead: Option<(SocketAddr, i64)> },
+    /// A frame was received.
+    Received { link: LinkId, frame: Bytes },
+    /// The peer violated the transport protocol.
+    Broke { link: LinkId, refusal: Refusal },
+    /// The given number of frames were written to the socket.
+    Sent { link: LinkId, frames: u16 },
+    /// The peer closed the link with a Rumormill close code.
+    Closed { link: LinkId, refusal: Refusal },
+    /// The link failed or was closed without a request from this node.
+    Down { link: LinkId, failure: Option<LinkFailure>, reason: Cow<'static, str>, is_refused: bool },
+}
+
+/// The driver's handle to a link task.
+#[derive(Debug)]
+pub(crate) struct LinkCommands {
+    /// The send queue.
+    pub(crate) frames: mpsc::Sender<Bytes>,
+    /// Requests that the task flush the queue and close the link.
+    pub(crate) close: oneshot::Sender<Refusal>,
+}
+
+/// The receiving side of [`LinkCommands`].
+#[derive(Debug)]
+pub(crate) struct Inbox {
+    frames: mpsc::Receiver<Bytes>,
+    close: oneshot::Receiver<Refusal>,
+}
+
+impl Inbox {
+    /// Resolves when a close is requested or the driver has stopped. It consumes the request, so use it only
+    /// before the link is established.
+    pub(crate) async fn closed(&mut self) {
+        // Both outcomes end the link.
+        let _ = (&mut self.close).await;
+    }
+}
+
+pub(crate) fn commands() -> (LinkCommands, Inbox) {
+    let (frames, frames_end) = mpsc::channel(LINK_QUEUE_MAX);
+    let (close, close_end) = oneshot::channel();
+    (LinkCommands { frames, close }, Inbox { frames: frames_end, close: close_end })
+}
+
+/// External conditions that end a link: an injected network partition, or a credential that becomes invalid.
+#[derive(Debug, Default)]
+pub(crate) struct Cuts {
+    pub(crate) wire: Option<Wire>,
+    pub(crate) credential: Option<Credential>,
+}
+
+impl Cuts {
+    /// Resolves with the reason when one of the conditions occurs.
+    async fn next(self) -> Cow<'static, str> {
+        let wire = async {
+            match self.wire {
+                Some(mut wire) => wire.cut().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = wire => "disconnected by an injected network partition".into(),
+            () = ended(self.credential) => "the key or token of this connection is no longer valid".into(),
+        }
+    }
+}
+
+/// Transfers frames until the link ends. Reports the cause to the driver, unless the driver requested the
+/// close.
+pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
+    link: LinkId,
+    codec: Codec,
+    mut socket: WebSocketStream<T>,
+    mut inbox: Inbox,
+    reports: mpsc::Sender<LinkEvent>,
+    cuts: Cuts,
+) {
+    let cut = cuts.next();
+    tokio::pin!(cut);
+    let mut written = 0;
+    let (failure, reason) = loop {
+        let step = tokio::select! {
+            step = poll_fn(|cx| poll_step(cx, &mut socket, codec, &mut inbox, &mut written)) => step,
+            why = &mut cut => Step::Termination(None, why),
+        };
+        let report = match step {
+            Step::Received(Ok(frame)) => LinkEvent::Received { link, frame },
+            Step::Received(Err(refusal)) => {
+                // The rest of the stream is unreadable. The engine chooses the close code.
+                if reports.send(LinkEvent::Broke { link, refusal }).await.is_ok()
+                    && let Ok(refusal) = (&mut inbox.close).await
+                {
+                    finish(socket, codec, inbox, Some(refusal)).await;
+                }
+                return;
+            }
+            Step::Sent(frames) => LinkEvent::Sent { link, frames },
+            Step::Close(refusal) => return finish(socket, codec, inbox, Some(refusal)).await,
+            Step::Abandoned => return,
+            Step::Termination(failure, reason) => break (failure, reason),
+            Step::Closed(frame) => {
+                if reports.send(closed_by_peer(link, frame)).await.is_ok() {
+                    finish(socket, codec, inbox, None).await;
+                }
+                return;
+            }
+        };
+        if reports.send(report).await.is_err() {
+            return;
+        }
+    };
+    // Sending fails only if the driver has stopped.
+    let _ = reports.send(LinkEvent::Down { link, failure, reason, is_refused: false }).await;
+}
+
+/// The result of polling a link.
+enum Step {
+    Received(Result<Bytes, Refusal>),
+    Sent(u16),
+    /// The driver requested a close.
+    Close(Refusal),
+    /// The driver has stopped.
+    Abandoned,
+    /// The peer closed the link.
+    Closed(Option<CloseFrame>),
+    /// The connection ended.
+    Termination(Option<LinkFailure>, Cow<'static, str>),
+}
+
+/// Polls reading and writing together. If a link stopped reading while it wrote, two peers could deadlock.
+fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
+    cx: &mut Context<'_>,
+    socket: &mut WebSocketStream<T>,
+    codec: Codec,
+    inbox: &mut Inbox,
+    written: &mut u16,
+) -> Poll<Step> {
+    match inbox.close.poll_unpin(cx) {
+        Poll::Ready(Ok(refusal)) => return Poll::Ready(Step::Close(refusal)),
+        Poll::Ready(Err(_)) => return Poll::Ready(Step::Abandoned),
+        Poll::Pending => {}
+    }
+    loop {
+        if *written > 0 {
+            match Pin::new(&mut *socket).poll_flush(cx) {
+                Poll::Ready(Ok(())) => return Poll::Ready(Step::Sent(std::mem::take(written))),
+                Poll::Ready(Err(error)) => return Poll::Ready(end(&error)),
+                Poll::Pending => break,
+            }
+        }
+        while let Poll::Ready(Some(frame)) = inbox.frames.poll_recv(cx) {
+            if let Err(error) = Pin::new(&mut *socket).start_send(message(frame, codec)) {
+                return Poll::Ready(end(&error));
+            }
+            *written += 1;
+        }
+        if *written == 0 {
+            break;
+        }
+    }
+    loop {
+        let Poll::Ready(read) = Pin::new(&mut *socket).poll_next(cx) else { return Poll::Pending };
+        return Poll::Ready(match read {
+            Some(Ok(Message::Binary(frame))) if codec == Codec::Postcard => Step::Received(Ok(frame)),
+            Some(Ok(Message::Text(frame))) if codec == Codec::Json => Step::Received(Ok(frame.into())),
+            Some(Ok(Message::Binary(_) | Message::Text(_))) => Step::Received(Err(wrong_type(codec))),
+            Some(Ok(Message::Close(frame))) => Step::Closed(frame),
+            Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => continue,
+            Some(Err(Error::Capacity(error))) => Step::Received(Err(too_large(&error))),
+            Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) | None => {
+                Step::Termination(Some(LinkFailure::Closed), NO_CLOSE_FRAME.into())
+            }
+            Some(Err(Error::Protocol(error))) => Step::Received(Err(broken(&error.to_string()))),
+            Some(Err(Error::Utf8(_))) => Step::Received(Err(broken("text that is not UTF-8"))),
+            Some(Err(error)) => end(&error),
+        });
+    }
+}
+
+/// Writes the queued frames and the close frame, then waits for the peer to close. Closing the socket
+/// immediately could make the kernel discard unread data.
+async fn finish<T: AsyncRead + AsyncWrite + Unpin>(
+    mut socket: WebSocketStream<T>,
+    codec: Codec,
+    mut inbox: Inbox,
+    refusal: Option<Refusal>,
+) {
+    let closing = async {
+        while let Ok(frame) = inbox.frames.try_recv() {
+            if refusal.is_some() {
+                socket.feed(message(frame, codec)).await.ok()?;
+            }
+        }
+        if let Some(Refusal { code, reason }) = refusal {
+            let reason = Utf8Bytes::from(reason.as_ref());
+            let frame = CloseFrame { code: code.number().into(), reason };
+            socket.feed(Message::Close(Some(frame))).await.ok()?;
+        }
+        socket.flush().await.ok()?;
+        let connection = socket.get_mut();
+        connection.shutdown().await.ok()?;
+        let mut scratch = [0; 1024];
+        while connection.read(&mut scratch).await.ok()? > 0 {}
+        Some(())
+    };
+    // Errors are irrelevant, because the connection is dropped next.
+    let _ = timeout(CLOSE_TIMEOUT, closing).await;
+}
+
+fn message(frame: Bytes, codec: Codec) -> Message {
+    match codec {
+        Codec::Postcard => Message::Binary(frame),
+        Codec::Json => Message::Text(Utf8Bytes::try_from(frame).expect("the JSON codec encodes to UTF-8")),
+    }
+}
+
+fn wrong_type(codec: Codec) -> Refusal {
+    Refusal::new(
+        CloseCode::Malformed,
+        match codec {
+            Codec::Postcard => "a text frame, but rumormill.v1 is binary",
+            Codec::Json => "a binary frame, but rumormill.v1+json is text",
+        },
+    )
+}
+
+fn too_large(error: &CapacityError) -> Refusal {
+    let largest = match error {
+        CapacityError::MessageTooLong { max_size, .. } => *max_size,
+        CapacityError::TooManyHeaders => FRAME_BYTES_MAX,
+    };
+    Refusal::new(CloseCode::TooLarge, format!("a frame of more than {largest} bytes"))
+}
+
+fn broken(what: &str) -> Refusal {
+    Refusal::new(CloseCode::Malformed, format!("not a WebSocket frame: {what}"))
+}
+
+fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
+    let Some(CloseFrame { code, reason }) = frame else {
+        let reason = "closed by the peer without a reason".into();
+        return LinkEvent::Down { link, failure: Some(LinkFailure::Closed), reason, is_refused: false };
+    };
+    let number = u16::from(code);
+    match CloseCode::from_number(number) {
+        Some(code) => LinkEvent::Closed { link, refusal: Refusal::new(code, reason.as_str().to_owned()) },
+        None => {
+            let reason = format!("closed by the peer: {reason} ({number})").into();
+            LinkEvent::Down { link, failure: None, reason, is_refused: false }
+        }
+    }
+}
+
+const NO_CLOSE_FRAME: &str = "the connection closed without a close frame";
+
+fn end(error: &Error) -> Step {
+    match error {
+        // rustls reports a missing `close_notify` this way. Its own message contains a link to its manual.
+        Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
+            Step::Termination(socket::failure(error), NO_CLOSE_FRAME.into())
+        }
+        Error::Io(error) => {
+            Step::Termination(socket::failure(error), format!("the connection failed: {error}").into())
+        }
+        Error::ConnectionClosed | Error::AlreadyClosed => {
+            Step::Termination(Some(LinkFailure::Closed), "the connection closed".into())
+        }
+        error => Step::Termination(None, error.to_string().into()),
+    }
+}

@@ -1,0 +1,419 @@
+//! Distributes a node's events to key watchers, dashboard observers and the recent trace.
+//!
+//! All buffers are bounded. A slow subscriber skips intermediate states but always receives the latest one,
+//! and dropped trace records are counted. This module affects the engine only by enabling tracing and sending
+//! status requests while the node is observed.
+
+use super::incidents::Incidents;
+use super::minutes::Minutes;
+use super::timings::Timings;
+use super::trace::Trace;
+use crate::runtime::convert;
+use crate::runtime::disk::DiskWatch;
+use crate::runtime::driver::Listener;
+use crate::runtime::gate::Gate;
+use rumormill_api::{MemberEvent, exact};
+use rumormill_core::engine::Notice;
+use rumormill_core::store::Key;
+use rumormill_core::{Duration, Engine, Event, Instant, Kind, NodeId, Store, TraceEvent, TraceRecord};
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{BuildHasher, RandomState};
+use std::mem;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use tokio::sync::{Notify, broadcast, watch};
+
+pub use super::trace::RECENT_MAX;
+
+/// Maximum number of trace records queued for one observer. Beyond that, the oldest are dropped.
+pub const OBSERVED_MAX: usize = 4_096;
+
+/// Number of key changes that are kept so that watchers can resume. A watcher that has missed more receives
+/// the full state. On a busy node this covers a few seconds, and it takes about 250 KB.
+pub const CHANGES_MAX: usize = 4_096;
+
+/// Interval between status requests to other members while the node is observed.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long messages are traced after a request for the recent trace, so that a client that polls it sees
+/// them too. Several polling intervals.
+const TRACE_REQUEST_SPAN: Duration = Duration::from_secs(10);
+
+/// Number of members that receive a status request in each interval.
+const SURVEYED: u32 = 16;
+
+/// A change of a key's value.
+#[derive(Debug, Clone)]
+pub(crate) struct Change {
+    /// The change's sequence number since this node started.
+    number: u64,
+    pub(crate) key: Key,
+    pub(crate) kind: Kind,
+    pub(crate) at: Instant,
+    /// The peer that sent the change, or `None` for a local write.
+    pub(crate) from: Option<NodeId>,
+}
+
+/// The subject of a subscription.
+#[derive(Debug)]
+enum Interest {
+    Keys(String),
+    Members,
+}
+
+/// The changes since a subscriber last took them.
+#[derive(Debug, Default)]
+pub(crate) struct Changes {
+    pub(crate) keys: BTreeMap<(Key, Kind), Change>,
+    pub(crate) members: BTreeMap<NodeId, MemberEvent>,
+    /// Whether any event occurred.
+    pub(crate) is_any: bool,
+}
+
+impl Changes {
+    /// Returns the key changes, oldest first.
+    pub(crate) fn in_order(self) -> Vec<Change> {
+        let mut changes: Vec<Change> = self.keys.into_values().collect();
+        changes.sort_by_key(|change| change.number);
+        changes
+    }
+}
+
+/// One subscriber's pending changes. They are coalesced, so their size depends on the number of keys or
+/// members and not on how often those change.
+#[derive(Debug)]
+pub(crate) struct Subscription {
+    interest: Interest,
+    changes: Mutex<Changes>,
+    changed: Notify,
+}
+
+impl Subscription {
+    /// Returns the changes since the last call.
+    pub(crate) fn take(&self) -> Changes {
+        mem::take(&mut *self.changes())
+    }
+
+    /// Resolves when a matching change has occurred since the last call.
+    pub(crate) async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    fn on_event(&self, event: &Event, change: Option<&Change>, now: Instant) {
+        let mut changes = self.changes();
+        changes.is_any = true;
+        match (&self.interest, event, change) {
+            (Interest::Keys(prefix), _, Some(change)) if change.key.as_str().starts_with(prefix) => {
+                changes.keys.insert((change.key.clone(), change.kind), change.clone());
+                self.changed.notify_one();
+            }
+            (Interest::Members, Event::Member { id, status, was, incarnation }, _) => {
+                let (at_us, incarnation) = (now.as_micros(), *incarnation);
+                let untold = changes.members.get(id).map(|untold| untold.was);
+                let was = untold.unwrap_or(*was);
+                let told = MemberEvent { at_us, id: id.clone(), incarnation, status: *status, was };
+                changes.members.insert(id.clone(), told);
+                self.changed.notify_one();
+            }
+            _ => {}
+        }
+    }
+
+    fn changes(&self) -> MutexGuard<'_, Changes> {
+        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The point at which a key watch starts.
+#[derive(Debug, Clone)]
+pub(crate) enum Start {
+    /// At the next change.
+    Now,
+    /// With the current state.
+    Current,
+    /// After the event with this ID, or with the current state if that event is no longer available.
+    After(String),
+}
+
+/// The start of a key watch.
+#[derive(Debug)]
+pub(crate) struct WatchStart {
+    pub(crate) subscription: Arc<Subscription>,
+    /// The changes that a resuming watcher has missed.
+    pub(crate) missed: Vec<Change>,
+    pub(crate) told: Preamble,
+}
+
+/// The message that a watcher receives before the first event.
+#[derive(Debug, Clone)]
+pub(crate) enum Preamble {
+    /// No message, because the watcher resumes where it stopped.
+    Nothing,
+    /// The watcher's position, from which it can resume later.
+    Place(String),
+    /// The full state follows and replaces the watcher's previous state. `place` is valid only once the
+    /// watcher has read all of it, or immediately if the state is empty.
+    Everything { place: String, is_empty: bool },
+}
+
+/// The subscribers and the event history of one node.
+#[derive(Debug)]
+pub(crate) struct Events {
+    node: NodeId,
+    recent: Trace,
+    /// Whether tracing stays enabled without observers.
+    traces_always: bool,
+    observed: Option<broadcast::Sender<TraceRecord>>,
+    survey_at: Option<Instant>,
+    /// Until when tracing stays enabled because a client requested the trace.
+    trace_until: Option<Instant>,
+    subscriptions: Vec<Weak<Subscription>>,
+    /// The hash and the length of the member list. Receivers are woken on every change of a member or a
+    /// service.
+    cluster: watch::Sender<(u64, usize)>,
+    /// A random ID that distinguishes this process's change numbers from those of other nodes and
+    /// generations.
+    life: u64,
+    /// The latest key changes, oldest first and consecutively numbered.
+    changes: VecDeque<Change>,
+    /// The number of the latest change.
+    changed: u64,
+    pub(crate) timings: Timings,
+    pub(crate) minutes: Minutes,
+    pub(crate) incidents: Incidents,
+    pub(crate) gate: Gate,
+    /// The state of the node's disk, if it has a data directory.
+    pub(crate) disk: Option<DiskWatch>,
+}
+
+impl Events {
+    pub(crate) fn new(engine: &Engine<Store>, traces_always: bool, now: Instant) -> Self {
+        Self {
+            node: engine.id().clone(),
+            recent: Trace::default(),
+            traces_always,
+            observed: None,
+            survey_at: None,
+            trace_until: None,
+            subscriptions: Vec::new(),
+            cluster: watch::Sender::default(),
+            life: RandomState::new().hash_one(std::process::id()),
+            changes: VecDeque::new(),
+            changed: 0,
+            timings: Timings::new(now),
+            gate: Gate::default(),
+            minutes: Minutes::new(engine, now),
+            incidents: Incidents::default(),
+            disk: None,
+        }
+    }
+
+    /// Appends an event to the trace and sends it to the observers.
+    pub(crate) fn note(&mut self, event: TraceEvent, now: Instant) {
+        let record = TraceRecord { at: now, node: Some(self.node.clone()), event };
+        if let Some(observed) = &self.observed {
+            // The send fails if the last observer has gone, which the next tick detects.
+            let _ = observed.send(record.clone());
+        }
+        self.recent.push(record);
+    }
+
+    /// Returns the recent trace, oldest first, including the number of discarded records. Also enables
+    /// message tracing for a while.
+    pub(crate) fn recent(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<TraceRecord> {
+        self.trace_until = Some(now + TRACE_REQUEST_SPAN);
+        engine.set_tracing(true);
+        self.recent.records()
+    }
+
+    /// Subscribes to the keys that start with `prefix`.
+    pub(crate) fn watch(&mut self, prefix: &str, start: &Start, engine: &Engine<Store>) -> WatchStart {
+        let subscription = self.subscribe(Interest::Keys(prefix.to_owned()));
+        let place = self.id(self.changed);
+        let missed = match start {
+            Start::Now => {
+                return WatchStart { subscription, missed: Vec::new(), told: Preamble::Place(place) };
+            }
+            Start::Current => None,
+            Start::After(id) => self.since(id, prefix),
+        };
+        let Some(missed) = missed else {
+            let is_empty = convert::page(engine, prefix, None, 1).0.is_empty();
+            return WatchStart {
+                subscription,
+                missed: Vec::new(),
+                told: Preamble::Everything { place, is_empty },
+            };
+        };
+        WatchStart { subscription, missed, told: Preamble::Nothing }
+    }
+
+    /// Converts changes to watch events with resumable IDs.
+    pub(crate) fn events(&self, changes: &[Change], engine: &Engine<Store>) -> Vec<exact::WatchEvent> {
+        let mut events = watch_events(engine, changes);
+        for (event, change) in events.iter_mut().zip(changes) {
+            event.id = Some(self.id(change.number));
+        }
+        events
+    }
+
+    /// Returns each key's latest change after the event `id`. Returns `None` if some changes have been
+    /// discarded or the ID is from another process.
+    fn since(&self, id: &str, prefix: &str) -> Option<Vec<Change>> {
+        let (life, number) = id.split_once('-')?;
+        let number: u64 = number.parse().ok()?;
+        let oldest = self.changed - self.changes.len() as u64;
+        if u64::from_str_radix(life, 16) != Ok(self.life) || !(oldest..=self.changed).contains(&number) {
+            return None;
+        }
+        let missed = self.changes.iter().filter(|change| change.number > number);
+        let missed = missed.filter(|change| change.key.as_str().starts_with(prefix));
+        let keys = missed.map(|change| ((change.key.clone(), change.kind), change.clone())).collect();
+        Some(Changes { keys, ..Changes::default() }.in_order())
+    }
+
+    fn id(&self, number: u64) -> String {
+        format!("{:016x}-{number}", self.life)
+    }
+
+    /// Subscribes to the members' statuses.
+    pub(crate) fn watch_members(&mut self) -> Arc<Subscription> {
+        self.subscribe(Interest::Members)
+    }
+
+    /// Subscribes to members, their tags and their services.
+    pub(crate) fn watch_cluster(&self) -> watch::Receiver<(u64, usize)> {
+        self.cluster.subscribe()
+    }
+
+    fn subscribe(&mut self, interest: Interest) -> Arc<Subscription> {
+        self.subscriptions.retain(|subscription| subscription.strong_count() > 0);
+        let (changes, changed) = (Mutex::default(), Notify::new());
+        let subscription = Arc::new(Subscription { interest, changes, changed });
+        self.subscriptions.push(Arc::downgrade(&subscription));
+        subscription
+    }
+
+    /// Numbers a key change and keeps it for watchers that resume.
+    fn remember(&mut self, event: &Event, now: Instant) -> Option<Change> {
+        let Event::Changed { key, kind, from } = event else { return None };
+        self.changed += 1;
+        let (number, key, from) = (self.changed, key.clone(), from.clone());
+        let change = Change { number, key, kind: *kind, at: now, from };
+        if self.changes.len() == CHANGES_MAX {
+            self.changes.pop_front();
+        }
+        self.changes.push_back(change.clone());
+        Some(change)
+    }
+
+    /// Subscribes to all events. Tracing and status requests stay enabled until the last observer drops its
+    /// receiver.
+    pub(crate) fn observe(
+        &mut self,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) -> (Arc<Subscription>, broadcast::Receiver<TraceRecord>) {
+        let sender = self.observed.get_or_insert_with(|| broadcast::Sender::new(OBSERVED_MAX));
+        let receiver = sender.subscribe();
+        engine.set_tracing(true);
+        self.survey_at.get_or_insert(now);
+        (self.subscribe(Interest::Keys(String::new())), receiver)
+    }
+}
+
+/// Returns a watch event with the current value for each change, in order.
+fn watch_events(engine: &Engine<Store>, changed: &[Change]) -> Vec<exact::WatchEvent> {
+    let event = |change: &Change| exact::WatchEvent {
+        id: None,
+        at_us: change.at.as_micros(),
+        from: change.from.clone(),
+        key: change.key.as_str().to_owned(),
+        kind: change.kind,
+        entry: convert::entry_of(engine, &change.key, change.kind),
+    };
+    changed.iter().map(event).collect()
+}
+
+impl Events {
+    /// Returns the number of subscribers of all kinds.
+    pub(crate) fn followers(&self) -> u64 {
+        self.subscriptions.iter().filter(|subscription| subscription.strong_count() > 0).count() as u64
+    }
+
+    /// Returns the largest number of key changes pending for any subscriber.
+    pub(crate) fn most_behind(&self) -> u64 {
+        let waiting = self.subscriptions.iter().filter_map(Weak::upgrade);
+        waiting.map(|subscription| subscription.changes().keys.len() as u64).max().unwrap_or_default()
+    }
+
+    /// Sets whether tracing stays enabled without observers.
+    pub(crate) fn trace_always(&mut self, always: bool, engine: &mut Engine<Store>) {
+        self.traces_always = always;
+        self.set_tracing(engine);
+    }
+
+    fn set_tracing(&self, engine: &mut Engine<Store>) {
+        engine.set_tracing(self.traces_always || self.observed.is_some() || self.trace_until.is_some());
+    }
+}
+
+impl Listener<Store> for Events {
+    fn on_event(&mut self, event: Event, engine: &Engine<Store>, now: Instant) {
+        let now = engine.state().unix(now);
+        if let Event::Changed { key, kind, from } = &event {
+            self.timings.arrived(key, *kind, from.as_ref(), engine.state(), now);
+            if let Some(disk) = &self.disk {
+                disk.note_waiting(engine.state().unsaved());
+            }
+        }
+        // Notify unconditionally, because the hash ignores members that are gone.
+        if matches!(event, Event::Member { .. } | Event::Service { .. }) {
+            self.cluster.send_modify(|_| {});
+        }
+        self.incidents.on_event(&event, engine.members(), now);
+        let change = self.remember(&event, now);
+        for subscription in self.subscriptions.iter().filter_map(Weak::upgrade) {
+            subscription.on_event(&event, change.as_ref(), now);
+        }
+        self.note(TraceEvent::Node(event), now);
+    }
+
+    fn on_notice(&mut self, notice: Notice, engine: &Engine<Store>, now: Instant) {
+        if let Notice::ClustersMerged { via, peer, .. } = notice {
+            self.incidents.on_merge(&via, &peer, engine.members(), engine.state().unix(now));
+        }
+    }
+
+    fn on_drained(&mut self, engine: &Engine<Store>) {
+        self.gate.update(engine);
+        let list = (engine.members().hash().0, engine.members().len());
+        self.cluster.send_if_modified(|last| mem::replace(last, list) != list);
+    }
+
+    fn record_latency(&mut self, span: std::time::Duration) {
+        self.timings.merge.observe(span.as_secs_f64());
+    }
+
+    fn clock_set(&mut self, engine: &mut Engine<Store>, unix: Instant, now: Instant) {
+        engine.set_unix(unix, now);
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        [self.survey_at, self.trace_until, Some(self.minutes.deadline())].into_iter().flatten().min()
+    }
+
+    fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        self.minutes.tick(engine, now);
+        if self.survey_at.is_some_and(|at| at <= now) {
+            self.survey_at = None;
+            if self.observed.as_ref().is_some_and(|observed| observed.receiver_count() > 0) {
+                engine.survey(SURVEYED, now);
+                self.survey_at = Some(now + SURVEY_INTERVAL);
+            } else {
+                self.observed = None;
+            }
+        }
+        self.trace_until.take_if(|until| *until <= now);
+        self.set_tracing(engine);
+    }
+}

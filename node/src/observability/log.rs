@@ -1,0 +1,254 @@
+//! Formats the node's log messages.
+//!
+//! `info` covers what operators need, such as members joining and leaving, and `debug` covers every message
+//! exchange. A recurring problem is logged once as a warning and then at `debug`.
+
+use rumormill_core::engine::{Due, Notice, SyncState};
+use rumormill_core::wire::Refusal;
+use rumormill_core::{Address, CloseCode, Engine, Event, Health, LinkId, NodeId, State};
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use tracing::{debug, error, info, warn};
+
+/// Controls the process's log filter at runtime, for
+/// [`NodeHandle::set_log_filter`](crate::NodeHandle::set_log_filter) and `PATCH /api/v1/config`.
+pub trait LogControl: fmt::Debug + Send + Sync {
+    /// Returns the current filter.
+    fn filter(&self) -> String;
+
+    /// Returns the number of lines that were dropped because the log's reader was too slow or the write
+    /// failed.
+    fn dropped(&self) -> u64;
+
+    /// Replaces the filter.
+    ///
+    /// # Errors
+    /// Returns a description of the valid syntax if `filter` is invalid. The current filter is then kept.
+    fn set_filter(&self, filter: &str) -> Result<(), String>;
+}
+
+/// Minimum interval between repetitions of a warning. An hourly reminder shows that the problem persists.
+const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
+
+/// Maximum number of remembered warnings. When it is reached, all are forgotten.
+const WARNINGS_MAX: usize = 1_024;
+
+/// How long a join address may be unreachable before a warning is logged. Nodes that start together, for
+/// example after a power failure, normally connect within seconds.
+const UNREACHABLE_WARNING_AFTER: Duration = Duration::from_secs(10);
+
+/// When each recurring problem began and when it was last logged. This is global because a process has one
+/// log.
+static WARNINGS: LazyLock<Mutex<HashMap<String, Warning>>> = LazyLock::new(Mutex::default);
+
+#[derive(Debug, Clone, Copy)]
+struct Warning {
+    since: Instant,
+    logged_at: Option<Instant>,
+}
+
+/// Logs an engine notice.
+pub(crate) fn notice(node: &NodeId, notice: &Notice) {
+    match notice {
+        Notice::Sync(SyncState::Incomplete) => warn!(
+            target: TARGET,
+            %node,
+            "the first sync has stalled and data is missing; the node serves what it has and keeps trying; \
+             do not restart other nodes until it is synced, or run `rumormill accept-loss` if the data is \
+             permanently lost"
+        ),
+        Notice::Sync(state) => info!(target: TARGET, %node, %state, "sync state changed"),
+        Notice::ClustersMerged { via, peer, .. } => warn!(
+            target: TARGET,
+            %node, %via, %peer,
+            "two clusters that both had data are being merged, and keys that exist in both may be overwritten; \
+             if this is unintended, check the join addresses of `via` and `peer`, and restore from a backup"
+        ),
+        _ => debug!(target: TARGET, %node, ?notice, "engine notice"),
+    }
+}
+
+/// Returns `true` if the problem has persisted for `lasts` and has not been logged recently.
+pub(crate) fn is_new(what: &str, of: impl fmt::Display, lasts: Duration) -> bool {
+    let mut troubles = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    if troubles.len() >= WARNINGS_MAX {
+        troubles.clear();
+    }
+    let new = Warning { since: Instant::now(), logged_at: None };
+    let trouble = troubles.entry(format!("{what}: {of}")).or_insert(new);
+    let was_said = trouble.logged_at.is_some_and(|at| at.elapsed() < REPEAT_AFTER);
+    let is_new = !was_said && trouble.since.elapsed() >= lasts;
+    if is_new {
+        trouble.logged_at = Some(Instant::now());
+    }
+    is_new
+}
+
+/// Logs a warning, or a debug message if the same warning was logged recently.
+macro_rules! warn_once {
+    ($what:literal, $of:expr, $($logged_at:tt)*) => {
+        $crate::observability::log::warn_once!(after std::time::Duration::ZERO, $what, $of, $($logged_at)*)
+    };
+    (after $lasts:expr, $what:literal, $of:expr, $($logged_at:tt)*) => {
+        if $crate::observability::log::is_new($what, $of, $lasts) {
+            tracing::warn!(target: TARGET, $($logged_at)*);
+        } else {
+            tracing::debug!(target: TARGET, $($logged_at)*);
+        }
+    };
+}
+
+pub(crate) use warn_once;
+
+/// The `tracing` target of this module, for checking which levels are enabled.
+pub(crate) const TARGET: &str = "rumormill_node::log";
+
+/// Logs a step of the system clock.
+pub(crate) fn clock_set(node: &NodeId, by_us: i64) {
+    let by_s = by_us / 1_000_000;
+    if by_s == 0 {
+        debug!(target: TARGET, %node, by_us, "the system clock was changed");
+    } else {
+        warn!(target: TARGET, %node, by_s, "the system clock was changed; new writes use the new time");
+    }
+}
+
+/// Logs that the same engine timer keeps firing without progress.
+pub(crate) fn stuck(node: &NodeId, due: Due) {
+    error!(target: TARGET, %node, ?due, "a timer keeps firing without progress, which is a bug; restart the node and report this message");
+}
+
+/// Logs a link that this node closed.
+pub(crate) fn closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, reason }: &Refusal) {
+    match code {
+        code if is_routine(*code) => {
+            debug!(target: TARGET, %node, remote, %code, %reason, "closed a link")
+        }
+        CloseCode::Myself if matches!(link, LinkId::Dialed(_)) => {
+            info!(target: TARGET, %node, remote, "ignoring a join address that leads to this node itself");
+        }
+        CloseCode::Myself => {}
+        _ => warn_once!(
+            "refused",
+            format_args!("{node} {code} {reason}"),
+            %node, remote, %code, number = code.number(), %reason, "rejected a connection"
+        ),
+    }
+}
+
+/// Logs a link that the peer closed.
+pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason }: &Refusal) {
+    if is_routine(*code) || *code == CloseCode::Myself {
+        debug!(target: TARGET, %node, remote, %code, %reason, "the peer closed a link");
+    } else {
+        warn_once!(
+            "was refused",
+            format_args!("{node} {remote} {code}"),
+            %node, remote, %code, number = code.number(), %reason, "the peer rejected the connection"
+        );
+    }
+}
+
+/// Logs a link that broke or could not be established. Only a join address causes a warning.
+pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_refused: bool) {
+    let is_member = |remote: &str| {
+        let members = engine.members().iter().chain(engine.purged_members());
+        let mut addresses = members.filter_map(|member| member.address.as_ref());
+        addresses.any(|address| address.as_str() == remote)
+    };
+    let node = engine.id();
+    if remote.starts_with("ws") && !is_member(remote) {
+        warn_once!(
+            after if is_refused { Duration::ZERO } else { UNREACHABLE_WARNING_AFTER },
+            "cannot join",
+            format_args!("{node} {remote}"),
+            %node, address = remote, reason, "failed to join; retrying in the background"
+        );
+    } else {
+        debug!(target: TARGET, %node, remote, reason, "lost a link");
+    }
+}
+
+/// Logs an engine event.
+pub(crate) fn event(node: &NodeId, event: &Event) {
+    match event {
+        Event::Member { id, status, was, incarnation } if id == node => {
+            let was = was.map(|was| was.as_str());
+            info!(target: TARGET, %node, %status, was, incarnation = incarnation.0, "this node's status changed");
+        }
+        Event::Member { id, status, was: None, .. } => {
+            info!(target: TARGET, %node, member = %id, %status, "discovered a member")
+        }
+        Event::Member { id, status, was: Some(was), .. } => {
+            info!(target: TARGET, %node, member = %id, %status, %was, "a member's status changed");
+        }
+        Event::LinkUp { peer, dialed } => {
+            debug!(target: TARGET, %node, %peer, dialed, "linked")
+        }
+        Event::Sent { to, kind, bytes, writes, cause, number } => {
+            let to = to.as_ref().map(NodeId::as_str);
+            debug!(target: TARGET, %node, to, number, %kind, bytes, writes, because = cause.as_str(), "sent");
+        }
+        Event::Received { from, kind, bytes, news, number } => {
+            debug!(target: TARGET, %node, %from, number, %kind, bytes, news, "received");
+        }
+        Event::ClockAhead { from, writes } => {
+            warn_once!(
+                "clock",
+                format_args!("{node} {from}"),
+                %node, %from, writes, "received writes with timestamps from the future; check the clocks of all nodes"
+            );
+        }
+        Event::Throttled { to, purpose } => {
+            debug!(target: TARGET, %node, %to, ?purpose, "the rate limiter deferred a message");
+        }
+        Event::NameTaken { address, kept: true, .. } => {
+            let other = address.as_ref().map(Address::as_str);
+            warn!(target: TARGET, %node, other, "rejected another node that uses this node's name; start it with another --name");
+        }
+        Event::NameTaken { address, kept: false, .. } => {
+            let other = address.as_ref().map(Address::as_str);
+            error!(target: TARGET, %node, other, "stopping because another node has this name; start this node with another --name");
+        }
+        Event::Service { node: whose, name, health, reason } => {
+            let health = health.map_or("withdrawn", Health::as_str);
+            info!(target: TARGET, %node, service = %name, of = %whose, health, %reason, "service");
+        }
+        Event::Changed { key, kind, from } => {
+            debug!(target: TARGET, %node, %key, %kind, from = from.as_ref().map(NodeId::as_str), "changed");
+        }
+        Event::Stopped => info!(target: TARGET, %node, "left the cluster"),
+        // Closed links are logged separately, with details from the transport.
+        Event::Round { .. } | Event::LinkDown { .. } => {}
+    }
+}
+
+/// Returns `true` if links are closed with this code in normal operation.
+fn is_routine(code: CloseCode) -> bool {
+    matches!(
+        code,
+        CloseCode::Idle | CloseCode::GoingAway | CloseCode::Silent | CloseCode::Superseded | CloseCode::Busy
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recurring_warning_is_logged_once() {
+        let is_new = |what, of| is_new(what, of, Duration::ZERO);
+        assert!(is_new("test", "a"));
+        assert!(!is_new("test", "a"));
+        assert!(is_new("test", "b"));
+        assert!(is_new("another test", "a"));
+        assert!(
+            !super::is_new("test", "c", Duration::from_millis(50)),
+            "the problem has not lasted long enough"
+        );
+        std::thread::sleep(Duration::from_millis(50));
+        assert!(super::is_new("test", "c", Duration::from_millis(50)));
+    }
+}

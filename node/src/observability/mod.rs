@@ -1,0 +1,8 @@
+//! Records a node's activity for watchers, dashboards, metrics and the log.
+
+pub mod events;
+pub(crate) mod incidents;
+pub(crate) mod log;
+pub(crate) mod minutes;
+pub(crate) mod timings;
+pub(crate) mod trace;

@@ -1,0 +1,277 @@
+//! The task that writes the store's changes to the data directory.
+//!
+//! It commits ten times per second, and immediately when a durable write or 1,000 changes are waiting.
+//! Commits run on blocking threads, so they never delay gossip. Changes made in the meantime are tracked by
+//! the store, once per key. The `rumormill-disk` crate implements the commits and the file format.
+
+use super::driver::{Caller, Listener};
+use super::stopped::Stopped;
+use rumormill_api::DiskView;
+use rumormill_core::{NodeId, Store};
+use rumormill_disk::{CommitError, Disk, Folder};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use tracing::{error, info};
+
+/// Interval between commits. It bounds the unreplicated writes that a power failure can lose. A disk that
+/// syncs in 10 ms is busy for a tenth of the time.
+const COMMIT_EVERY: Duration = Duration::from_millis(100);
+
+/// Number of pending changes that triggers an immediate commit. It bounds the loss in a burst, apart from the
+/// changes that arrive during a commit.
+const CHANGES_MAX: usize = 1_000;
+
+/// Interval between retries after a failed commit.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Maximum time that a shutdown waits for the last commit before it stops the node.
+const LAST_COMMIT_MAX: Duration = Duration::from_secs(5);
+
+/// The reason that a write is not known to be on disk. The write has still been applied and is replicated.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum FlushError {
+    /// The node has no data directory.
+    #[error("this node has no data directory; configure one to use durable writes")]
+    NoDisk,
+    /// Writing to disk failed for the given reason. A running node keeps retrying.
+    #[error(
+        "the write was applied and will be replicated, but is not on disk yet ({0}); the node keeps retrying"
+    )]
+    Refused(String),
+    /// The node has stopped.
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+}
+
+/// The conditions that trigger a commit.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Pace {
+    /// Interval between commits.
+    every: Duration,
+    /// Number of pending changes that triggers an immediate commit.
+    changes_max: usize,
+}
+
+impl Default for Pace {
+    fn default() -> Self {
+        Self { every: COMMIT_EVERY, changes_max: CHANGES_MAX }
+    }
+}
+
+/// The state of the commit task.
+#[derive(Debug, Clone, Default)]
+struct Progress {
+    /// Number of the last batch that is on disk.
+    committed: u64,
+    commits: u64,
+    /// Number of commits that have failed.
+    failures: u64,
+    refused: Option<String>,
+}
+
+/// A handle for observing the commit task and requesting commits. Cloning is cheap.
+#[derive(Debug, Clone)]
+pub(crate) struct DiskWatch {
+    /// Number of batches taken from the store.
+    taken: Arc<AtomicU64>,
+    /// The batch that must be on disk for a shutdown to lose nothing.
+    last: Arc<OnceLock<u64>>,
+    wanted: Arc<Notify>,
+    changes_max: usize,
+    progress: watch::Receiver<Progress>,
+}
+
+impl DiskWatch {
+    /// Reports the number of pending changes, and triggers a commit if there are enough.
+    pub(crate) fn note_waiting(&self, changes: usize) {
+        if changes >= self.changes_max {
+            self.wanted.notify_one();
+        }
+    }
+
+    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing.
+    pub(crate) async fn flush(&self) -> Result<(), FlushError> {
+        let next = self.taken.load(Ordering::SeqCst) + 1;
+        self.wanted.notify_one();
+        let mut progress = self.progress.clone();
+        let done =
+            progress.wait_for(|progress| progress.committed >= next || progress.refused.is_some()).await;
+        let done = done.map_err(|_| Stopped)?;
+        match &done.refused {
+            Some(why) if done.committed < next => Err(FlushError::Refused(why.clone())),
+            _ => Ok(()),
+        }
+    }
+
+    /// Commits the last changes before a shutdown, waiting at most [`LAST_COMMIT_MAX`].
+    pub(crate) async fn finish(&self) {
+        let last = *self.last.get_or_init(|| self.taken.load(Ordering::SeqCst) + 1);
+        self.wanted.notify_one();
+        let mut progress = self.progress.clone();
+        // Unlike `flush`, wait for one more attempt if the disk is failing: space may have been freed since the last.
+        let failures = progress.borrow().failures;
+        let attempted =
+            progress.wait_for(|progress| progress.committed >= last || progress.failures > failures);
+        let _ = timeout(LAST_COMMIT_MAX, attempted).await;
+        if self.final_result().is_err() {
+            error!(target: "rumormill_node::disk", "failed to write the latest changes to disk before shutdown");
+        }
+    }
+
+    /// Returns an error if changes that were made before [`finish`](Self::finish) are not on disk.
+    pub(crate) fn final_result(&self) -> Result<(), FlushError> {
+        let progress = self.progress.borrow();
+        if self.last.get().is_some_and(|last| progress.committed >= *last) {
+            return Ok(());
+        }
+        Err(progress.refused.clone().map_or(Stopped.into(), FlushError::Refused))
+    }
+
+    /// Waits until the file is closed.
+    pub(crate) async fn closed(&self) {
+        let mut progress = self.progress.clone();
+        while progress.changed().await.is_ok() {}
+    }
+
+    pub(crate) fn view(&self) -> DiskView {
+        let Progress { commits, refused, .. } = self.progress.borrow().clone();
+        DiskView { commits, refused }
+    }
+}
+
+/// The commit task.
+#[derive(Debug)]
+pub(crate) struct CommitTask {
+    node: NodeId,
+    disk: Disk<Folder>,
+    every: Duration,
+    taken: Arc<AtomicU64>,
+    wanted: Arc<Notify>,
+    progress: watch::Sender<Progress>,
+}
+
+impl CommitTask {
+    pub(crate) fn new(
+        node: NodeId,
+        disk: Disk<Folder>,
+        Pace { every, changes_max }: Pace,
+    ) -> (Self, DiskWatch) {
+        let (taken, wanted) = (Arc::new(AtomicU64::new(0)), Arc::new(Notify::new()));
+        let (progress, watched) = watch::channel(Progress::default());
+        let watch = DiskWatch {
+            taken: taken.clone(),
+            last: Arc::default(),
+            wanted: wanted.clone(),
+            changes_max,
+            progress: watched,
+        };
+        (Self { node, disk, every, taken, wanted, progress }, watch)
+    }
+
+    /// Commits changes until the node stops.
+    pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>) {
+        let Self { node, mut disk, every, taken, wanted, progress } = self;
+        // The size of the store when the last batch was taken.
+        let mut batch_size = (0, 0);
+        loop {
+            let is_refused = progress.borrow().refused.is_some();
+            if is_refused {
+                sleep(RETRY_AFTER).await;
+            } else {
+                // Wait for the interval, a durable write or a burst of changes.
+                tokio::select! {
+                    _ = timeout(every, wanted.notified()) => {}
+                    () = caller.ended() => break,
+                }
+            }
+            // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
+            // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
+            let count = taken.clone();
+            let changes = caller.call(move |driver| {
+                let contacts = driver.engine.contacts();
+                let size = (driver.engine.state().bytes(), driver.engine.state().deletes());
+                if is_refused && size >= batch_size {
+                    return (Vec::new(), contacts, batch_size);
+                }
+                count.fetch_add(1, Ordering::SeqCst);
+                (driver.engine.save(), contacts, size)
+            });
+            let Some((changes, contacts, size)) = changes.await else { break };
+            batch_size = size;
+            let has_changes = is_refused || !changes.is_empty();
+            let committed = spawn_blocking(move || {
+                let outcome = disk.commit(changes, &contacts);
+                (disk, outcome)
+            });
+            // The runtime is shutting down.
+            let Ok((back, outcome)) = committed.await else { return };
+            disk = back;
+            match outcome {
+                Ok(()) => {
+                    if is_refused {
+                        info!(target: "rumormill_node::disk", %node, "disk writes succeed again");
+                    }
+                    progress.send_modify(|progress| {
+                        progress.committed = taken.load(Ordering::SeqCst);
+                        progress.commits += u64::from(has_changes);
+                        progress.refused = None;
+                    });
+                }
+                Err(CommitError::Refused(why)) => {
+                    if !is_refused {
+                        error!(target: "rumormill_node::disk", %node, %why, "failed to write to disk; serving from memory and retrying");
+                    }
+                    progress.send_modify(|progress| {
+                        progress.failures += 1;
+                        progress.refused = Some(why);
+                    });
+                }
+                Err(lost @ CommitError::Lost(_)) => {
+                    error!(target: "rumormill_node::disk", %node, "{lost}");
+                    progress.send_modify(|progress| progress.refused = None);
+                    if caller.call(|driver| driver.engine.forget_saved()).await.is_none() {
+                        break;
+                    }
+                    wanted.notify_one();
+                }
+            }
+        }
+        // Closing the file can block too.
+        let _ = spawn_blocking(move || drop(disk)).await;
+        drop(progress);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Node;
+
+    #[tokio::test]
+    async fn burst_of_changes_triggers_a_commit() {
+        let folder = std::env::temp_dir().join(format!("rumormill-burst-{}", std::process::id()));
+        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&folder);
+        builder.pace = Pace { every: Duration::from_secs(24 * 3_600), changes_max: 10 };
+        let node = builder.start().await.expect("start");
+        let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
+        for burst in 1..=3 {
+            for at in 0..10 {
+                assert_eq!(commits().await, burst - 1, "a smaller batch waits for the interval");
+                node.set(&format!("k/{burst}/{at}"), at).await.expect("set");
+            }
+            let committed = async {
+                while commits().await < burst {
+                    sleep(Duration::from_millis(5)).await
+                }
+            };
+            timeout(Duration::from_secs(30), committed).await.expect("the tenth change triggers a commit");
+        }
+        node.shutdown().await;
+        std::fs::remove_dir_all(&folder).expect("remove the data directory");
+    }
+}

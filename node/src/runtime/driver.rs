@@ -1,0 +1,514 @@
+//! The task that owns an engine.
+//!
+//! The driver passes link events, calls from handles and timeouts to the engine, performs the engine's
+//! outputs, and sleeps until the next deadline. It makes no protocol decisions.
+
+use super::capacity::Capacity;
+use super::clock::{self, Clock, PeerClocks};
+use crate::net::faults::Faults;
+use crate::net::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
+use crate::observability::log;
+use crate::trust::{Credential, Proofs};
+use bytes::Bytes;
+use hyper_util::rt::TokioIo;
+use rumormill_api::Protection;
+use rumormill_core::engine::{Notice, Stats, Watchdog};
+use rumormill_core::wire::Refusal;
+use rumormill_core::{
+    Address, CloseCode, Codec, Engine, Event, Input, Instant, LinkId, NodeId, Output, State,
+};
+use std::collections::HashMap;
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::{sleep_until, timeout};
+use tokio_tungstenite::WebSocketStream;
+use tracing::{Instrument, debug, debug_span};
+
+/// Capacity of the queue of link events. When it is full, links stop reading from their sockets.
+pub(crate) const REPORTS_MAX: usize = 256;
+
+/// Capacity of the queue of calls from handles.
+pub(crate) const CALLS_MAX: usize = 256;
+
+/// Capacity of the queue of accepted connections.
+pub(crate) const ACCEPTED_MAX: usize = 64;
+
+/// Drift of the system clock, in microseconds, above which timestamps follow it. This is far more than the
+/// time that it takes to read both clocks.
+const CLOCK_STEP_MAX_US: u64 = 50_000;
+
+/// Maximum number of link events handled before the engine's outputs are performed.
+const BATCH: usize = 32;
+
+/// Receives the events of an engine.
+pub(crate) trait Listener<S: State>: Send + 'static {
+    /// Handles an event. Events are delivered in order, before the engine's next input.
+    fn on_event(&mut self, event: Event, engine: &Engine<S>, now: Instant);
+
+    /// Handles a notice. Called after the events that preceded it.
+    fn on_notice(&mut self, _notice: Notice, _engine: &Engine<S>, _now: Instant) {}
+
+    /// Called after all pending events have been delivered. Some changes, such as those of tags, emit no
+    /// event.
+    fn on_drained(&mut self, _engine: &Engine<S>) {}
+
+    /// Records how long the engine took to process a message.
+    fn record_latency(&mut self, _span: std::time::Duration) {}
+
+    /// Called when the system clock has been stepped. `unix` is its new time.
+    fn clock_set(&mut self, _engine: &mut Engine<S>, _unix: Instant, _now: Instant) {}
+
+    /// Returns the time at which `tick` must be called next.
+    fn deadline(&self) -> Option<Instant> {
+        None
+    }
+
+    /// Called when the deadline has passed.
+    fn tick(&mut self, _engine: &mut Engine<S>, _now: Instant) {}
+}
+
+/// An accepted WebSocket connection that has negotiated a Rumormill subprotocol.
+pub(crate) struct Accepted {
+    pub(crate) socket: WebSocketStream<TokioIo<hyper::upgrade::Upgraded>>,
+    pub(crate) codec: Codec,
+    pub(crate) remote: SocketAddr,
+    /// The key that authenticated the connection, if authentication is required.
+    pub(crate) credential: Option<Credential>,
+    /// The name of a browser client, which may send only its own updates.
+    pub(crate) guest: Option<NodeId>,
+}
+
+/// Passes accepted connections to a driver.
+#[derive(Debug, Clone)]
+pub(crate) struct Acceptor(mpsc::Sender<Accepted>);
+
+impl Acceptor {
+    /// Returns `true` if the node has stopped.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.0.is_closed()
+    }
+
+    /// Queues a connection. Returns `false` if the node has stopped.
+    pub(crate) async fn accept(&self, accepted: Accepted) -> bool {
+        self.0.send(accepted).await.is_ok()
+    }
+}
+
+type Call<S, L> = Box<dyn FnOnce(&mut Driver<S, L>) + Send>;
+
+/// A handle for running closures on the driver's task. Cloning is cheap.
+pub(crate) struct Caller<S: State, L> {
+    calls: mpsc::Sender<Call<S, L>>,
+    stop: watch::Sender<bool>,
+}
+
+impl<S: State, L> Clone for Caller<S, L> {
+    fn clone(&self) -> Self {
+        Self { calls: self.calls.clone(), stop: self.stop.clone() }
+    }
+}
+
+impl<S: State, L> fmt::Debug for Caller<S, L> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Caller").finish_non_exhaustive()
+    }
+}
+
+impl<S: State + 'static, L: Listener<S>> Caller<S, L> {
+    /// Runs `call` on the driver's task and returns its result, or `None` if the node has stopped.
+    pub(crate) async fn call<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Driver<S, L>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (answer, answered) = tokio::sync::oneshot::channel();
+        let call: Call<S, L> = Box::new(move |driver| {
+            // The caller may have been cancelled.
+            let _ = answer.send(call(driver));
+        });
+        self.calls.send(call).await.ok()?;
+        answered.await.ok()
+    }
+
+    /// Requests the driver to close its links and exit.
+    pub(crate) fn stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// Waits until a stop has been requested.
+    pub(crate) async fn stopping(&self) {
+        // The sender is in `self`, so waiting cannot fail.
+        let _ = self.stop.subscribe().wait_for(|stop| *stop).await;
+    }
+
+    /// Waits until the driver's task has exited.
+    pub(crate) async fn ended(&self) {
+        self.calls.closed().await;
+    }
+}
+
+/// The reason that a node is no longer a member of its cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExitReason {
+    /// The node left gracefully.
+    Left,
+    /// The node left because another node has the same name.
+    NameTaken {
+        /// The other node's address, if it has one.
+        other: Option<Address>,
+    },
+    /// The node was shut down without leaving.
+    ShutDown,
+    /// The engine panicked, which is a bug in this library. The panic message is on standard error.
+    Failed,
+}
+
+/// An engine together with its clock and its links.
+pub(crate) struct Driver<S: State, L> {
+    pub(crate) engine: Engine<S>,
+    pub(crate) clock: Clock,
+    /// Reads the system clock. Tests replace this function.
+    pub(crate) machine_clock: fn() -> Instant,
+    /// Offset of the system clock from the engine's clock, in microseconds.
+    unix_ahead: i64,
+    peer_clocks: PeerClocks,
+    /// `true` if the node reports itself as not ready because it is about to leave. It still serves requests.
+    pub(crate) is_draining: bool,
+    pub(crate) listener: L,
+    /// Set once the node is no longer a member of its cluster.
+    pub(crate) ending: watch::Sender<Option<ExitReason>>,
+    /// The node's credentials, if the cluster has a key.
+    pub(crate) proofs: Option<Arc<Proofs>>,
+    /// The protection level that `status` reports.
+    pub(crate) protection: Protection,
+    pub(crate) capacity: Capacity,
+    /// Called whenever the engine's outputs have been performed.
+    pub(crate) after_outputs: fn(&mut Self),
+    watchdog: Watchdog,
+    faults: Option<Faults>,
+    links: HashMap<LinkId, LinkHandle>,
+    accepted: u64,
+    tasks: JoinSet<()>,
+    reports: mpsc::Sender<LinkEvent>,
+    mailbox: Option<Mailbox<S, L>>,
+}
+
+struct Mailbox<S: State, L> {
+    reports: mpsc::Receiver<LinkEvent>,
+    accepted: mpsc::Receiver<Accepted>,
+    calls: mpsc::Receiver<Call<S, L>>,
+    stop: watch::Receiver<bool>,
+}
+
+/// The driver's handle to the task of a link.
+#[derive(Debug)]
+struct LinkHandle {
+    commands: LinkCommands,
+    /// The remote address, for logging.
+    remote: String,
+}
+
+impl<S, L> Driver<S, L>
+where
+    S: State + Send + 'static,
+    S::Digest: Send,
+    S::Delta: Send,
+    L: Listener<S>,
+{
+    /// Creates a driver, and the handles for calling it and for passing connections to it.
+    pub(crate) fn new(
+        engine: Engine<S>,
+        clock: Clock,
+        listener: L,
+        faults: Option<Faults>,
+    ) -> (Self, Caller<S, L>, Acceptor) {
+        let (reports, reports_end) = mpsc::channel(REPORTS_MAX);
+        let (calls, calls_end) = mpsc::channel(CALLS_MAX);
+        let (accepted, accepted_end) = mpsc::channel(ACCEPTED_MAX);
+        let (stop, stop_end) = watch::channel(false);
+        let mailbox =
+            Mailbox { reports: reports_end, accepted: accepted_end, calls: calls_end, stop: stop_end };
+        let driver = Self {
+            engine,
+            clock,
+            machine_clock: clock::unix,
+            unix_ahead: 0,
+            peer_clocks: PeerClocks::default(),
+            is_draining: false,
+            listener,
+            ending: watch::Sender::new(None),
+            proofs: None,
+            protection: Protection::Loopback,
+            capacity: Capacity::UNLIMITED,
+            after_outputs: |_| {},
+            watchdog: Watchdog::default(),
+            faults,
+            links: HashMap::new(),
+            accepted: 0,
+            tasks: JoinSet::new(),
+            reports,
+            mailbox: Some(mailbox),
+        };
+        (driver, Caller { calls, stop }, Acceptor(accepted))
+    }
+
+    /// Runs until a stop is requested.
+    pub(crate) async fn run(mut self) {
+        let Some(mut mailbox) = self.mailbox.take() else { return };
+        let mut batch = Vec::with_capacity(BATCH);
+        loop {
+            self.follow_clock();
+            self.perform();
+            let deadline = self.deadline();
+            let is_due = deadline.is_some_and(|at| at <= self.now());
+            if is_due {
+                // More work is already due, for example because many values expire together. Let other tasks
+                // run first.
+                tokio::task::yield_now().await;
+            }
+            let sleep = async {
+                match deadline {
+                    // Even the shortest sleep takes a millisecond, so a steady stream of calls would starve
+                    // the timer.
+                    Some(_) if is_due => {}
+                    Some(at) => sleep_until(self.clock.runtime_instant(at)).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                _ = mailbox.reports.recv_many(&mut batch, BATCH) => {
+                    batch.drain(..).for_each(|event| self.on_link_event(event));
+                }
+                Some(accepted) = mailbox.accepted.recv() => self.accept(accepted),
+                Some(call) = mailbox.calls.recv() => call(&mut self),
+                () = sleep => {
+                    // Handle queued messages first, so that a peer whose response has arrived does not time
+                    // out.
+                    let waiting = mailbox.reports.len();
+                    batch.extend(std::iter::from_fn(|| mailbox.reports.try_recv().ok()).take(waiting));
+                    batch.drain(..).for_each(|event| self.on_link_event(event));
+                    self.tick();
+                }
+                _ = mailbox.stop.wait_for(|stop| *stop) => break,
+            }
+            while self.tasks.try_join_next().is_some() {}
+        }
+        self.end(ExitReason::ShutDown);
+        self.close_all().await;
+    }
+
+    /// Returns the engine's monotonic time.
+    pub(crate) fn now(&self) -> Instant {
+        self.clock.now()
+    }
+
+    /// Returns how far the system clock is ahead of the median of the peers' clocks, in seconds, as measured
+    /// when the links were established. Returns `None` if no peer has reported its time.
+    pub(crate) fn ahead_of_peers(&self) -> Option<f64> {
+        let peers_ahead = self.peer_clocks.median()?;
+        Some(self.unix_ahead.saturating_sub(peers_ahead) as f64 / 1e6)
+    }
+
+    /// Returns the engine's counters since the node started.
+    pub(crate) fn stats(&self) -> &Stats {
+        self.engine.stats()
+    }
+
+    /// Detects a step of the system clock and reports it to the listener.
+    fn follow_clock(&mut self) {
+        let (unix, now) = ((self.machine_clock)(), self.now());
+        let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
+        if ahead.abs_diff(self.unix_ahead) > CLOCK_STEP_MAX_US {
+            log::clock_set(self.engine.id(), ahead.saturating_sub(self.unix_ahead));
+            self.unix_ahead = ahead;
+            self.listener.clock_set(&mut self.engine, unix, now);
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        [self.engine.deadline(), self.listener.deadline()].into_iter().flatten().min()
+    }
+
+    fn tick(&mut self) {
+        let now = self.now();
+        if let Some(due) = self.watchdog.on_timeout(self.engine.due()) {
+            log::stuck(self.engine.id(), due);
+        }
+        self.engine.handle(Input::Timeout, now);
+        if self.listener.deadline().is_some_and(|at| at <= now) {
+            self.listener.tick(&mut self.engine, now);
+        }
+    }
+
+    fn on_link_event(&mut self, report: LinkEvent) {
+        let now = self.now();
+        match report {
+            LinkEvent::Up { link, codec, ahead } => {
+                if let Some((remote, ahead_us)) = ahead {
+                    self.peer_clocks.note(remote, ahead_us);
+                }
+                self.engine.handle(Input::LinkUp { link, codec }, now);
+            }
+            LinkEvent::Received { link, frame } => {
+                let begun = std::time::Instant::now();
+                self.engine.handle(Input::Received { link, frame }, now);
+                self.listener.record_latency(begun.elapsed());
+            }
+            LinkEvent::Broke { link, refusal } => self.engine.handle(Input::Invalid { link, refusal }, now),
+            LinkEvent::Sent { link, frames } => {
+                for _ in 0..frames {
+                    self.engine.handle(Input::Sent { link }, now);
+                }
+            }
+            LinkEvent::Closed { link, refusal } => {
+                if let Some(line) = self.links.remove(&link) {
+                    log::closed_by_peer(self.engine.id(), &line.remote, &refusal);
+                    self.engine.handle(Input::LinkClosed { link, refusal }, now);
+                }
+            }
+            LinkEvent::Down { link, failure, reason, is_refused } => {
+                // The engine no longer knows a link that it has closed in the meantime.
+                if let Some(line) = self.links.remove(&link) {
+                    log::lost(&self.engine, &line.remote, &reason, is_refused);
+                    let down = match failure {
+                        Some(failure) => Input::LinkFailed { link, failure, reason },
+                        None => Input::LinkDown { link, reason },
+                    };
+                    self.engine.handle(down, now);
+                }
+            }
+        }
+    }
+
+    fn accept(&mut self, Accepted { socket, codec, remote, credential, guest }: Accepted) {
+        self.accepted += 1;
+        let link = LinkId::Accepted(self.accepted);
+        let (commands, inbox) = link::commands();
+        self.links.insert(link, LinkHandle { commands, remote: remote.to_string() });
+        let span = debug_span!(target: "rumormill_node::driver", "link", id = %label(link), remote = %remote);
+        debug!(target: "rumormill_node::driver", parent: &span, "accepted");
+        let carried =
+            link::run_link(link, codec, socket, inbox, self.reports.clone(), Cuts { wire: None, credential });
+        self.tasks.spawn(carried.instrument(span));
+        let now = self.now();
+        let up = match guest {
+            Some(name) => Input::GuestUp { link, codec, name },
+            None => Input::LinkUp { link, codec },
+        };
+        self.engine.handle(up, now);
+    }
+
+    fn dial(&mut self, link: LinkId, address: Address) {
+        let (commands, mut inbox) = link::commands();
+        self.links.insert(link, LinkHandle { commands, remote: address.to_string() });
+        let wire = self.faults.as_ref().and_then(|faults| faults.wire(self.engine.id(), address.as_str()));
+        let (reports, proofs, clock) = (self.reports.clone(), self.proofs.clone(), self.clock);
+        let own = self.engine.members().member(self.engine.id()).and_then(|own| own.address.clone());
+        let span =
+            debug_span!(target: "rumormill_node::driver", "link", id = %label(link), remote = %address);
+        let dialled = async move {
+            let outcome = tokio::select! {
+                outcome = link::dial(&address, own.as_ref(), proofs.as_ref(), wire.as_ref(), &clock) => outcome,
+                () = inbox.closed() => return,
+            };
+            // Sending fails only if the driver has exited.
+            match outcome {
+                Ok(Dialled { socket, codec, credential, ahead }) => {
+                    debug!(target: "rumormill_node::driver", "connected");
+                    if reports.send(LinkEvent::Up { link, codec, ahead }).await.is_ok() {
+                        link::run_link(link, codec, socket, inbox, reports, Cuts { wire, credential }).await;
+                    }
+                }
+                Err(Undialled { failure, reason, is_refused }) => {
+                    let _ = reports
+                        .send(LinkEvent::Down { link, failure, reason: reason.into(), is_refused })
+                        .await;
+                }
+            }
+        };
+        self.tasks.spawn(dialled.instrument(span));
+    }
+
+    /// Performs all pending outputs of the engine.
+    fn perform(&mut self) {
+        while let Some(output) = self.engine.poll() {
+            match output {
+                Output::Dial { link, address } => self.dial(link, address),
+                Output::Send { link, frame } => self.send(link, frame),
+                Output::Close { link, refusal } => self.close(link, refusal),
+                Output::Event(event) => {
+                    log::event(self.engine.id(), &event);
+                    self.note_end(&event);
+                    let now = self.now();
+                    self.listener.on_event(event, &self.engine, now);
+                }
+            }
+        }
+        while let Some(notice) = self.engine.poll_notice() {
+            log::notice(self.engine.id(), &notice);
+            let now = self.now();
+            self.listener.on_notice(notice, &self.engine, now);
+        }
+        self.listener.on_drained(&self.engine);
+        (self.after_outputs)(self);
+    }
+
+    fn note_end(&self, event: &Event) {
+        match event {
+            Event::NameTaken { kept: false, address, .. } => {
+                self.ending.send_replace(Some(ExitReason::NameTaken { other: address.clone() }));
+            }
+            // A node that lost a name conflict also emits `Stopped`. `end` keeps the first reason.
+            Event::Stopped => self.end(ExitReason::Left),
+            _ => {}
+        }
+    }
+
+    /// Records the exit reason, unless one has already been recorded.
+    fn end(&self, how: ExitReason) {
+        self.ending.send_if_modified(|ending| {
+            let is_first = ending.is_none();
+            ending.get_or_insert(how);
+            is_first
+        });
+    }
+
+    fn send(&mut self, link: LinkId, frame: Bytes) {
+        if let Some(line) = self.links.get(&link)
+            && line.commands.frames.try_send(frame).is_err()
+        {
+            // The link's task has exited, and its event is still queued for the engine.
+            debug!(target: "rumormill_node::driver", remote = %line.remote, "dropped a frame for a closed link");
+        }
+    }
+
+    fn close(&mut self, link: LinkId, refusal: Refusal) {
+        let Some(line) = self.links.remove(&link) else { return };
+        log::closed(self.engine.id(), link, &line.remote, &refusal);
+        // If the task has already exited, the link is already closed.
+        let _ = line.commands.close.send(refusal);
+    }
+
+    /// Closes the remaining links, waiting at most `link::CLOSE_TIMEOUT`.
+    async fn close_all(mut self) {
+        for (_, line) in self.links.drain() {
+            let refusal = Refusal::new(CloseCode::GoingAway, "the node stops");
+            let _ = line.commands.close.send(refusal);
+        }
+        drop(self.reports);
+        let ended = timeout(link::CLOSE_TIMEOUT, async { while self.tasks.join_next().await.is_some() {} });
+        if ended.await.is_err() {
+            debug!(target: "rumormill_node::driver", "dropped links that did not close in time");
+        }
+    }
+}
+
+fn label(link: LinkId) -> String {
+    match link {
+        LinkId::Dialed(number) => format!("dialed-{number}"),
+        LinkId::Accepted(number) => format!("accepted-{number}"),
+    }
+}

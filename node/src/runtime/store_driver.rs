@@ -1,0 +1,90 @@
+//! The driver of a node that replicates a [`Store`], and the status that it reports.
+
+use super::clock::unix_at;
+use super::convert::{VERSION, hash};
+use super::disk::DiskWatch;
+use super::driver::{Caller, Driver};
+use crate::observability::events::Events;
+use rumormill_api::{ExtendedStatus, RepairView, StatusExtension, StatusView, StoreView, SyncView, Totals};
+use rumormill_core::engine::Readiness;
+use rumormill_core::{Duration, State, Status, Store};
+use std::collections::BTreeMap;
+
+pub(crate) type StoreDriver = Driver<Store, Events>;
+pub(crate) type StoreCaller = Caller<Store, Events>;
+
+impl StoreDriver {
+    /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
+    pub(crate) fn check_ready(&mut self) -> Result<(), &'static str> {
+        if self.is_draining {
+            return Err("the node is about to leave");
+        }
+        // The engine's own timers decide, so that readiness and the gate always agree.
+        Readiness::default().check(&self.engine, Duration::ZERO)
+    }
+}
+
+pub(crate) fn sync_view(driver: &StoreDriver) -> SyncView {
+    SyncView::new(driver.engine.sync_status(), driver.now())
+}
+
+/// Returns the node's status, including the fields that were added after 0.1.1.
+pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
+    let mut extension = StatusExtension::default();
+    extension.sync = Some(sync_view(driver));
+    extension.capacity = Some(driver.capacity.view(driver.engine.state()));
+    ExtendedStatus::new(status(driver), extension)
+}
+
+/// Returns the node's status.
+pub(crate) fn status(driver: &StoreDriver) -> StatusView {
+    let (engine, clock) = (&driver.engine, &driver.clock);
+    let (config, stats, now) = (engine.config(), engine.stats(), clock.now());
+    let own = engine.members().member(engine.id());
+    let mut members = BTreeMap::new();
+    for member in engine.members().iter() {
+        *members.entry(member.status).or_default() += 1;
+    }
+    let (sent, received) = (stats.sent_total(), stats.received_total());
+    let certificate_ends = driver.proofs.as_ref().and_then(|proofs| proofs.tls().ends());
+    StatusView {
+        node: config.id.clone(),
+        cluster: config.cluster.clone(),
+        generation: config.generation,
+        incarnation: own.map_or(config.generation.first_incarnation(), |own| own.incarnation),
+        status: own.map_or(Status::Left, |own| own.status),
+        address: config.address.as_ref().map(ToString::to_string),
+        version: VERSION.to_owned(),
+        pid: std::process::id(),
+        protection: driver.protection,
+        keys: driver.proofs.as_ref().map(|proofs| proofs.ids()).unwrap_or_default(),
+        certificate_expires_us: certificate_ends.map(|at| unix_at(at).as_micros()),
+        uptime_ms: u64::try_from(clock.uptime().as_millis()).unwrap_or(u64::MAX),
+        at_us: engine.state().unix(now).as_micros(),
+        members,
+        tuning: config.tuning,
+        store: StoreView {
+            keys: u32::try_from(engine.state().len()).unwrap_or(u32::MAX),
+            bytes: engine.state().bytes() as u64,
+            version: engine.state().version().writes,
+            hash: hash(engine.state().version().hash.0),
+            repair: engine.repair().map(|(from, progress)| RepairView {
+                from: from.clone(),
+                keys: progress.here,
+                of: progress.there,
+            }),
+        },
+        disk: driver.listener.disk.as_ref().map(DiskWatch::view),
+        totals: Totals {
+            rounds: stats.rounds,
+            sent_messages: sent.messages,
+            sent_bytes: sent.bytes,
+            received_messages: received.messages,
+            received_bytes: received.bytes,
+            throttled: stats.throttled,
+            tokens: engine.tokens(now),
+            links: engine.link_count(),
+            pending: engine.pending_peers(),
+        },
+    }
+}

@@ -1,0 +1,216 @@
+//! Emulates links between engines on top of Maelstrom messages, which can be delayed or lost.
+//!
+//! One message dials a link, and the first frame received in return establishes it. Everything sent to one
+//! node within [`GATHER`] is batched into one message, similar to Nagle's algorithm (RFC 896). This layer
+//! does not retransmit, because the engine recovers from loss.
+
+use crate::observability::log;
+use rumormill_core::wire::Refusal;
+use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Output, Store};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Batching delay for messages to one node.
+///
+/// It is tuned for the Gossip Glomers benchmark. At 50 writes per second on 25 nodes, five writes share a
+/// message, and a write that takes two hops of 100 ms still reaches all nodes within the 400 ms target.
+pub const GATHER: Duration = Duration::from_millis(80);
+
+/// Time limit for a dialled node to respond. It is many times Maelstrom's usual one-way latency of 100 ms.
+pub const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// One item in a batch between two nodes. The dialling node assigns the link number, and `dialed` is `true`
+/// if that node is the sender.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Part {
+    /// Opens a link.
+    Dial { link: u64 },
+    /// A frame of the `rumormill.v1+json` subprotocol. It is sent as a string because Maelstrom may re-encode
+    /// JSON values but preserves strings.
+    Frame { link: u64, dialed: bool, text: String },
+    /// Closes a link. Without a code, it reports that the link is unknown.
+    Close { link: u64, dialed: bool, code: Option<u16>, reason: String },
+}
+
+/// The links of one node.
+#[derive(Debug, Default)]
+pub(super) struct Links {
+    wires: BTreeMap<LinkId, Wire>,
+    /// IDs of inbound links, by peer name and the peer's link number.
+    accepted: BTreeMap<(String, u64), LinkId>,
+    accepted_count: u64,
+    leaving: BTreeMap<String, Batch>,
+}
+
+#[derive(Debug)]
+struct Wire {
+    peer: String,
+    /// The link number that the dialling node assigned.
+    number: u64,
+    /// The dial deadline, or `None` once the link is established.
+    dialing_until: Option<Instant>,
+}
+
+/// The pending batch for one node.
+#[derive(Debug)]
+struct Batch {
+    at: Instant,
+    parts: Vec<Part>,
+    /// The link of each frame in the batch.
+    frames: Vec<LinkId>,
+}
+
+/// Returns the address that represents the Maelstrom node `node`.
+pub(super) fn address_of(node: &str) -> String {
+    format!("ws://{node}/")
+}
+
+fn node_at(address: &str) -> String {
+    address.trim_start_matches("ws://").trim_end_matches('/').to_owned()
+}
+
+impl Links {
+    /// Handles a batch from another node.
+    pub(super) fn handle(&mut self, from: &str, parts: Vec<Part>, engine: &mut Engine<Store>, now: Instant) {
+        for part in parts {
+            match part {
+                Part::Dial { link } => self.accept(from, link, engine, now),
+                Part::Frame { link, dialed, text } => match self.named(from, link, dialed) {
+                    Some(id) => {
+                        if self.wires.get_mut(&id).is_some_and(|wire| wire.dialing_until.take().is_some()) {
+                            engine.handle(Input::LinkUp { link: id, codec: Codec::Json }, now);
+                        }
+                        engine.handle(Input::Received { link: id, frame: text.into() }, now);
+                    }
+                    None => {
+                        let reason = "unknown link".to_owned();
+                        let close = Part::Close { link, dialed: !dialed, code: None, reason };
+                        self.leave(from.to_owned(), close, now);
+                    }
+                },
+                Part::Close { link, dialed, code, reason } => {
+                    if let Some(id) = self.named(from, link, dialed) {
+                        self.forget(id);
+                        let code = code.and_then(CloseCode::from_number);
+                        engine.handle(
+                            match code {
+                                Some(code) => {
+                                    Input::LinkClosed { link: id, refusal: Refusal::new(code, reason) }
+                                }
+                                None => Input::LinkDown { link: id, reason: reason.into() },
+                            },
+                            now,
+                        );
+                    }
+                }
+            }
+            self.perform(engine, now);
+        }
+    }
+
+    /// Performs the engine's pending outputs.
+    pub(super) fn perform(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        while let Some(output) = engine.poll() {
+            match output {
+                Output::Dial { link, address } => {
+                    let LinkId::Dialed(number) = link else { continue };
+                    let peer = node_at(address.as_str());
+                    let dialing_until = Some(now + ANSWER_WITHIN);
+                    self.wires.insert(link, Wire { peer: peer.clone(), number, dialing_until });
+                    self.leave(peer, Part::Dial { link: number }, now);
+                }
+                Output::Send { link, frame } => {
+                    let Some(wire) = self.wires.get(&link) else { continue };
+                    let text = String::from_utf8_lossy(&frame).into_owned();
+                    let part = Part::Frame { link: wire.number, dialed: is_dialed(link), text };
+                    self.leave(wire.peer.clone(), part, now).frames.push(link);
+                }
+                Output::Close { link, refusal } => {
+                    let Some(wire) = self.forget(link) else { continue };
+                    log::closed(engine.id(), link, &wire.peer, &refusal);
+                    let (code, reason) = (Some(refusal.code.number()), refusal.reason.into_owned());
+                    let part = Part::Close { link: wire.number, dialed: is_dialed(link), code, reason };
+                    self.leave(wire.peer, part, now);
+                }
+                Output::Event(event) => log::event(engine.id(), &event),
+            }
+        }
+    }
+
+    /// Returns the earliest dial or batch deadline.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        let answers = self.wires.values().filter_map(|wire| wire.dialing_until);
+        answers.chain(self.leaving.values().map(|leaving| leaving.at)).min()
+    }
+
+    /// Fails the dials that have timed out and returns the batches that are due.
+    pub(super) fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<(String, Vec<Part>)> {
+        let late = |wire: &Wire| wire.dialing_until.is_some_and(|until| until <= now);
+        let silent: Vec<LinkId> =
+            self.wires.iter().filter(|(_, wire)| late(wire)).map(|(id, _)| *id).collect();
+        for link in silent {
+            self.forget(link);
+            let reason = format!("no response within {} s", ANSWER_WITHIN.as_micros() / 1_000_000);
+            engine.handle(Input::LinkDown { link, reason: reason.into() }, now);
+        }
+        self.perform(engine, now);
+        let due: Vec<String> = self
+            .leaving
+            .iter()
+            .filter(|(_, leaving)| leaving.at <= now)
+            .map(|(node, _)| node.clone())
+            .collect();
+        let mut messages = Vec::new();
+        for node in due {
+            let Some(leaving) = self.leaving.remove(&node) else { continue };
+            messages.push((node, leaving.parts));
+            for link in leaving.frames {
+                engine.handle(Input::Sent { link }, now);
+            }
+        }
+        self.perform(engine, now);
+        messages
+    }
+
+    fn accept(&mut self, from: &str, number: u64, engine: &mut Engine<Store>, now: Instant) {
+        let name = (from.to_owned(), number);
+        if self.accepted.contains_key(&name) {
+            return;
+        }
+        self.accepted_count += 1;
+        let link = LinkId::Accepted(self.accepted_count);
+        self.accepted.insert(name, link);
+        self.wires.insert(link, Wire { peer: from.to_owned(), number, dialing_until: None });
+        engine.handle(Input::LinkUp { link, codec: Codec::Json }, now);
+    }
+
+    /// Resolves a link number in a message from `peer` to the local link ID.
+    fn named(&self, peer: &str, number: u64, dialed: bool) -> Option<LinkId> {
+        if dialed {
+            return self.accepted.get(&(peer.to_owned(), number)).copied();
+        }
+        let id = LinkId::Dialed(number);
+        self.wires.get(&id).filter(|wire| wire.peer == peer).map(|_| id)
+    }
+
+    fn forget(&mut self, link: LinkId) -> Option<Wire> {
+        let wire = self.wires.remove(&link)?;
+        if !is_dialed(link) {
+            self.accepted.remove(&(wire.peer.clone(), wire.number));
+        }
+        Some(wire)
+    }
+
+    fn leave(&mut self, node: String, part: Part, now: Instant) -> &mut Batch {
+        let at = now + GATHER;
+        let leaving =
+            self.leaving.entry(node).or_insert_with(|| Batch { at, parts: Vec::new(), frames: Vec::new() });
+        leaving.parts.push(part);
+        leaving
+    }
+}
+
+fn is_dialed(link: LinkId) -> bool {
+    matches!(link, LinkId::Dialed(_))
+}

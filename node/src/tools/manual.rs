@@ -1,0 +1,281 @@
+//! A minimal gossip cluster for demonstrations. A few nodes share one string over real sockets, and gossip
+//! only on request.
+//!
+//! It shows that the driver works with any state type. It has no HTTP API, dashboard or periodic rounds.
+
+use crate::builder::StartError;
+use crate::handle::Stopped;
+use crate::http;
+use crate::net::address::GOSSIP_PATH;
+use crate::runtime::clock::Clock;
+use crate::runtime::driver::{Caller, Driver, Listener};
+use rumormill_core::config::INTERVAL_MAX;
+use rumormill_core::state::text::TextTooLong;
+use rumormill_core::{
+    Address, Duration, Engine, EngineConfig, Event, FirstRound, Generation, Instant, Member, Members,
+    MessageKind, Mode, NodeId, Status, Strategy, Text, Tuning,
+};
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::timeout;
+
+/// The cluster name.
+const CLUSTER: &str = "manual";
+
+/// Capacity of the event queue. One exchange produces about ten events.
+const EVENTS_MAX: usize = 1_024;
+
+/// Time limit for one exchange.
+pub const EXCHANGE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+
+/// A fixed set of nodes, each with a replica of one string.
+#[derive(Debug)]
+pub struct ManualCluster {
+    nodes: Vec<ManualNode>,
+    heard: mpsc::Receiver<Heard>,
+}
+
+#[derive(Debug)]
+struct ManualNode {
+    id: NodeId,
+    local: SocketAddr,
+    caller: Caller<Text, EventForwarder>,
+    serving: Arc<Semaphore>,
+}
+
+/// An event from one node of the cluster.
+#[derive(Debug, Clone)]
+#[doc(alias = "NodeEvent")]
+pub struct Heard {
+    /// The node that emitted the event.
+    pub node: NodeId,
+    /// The engine event.
+    pub event: Event,
+    /// The node's string at the time of the event.
+    pub value: String,
+}
+
+/// The outcome of [`ManualCluster::send`].
+#[derive(Debug, Clone)]
+pub struct Exchange {
+    /// The peer that the node chose.
+    pub peer: NodeId,
+    /// The events of both nodes, in order.
+    pub steps: Vec<Heard>,
+    /// Whether the exchange finished within [`EXCHANGE_TIMEOUT`].
+    pub complete: bool,
+}
+
+/// Forwards a node's events to the cluster's queue.
+#[derive(Debug)]
+struct EventForwarder {
+    node: NodeId,
+    heard: mpsc::Sender<Heard>,
+}
+
+impl Listener<Text> for EventForwarder {
+    fn on_event(&mut self, event: Event, engine: &Engine<Text>, _now: Instant) {
+        let heard = Heard { node: self.node.clone(), event, value: engine.state().value().to_owned() };
+        // The queue is read only during an exchange, so events between exchanges may be dropped.
+        let _ = self.heard.try_send(heard);
+    }
+}
+
+impl ManualCluster {
+    /// Starts one node for each name and address. The nodes start with a complete member list and the empty
+    /// string.
+    ///
+    /// # Errors
+    /// Fails if an address cannot be bound or is not a loopback address. No node is started in that case.
+    pub async fn start(places: &[(NodeId, SocketAddr)]) -> Result<Self, StartError> {
+        let clock = Clock::start();
+        let generation = Generation(clock.start_ms());
+        let mut bound = Vec::new();
+        for (id, listen) in places {
+            let listening =
+                TcpListener::bind(listen).await.and_then(|socket| Ok((socket.local_addr()?, socket)));
+            let (local, socket) =
+                listening.map_err(|source| StartError::Listen { listen: listen.to_string(), source })?;
+            if !local.ip().is_loopback() {
+                return Err(StartError::NoKey(format!("listening on {local}")));
+            }
+            bound.push((id.clone(), local, socket));
+        }
+        let address = |local: &SocketAddr| {
+            Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket's address fits a URL")
+        };
+        let record = |(id, local, _): &(NodeId, SocketAddr, TcpListener)| {
+            Member::new(id.clone(), generation, Status::Alive, Some(address(local)))
+        };
+        let members: Members = bound.iter().map(record).collect();
+        let (sender, heard) = mpsc::channel(EVENTS_MAX);
+        let mut nodes = Vec::new();
+        for (seed, (id, local, socket)) in bound.into_iter().enumerate() {
+            let config = EngineConfig {
+                address: Some(address(&local)),
+                generation,
+                tuning: manual_tuning(),
+                first_round: FirstRound::After(INTERVAL_MAX),
+                tracing: true,
+                ..EngineConfig::new(CLUSTER, id.clone())
+            };
+            let text = Text::new(id.clone(), generation);
+            let seed = generation.0.wrapping_add(seed as u64);
+            let engine = Engine::with_members(config, text, members.clone(), seed, clock.now())?;
+            let forwarder = EventForwarder { node: id.clone(), heard: sender.clone() };
+            let (driver, caller, acceptor) = Driver::new(engine, clock, forwarder, None);
+            tokio::spawn(driver.run());
+            let serving = Arc::new(Semaphore::new(0));
+            let (stop, done) = (caller.clone(), serving.clone());
+            tokio::spawn(async move {
+                let router = http::bare_router(acceptor);
+                http::serve(socket, router, None, async move { stop.stopping().await }).await;
+                done.close();
+            });
+            nodes.push(ManualNode { id, local, caller, serving });
+        }
+        Ok(Self { nodes, heard })
+    }
+
+    /// Returns the nodes' names and listen addresses, in order.
+    pub fn nodes(&self) -> impl ExactSizeIterator<Item = (&NodeId, SocketAddr)> {
+        self.nodes.iter().map(|node| (&node.id, node.local))
+    }
+
+    /// Returns each node's string, in order.
+    ///
+    /// # Errors
+    /// Fails if a node has stopped.
+    pub async fn values(&self) -> Result<Vec<String>, Stopped> {
+        let mut values = Vec::new();
+        for node in &self.nodes {
+            values.push(node.call(|driver| driver.engine.state().value().to_owned()).await?);
+        }
+        Ok(values)
+    }
+
+    /// Sets the string on the node at index `at`, without sending anything.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped. The inner error means that the string is too long and was not set.
+    pub async fn set(&self, at: usize, text: &str) -> Result<Result<(), TextTooLong>, Stopped> {
+        let text = text.to_owned();
+        self.nodes[at]
+            .call(move |driver| {
+                let now = driver.now();
+                driver.engine.write(now, |state| state.set(&text, now).map(|merged| ((), merged)))
+            })
+            .await
+    }
+
+    /// Makes the node at index `at` gossip with a random peer, and waits for the exchange to finish. Returns
+    /// `None` in a single-node cluster.
+    ///
+    /// # Errors
+    /// Fails if a node has stopped.
+    pub async fn send(&mut self, at: usize) -> Result<Option<Exchange>, Stopped> {
+        while self.heard.try_recv().is_ok() {}
+        let sender = &self.nodes[at];
+        let asked = sender
+            .call(|driver| {
+                let now = driver.now();
+                driver.engine.gossip_once(now)
+            })
+            .await?;
+        let Some(peer) = asked else { return Ok(None) };
+        let receiver = self.nodes.iter().find(|node| node.id == peer).expect("peers are in the cluster");
+        let mut steps = Vec::new();
+        let followed = timeout(EXCHANGE_TIMEOUT, follow(&mut self.heard, sender, receiver, &mut steps)).await;
+        let complete = match followed {
+            Ok(outcome) => outcome?,
+            Err(_) => false,
+        };
+        Ok(Some(Exchange { peer, steps, complete }))
+    }
+
+    /// Stops all nodes and waits until their ports are released.
+    pub async fn shutdown(&self) {
+        for node in &self.nodes {
+            node.caller.stop();
+        }
+        for node in &self.nodes {
+            node.caller.ended().await;
+            // The server closes the semaphore when it exits, so the error is the expected result.
+            let _ = node.serving.acquire().await;
+        }
+    }
+}
+
+impl ManualNode {
+    async fn call<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Driver<Text, EventForwarder>) -> T + Send + 'static,
+    ) -> Result<T, Stopped> {
+        self.caller.call(call).await.ok_or(Stopped)
+    }
+}
+
+/// Collects the events of both nodes until the receiver is up to date. Returns `false` if the link failed.
+async fn follow(
+    heard: &mut mpsc::Receiver<Heard>,
+    sender: &ManualNode,
+    receiver: &ManualNode,
+    steps: &mut Vec<Heard>,
+) -> Result<bool, Stopped> {
+    let mut early = VecDeque::new();
+    loop {
+        let next = match early.pop_front() {
+            Some(step) => Some(step),
+            None => heard.recv().await,
+        };
+        let Some(step) = next else { return Ok(false) };
+        let (node, event) = (step.node.clone(), step.event.clone());
+        steps.push(step);
+        let over = match event {
+            Event::Received { from, kind, .. } if node == sender.id && from == receiver.id => match kind {
+                MessageKind::InSync => true,
+                MessageKind::Digest => {
+                    // The driver handles the digest before the next call, so any response has been sent once
+                    // this call returns.
+                    sender.call(|_| ()).await?;
+                    early.extend(drained(heard));
+                    !early
+                        .iter()
+                        .any(|step| matches!(step.event, Event::Sent { kind: MessageKind::Delta, .. }))
+                }
+                _ => false,
+            },
+            Event::Received { from, kind: MessageKind::Delta, .. } => {
+                node == receiver.id && from == sender.id
+            }
+            Event::LinkDown { .. } => return Ok(false),
+            _ => false,
+        };
+        if over {
+            receiver.call(|_| ()).await?;
+            steps.extend(early);
+            steps.extend(drained(heard));
+            return Ok(true);
+        }
+    }
+}
+
+fn drained(heard: &mut mpsc::Receiver<Heard>) -> impl Iterator<Item = Heard> {
+    std::iter::from_fn(|| heard.try_recv().ok())
+}
+
+/// Returns settings that disable automatic gossip in practice, by delaying rounds and probes for an hour.
+fn manual_tuning() -> Tuning {
+    Tuning {
+        strategy: Strategy::Random,
+        mode: Mode::Push,
+        interval_us: INTERVAL_MAX,
+        jitter_percent: 0,
+        probe_us: INTERVAL_MAX,
+        link_idle_us: INTERVAL_MAX + Duration::from_secs(1),
+        ..Tuning::default()
+    }
+}

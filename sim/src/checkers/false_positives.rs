@@ -1,0 +1,116 @@
+//! Checks that a running member is never marked as down, even briefly, by a node that could reach it ever
+//! since the member started.
+//!
+//! This applies only if frames are never late and are lost only on cut paths. With random loss, false
+//! positives are allowed, and `live` limits their duration.
+
+use super::{Checker, Property, View};
+use crate::scenario::Act;
+use crate::sim::Sim;
+use rumormill_core::event::{Event, TraceEvent, TraceRecord};
+use rumormill_core::{Generation, Instant, NodeId, Status};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Default)]
+pub(super) struct FalsePositives {
+    /// The generation and start time of each running node.
+    up: BTreeMap<NodeId, (Generation, Instant)>,
+    /// The last time at which the path between two nodes was cut, keyed by the sorted pair of names.
+    cut_at: BTreeMap<(NodeId, NodeId), Instant>,
+    /// Pairs of a member and the node that marked it as down since the previous check. Covers only members in
+    /// their first generation, because the event does not include the generation. Restarted members are
+    /// checked through the member lists.
+    held: Vec<(NodeId, NodeId)>,
+    /// Pairs of a node and a member that was already down when the node first learned of it. The node accepts
+    /// such a record unverified.
+    heard: BTreeSet<(NodeId, NodeId)>,
+}
+
+impl FalsePositives {
+    fn note_cut(&mut self, one: &NodeId, other: &NodeId, at: Instant) {
+        self.cut_at.insert((one.min(other).clone(), one.max(other).clone()), at);
+    }
+
+    fn note_cuts(&mut self, sim: &Sim) {
+        if !sim.has_cuts() {
+            return;
+        }
+        for one in 0..sim.nodes() {
+            for other in (one + 1..sim.nodes()).filter(|other| sim.is_cut(one, *other)) {
+                self.note_cut(sim.node(one).id, sim.node(other).id, sim.now());
+            }
+        }
+    }
+
+    /// Returns `true` if `one` could reach `other` at all times since `other` started.
+    fn reached(&self, one: &NodeId, other: &NodeId) -> bool {
+        let cut_at = self.cut_at.get(&(one.min(other).clone(), one.max(other).clone()));
+        cut_at.is_none_or(|at| self.up.get(other).is_some_and(|(_, since)| at < since))
+    }
+}
+
+impl Checker for FalsePositives {
+    fn property(&self) -> Property {
+        Property::FalsePositives
+    }
+
+    fn on_act(&mut self, _act: &Act, view: &View<'_>) {
+        self.note_cuts(view.sim);
+    }
+
+    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+        let Some(node) = &record.node else { return Ok(()) };
+        match &record.event {
+            TraceEvent::Started { generation } | TraceEvent::Recovered { generation } => {
+                self.up.insert(node.clone(), (*generation, record.at));
+                self.heard.retain(|(by, _)| by != node);
+            }
+            TraceEvent::Crashed | TraceEvent::Node(Event::Stopped) => drop(self.up.remove(node)),
+            // The node has marked itself as left.
+            TraceEvent::Node(Event::Member { id, status: Status::Left, .. }) if id == node => {
+                self.up.remove(node);
+            }
+            TraceEvent::Node(Event::Member { id, status: Status::Down, was: None, .. }) => {
+                self.heard.insert((node.clone(), id.clone()));
+            }
+            TraceEvent::Node(Event::Member { id, status: Status::Down, was: Some(_), .. })
+                if self.up.get(id).is_some_and(|(generation, _)| *generation == Generation(1))
+                    && self.reached(node, id) =>
+            {
+                self.held.push((id.clone(), node.clone()));
+            }
+            TraceEvent::Node(Event::Member { id, .. }) => {
+                self.heard.remove(&(node.clone(), id.clone()));
+            }
+            // A flapping link is cut without an action.
+            TraceEvent::Cut(others) => {
+                others.iter().for_each(|other| self.note_cut(node, other, record.at));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
+        let mut held = core::mem::take(&mut self.held);
+        if !view.fault_history.loses_only_by_cuts() {
+            return Ok(());
+        }
+        self.note_cuts(view.sim);
+        for node in view.sim.iter() {
+            let Some(engine) = node.engine else { continue };
+            for other in view.sim.iter().filter(|other| other.up) {
+                let is_held = engine.members().member(other.id).is_some_and(|member| {
+                    // A record of an earlier generation does not apply to the running node.
+                    member.status == Status::Down && member.generation == other.generation
+                });
+                let has_heard = || self.heard.contains(&(node.id.clone(), other.id.clone()));
+                if is_held && self.reached(node.id, other.id) && !has_heard() {
+                    held.push((other.id.clone(), node.id.clone()));
+                }
+            }
+        }
+        let Some((id, by)) = held.first() else { return Ok(()) };
+        Err(format!("{id} was always running and reachable, but {by} marked it as down"))
+    }
+}

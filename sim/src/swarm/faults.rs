@@ -1,0 +1,295 @@
+//! Generates the faults of a scenario and the actions that end them.
+
+use super::Plan;
+use super::picker::Picker;
+use super::setup;
+use crate::latency::Latency;
+use crate::scenario::{Act, Scenario, TURN_MIN, Timed};
+use rumormill_core::Duration;
+
+#[derive(Debug, Clone, Copy)]
+enum Fault {
+    Crash,
+    Restarts,
+    Leave,
+    Rolling,
+    Pause,
+    Slow,
+    Clock,
+    Drift,
+    Partition,
+    CutLink,
+    CutOneWay,
+    DelayLink,
+    Flap,
+    Churn,
+    Network,
+    Tune,
+}
+
+/// Faults with their weights. The first four only stop and restart nodes, and are the ones used in plain
+/// scenarios.
+const FAULTS: [(u64, Fault); 16] = [
+    (26, Fault::Crash),
+    (2, Fault::Restarts),
+    (6, Fault::Leave),
+    (5, Fault::Rolling),
+    (8, Fault::Pause),
+    (5, Fault::Slow),
+    (5, Fault::Clock),
+    (2, Fault::Drift),
+    (18, Fault::Partition),
+    (7, Fault::CutLink),
+    (7, Fault::CutOneWay),
+    (3, Fault::DelayLink),
+    (3, Fault::Flap),
+    (3, Fault::Churn),
+    (5, Fault::Network),
+    (2, Fault::Tune),
+];
+
+pub(super) fn faults(plan: &mut Plan, picker: &mut Picker) {
+    for _ in 0..picker.weighed(&[(10, 0), (40, 2), (35, 5), (15, 10)]) {
+        let at = moment(plan, picker);
+        let faults = if plan.plain { &FAULTS[..4] } else { &FAULTS[..] };
+        match picker.weighed(faults) {
+            fault @ (Fault::Partition
+            | Fault::CutLink
+            | Fault::CutOneWay
+            | Fault::DelayLink
+            | Fault::Flap) => {
+                between(plan, picker, fault, at);
+            }
+            fault => within(plan, picker, fault, at),
+        }
+    }
+}
+
+/// Divides some clusters into two or three zones with a separate latency between them.
+pub(super) fn zones(plan: &mut Plan, picker: &mut Picker) {
+    if plan.plain || !picker.chance(15) {
+        return;
+    }
+    let first = picker.small(1, plan.nodes - 1);
+    let second = if picker.chance(30) { picker.small(0, plan.nodes - first) } else { 0 };
+    let sizes = [first, second].into_iter().filter(|size| *size > 0).collect();
+    let longest = (silence(plan) / 8).min(100_000);
+    let latency = Latency::Fixed(Duration::from_micros(picker.between(1, longest)));
+    let at = if picker.chance(70) { Duration::ZERO } else { moment(plan, picker) };
+    plan.act(at, Act::Zones { sizes, latency });
+}
+
+/// Adds a fault that affects individual nodes or the whole cluster.
+fn within(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
+    let node = picker.small(0, plan.nodes - 1);
+    let ends = at + span(plan, picker);
+    let most = silence(plan) * 2;
+    match fault {
+        Fault::Crash | Fault::Leave => {
+            plan.act(
+                at,
+                if matches!(fault, Fault::Crash) { Act::Crash { node } } else { Act::Leave { node } },
+            );
+            if picker.chance(20) {
+                let early = Duration::from_micros(picker.between(0, at.as_micros()));
+                plan.act(early, Act::Backup { node });
+                plan.act(ends, Act::Restore { node });
+            }
+            if picker.chance(80) {
+                let restart = restart(plan, picker, node);
+                plan.act(ends, restart);
+            }
+        }
+        Fault::Restarts => {
+            let pause = Duration::from_micros((ends.as_micros() - at.as_micros()) / 200);
+            for n in 0..100 {
+                let at = at + pause * (2 * n);
+                plan.act(at, Act::Crash { node });
+                plan.act(at + pause, Act::Restart { node, data: picker.chance(80), moved: false });
+            }
+        }
+        // A rolling restart of nodes without disks. Each node leaves as soon as the previous one can be
+        // ready.
+        Fault::Rolling => {
+            let (handoff, ready) = (Duration::from_millis(1_000), Duration::from_millis(2_500));
+            let left = plan.troubled_until.as_micros().saturating_sub(at.as_micros());
+            let most = (left / ready.as_micros()).min(u64::from(plan.nodes)) as u32;
+            for (nth, node) in (0..most).enumerate() {
+                let at = at + ready * nth as u64;
+                plan.act(at, Act::Leave { node });
+                // The restart is rejected while the handoff is still in progress, so try twice.
+                for tries in 1..=2 {
+                    plan.act(at + handoff * tries, Act::Restart { node, data: false, moved: false });
+                }
+            }
+        }
+        Fault::Pause => {
+            plan.act(at, Act::Pause { node });
+            plan.act(ends, Act::Resume { node });
+        }
+        Fault::Slow => {
+            let delay_us = Duration::from_micros(picker.between(1, most));
+            plan.act(at, Act::Slow { node, delay_us });
+            plan.act(ends, Act::Slow { node, delay_us: Duration::ZERO });
+        }
+        Fault::Clock => {
+            let far = picker.pick(&[100_000, 5_000_000, 600_000_000, 100_000_000_000]);
+            let ahead = picker.between(1, far) as i64;
+            let skew_us = if picker.chance(50) { ahead } else { -ahead };
+            let at = if picker.chance(30) { Duration::ZERO } else { at };
+            plan.act(at, Act::Clock { node, skew_us });
+        }
+        Fault::Drift => {
+            let ppm = picker.pick(&[-50_000, -200, 200, 50_000]);
+            plan.act(at, Act::Drift { node, ppm });
+        }
+        Fault::Churn => {
+            let nodes = picker.small(1, plan.nodes);
+            let nodes = picker.sample(plan.nodes, nodes);
+            let (up_us, down_us) = (turn(plan, picker), turn(plan, picker));
+            plan.act(at, Act::Churn { nodes, up_us, down_us, data: picker.chance(50), until_us: ends });
+        }
+        Fault::Network => {
+            let network = setup::bad_network(picker, plan.network);
+            plan.act(at, Act::Network(network));
+            plan.act(ends, Act::Network(plan.network));
+        }
+        _ => {
+            let tuning = setup::tuning(picker, plan.nodes, plan.network);
+            plan.act(at, Act::Tune(tuning));
+        }
+    }
+}
+
+/// Adds a fault that affects the paths between nodes.
+fn between(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
+    let (a, b) = picker.two(plan.nodes);
+    let ends = at + span(plan, picker);
+    match fault {
+        Fault::CutLink => plan.act(at, Act::CutLink { a, b }),
+        Fault::CutOneWay => plan.act(at, Act::CutOneWay { from: a, to: b }),
+        Fault::DelayLink => {
+            let latency = Some(Latency::Fixed(Duration::from_millis(picker.between(1, 1_000))));
+            plan.act(at, Act::DelayLink { a, b, latency });
+            return plan.act(ends, Act::DelayLink { a, b, latency: None });
+        }
+        Fault::Flap => {
+            let (up_us, down_us) = (turn(plan, picker), turn(plan, picker));
+            return plan.act(at, Act::Flap { a, b, up_us, down_us, until_us: ends });
+        }
+        _ => {
+            let groups = split(plan.nodes, picker);
+            plan.act(at, Act::Partition { groups });
+        }
+    }
+    plan.act(ends, Act::Heal);
+}
+
+/// Ends all active faults at `at`. Some stopped nodes are not restarted.
+pub(super) fn end(plan: &mut Plan, picker: &mut Picker, at: Duration) {
+    for timed in &mut plan.acts {
+        timed.at_us = timed.at_us.min(at);
+        if let Act::Flap { until_us, .. } | Act::Churn { until_us, .. } = &mut timed.act {
+            *until_us = at.min(*until_us);
+        }
+    }
+    plan.acts.sort_by_key(|timed| timed.at_us);
+    plan.act(at, Act::Heal);
+    if !plan.plain {
+        plan.act(at, Act::Network(plan.network));
+    }
+    for (a, b) in pairs_delayed(plan) {
+        plan.act(at, Act::DelayLink { a, b, latency: None });
+    }
+    for node in 0..plan.nodes {
+        let named = |act: &Act| match act {
+            Act::Slow { node: other, .. } => *other == node,
+            _ => false,
+        };
+        if plan.acts.iter().any(|timed| named(&timed.act)) {
+            plan.act(at, Act::Slow { node, delay_us: Duration::ZERO });
+        }
+        if plan.acts.iter().any(|timed| timed.act == Act::Pause { node }) {
+            plan.act(at, Act::Resume { node });
+        }
+        // Always restart node 0, so that at least one node runs at the end. A running node rejects the action
+        // without effect.
+        if node == 0 || picker.chance(70) {
+            let restart = restart(plan, picker, node);
+            plan.act(at, restart);
+        }
+    }
+}
+
+/// Turns most crashes into power cuts, and adds one power failure of all nodes.
+pub(super) fn power_cuts(scenario: &mut Scenario, picker: &mut Picker) {
+    for Timed { act, .. } in &mut scenario.acts {
+        match act {
+            Act::Crash { node } if picker.chance(70) => *act = Act::PowerCut { node: *node },
+            // Prefer restarts with data, because only those test durability.
+            Act::Restart { data, .. } => *data |= picker.chance(70),
+            _ => {}
+        }
+    }
+    let last = scenario.acts.iter().map(|timed| timed.at_us).max().unwrap_or_default().as_micros();
+    let at = picker.between(0, last);
+    let spread = picker.pick(&[0, 0, 200_000]);
+    let mut act = |at: u64, act: Act| {
+        scenario.acts.push(Timed { at_us: Duration::from_micros(at.min(last)), act });
+    };
+    for node in 0..scenario.nodes {
+        act(at + picker.between(0, spread), Act::PowerCut { node });
+    }
+    let back = at + spread + picker.between(1, 5_000_000);
+    for node in 0..scenario.nodes {
+        act(back + picker.between(0, spread * 10), Act::Restart { node, data: true, moved: false });
+    }
+    scenario.acts.sort_by_key(|timed| timed.at_us);
+}
+
+fn pairs_delayed(plan: &Plan) -> Vec<(u32, u32)> {
+    let delayed = plan.acts.iter().filter_map(|timed| match &timed.act {
+        Act::DelayLink { a, b, latency: Some(_) } => Some((*a, *b)),
+        _ => None,
+    });
+    delayed.collect()
+}
+
+fn restart(plan: &Plan, picker: &mut Picker, node: u32) -> Act {
+    // Node 0 is the seed and must keep its address, or nodes that have not joined yet could not find it.
+    Act::Restart { node, data: picker.chance(50), moved: picker.chance(10) && !plan.plain && node > 0 }
+}
+
+/// Returns the approximate time to detect an unresponsive node, in microseconds.
+fn silence(plan: &Plan) -> u64 {
+    plan.tuning.probe_us.as_micros() * (2 + u64::from(plan.tuning.suspicion_mult))
+}
+
+/// Chooses the mean duration of an up or down phase for flapping or churn.
+fn turn(plan: &Plan, picker: &mut Picker) -> Duration {
+    let silence = silence(plan);
+    TURN_MIN.max(Duration::from_micros(picker.between(silence / 10, silence * 2)))
+}
+
+fn moment(plan: &Plan, picker: &mut Picker) -> Duration {
+    Duration::from_micros(picker.between(0, plan.troubled_until.as_micros()))
+}
+
+/// Chooses the duration of a fault, from too short to be detected to the whole fault period.
+fn span(plan: &Plan, picker: &mut Picker) -> Duration {
+    let longest = picker.pick(&[100_000, 2_000_000, plan.troubled_until.as_micros()]);
+    Duration::from_micros(picker.between(1, longest))
+}
+
+/// Chooses a partition into two or three groups. The unlisted nodes form the last group.
+fn split(nodes: u32, picker: &mut Picker) -> Vec<Vec<u32>> {
+    let mut shuffled = picker.sample(nodes, nodes);
+    let first = picker.small(1, nodes - 1);
+    let second = if picker.chance(25) { picker.small(0, nodes - first) } else { 0 };
+    let rest = shuffled.split_off(first as usize);
+    let mut groups = vec![shuffled];
+    if second > 0 {
+        groups.push(rest.into_iter().take(second as usize).collect());
+    }
+    groups
+}

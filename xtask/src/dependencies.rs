@@ -1,0 +1,160 @@
+//! Checks the dependencies between workspace packages against a table of allowed ones. The tests also compare
+//! the dependencies between the modules of `core` with the diagram in ARCHITECTURE.md.
+
+use anyhow::{Context, Result, bail};
+use serde_json::Value;
+
+/// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
+/// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
+const ALLOWED: [(&str, &[&str]); 9] = [
+    // The engine has no workspace dependencies, even in its tests.
+    ("rumormill-core", &[]),
+    // `sim` is used only by tests that run whole clusters on faulty disks.
+    ("rumormill-disk", &["rumormill-core", "rumormill-sim"]),
+    ("rumormill-api", &["rumormill-core"]),
+    ("rumormill-sim", &["rumormill-core"]),
+    // Contains only static files.
+    ("rumormill-page", &[]),
+    // `sim` is used only by the `sim` subcommand. The node must not depend on `web`.
+    (
+        "rumormill-node",
+        &["rumormill-core", "rumormill-disk", "rumormill-api", "rumormill-sim", "rumormill-page"],
+    ),
+    // Must not depend on `node`.
+    ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
+    // Tests the node and the dashboard as black boxes, so it links neither.
+    ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
+    ("xtask", &[]),
+];
+
+/// Checks the output of `cargo metadata --no-deps`. The error lists every forbidden dependency.
+pub(crate) fn check(metadata: &Value) -> Result<()> {
+    let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
+    let name = |value: &Value| value["name"].as_str().unwrap_or_default().to_owned();
+    let siblings: Vec<String> = packages.iter().map(name).collect();
+    let mut violations = Vec::new();
+    for package in packages {
+        let from = name(package);
+        let Some((_, allowed)) = ALLOWED.iter().find(|(listed, _)| *listed == from) else {
+            violations.push(format!(
+                "{from} has no entry in xtask/src/dependencies.rs; list its allowed dependencies there"
+            ));
+            continue;
+        };
+        for dependency in package["dependencies"].as_array().into_iter().flatten() {
+            let to = name(dependency);
+            if !siblings.contains(&to) || allowed.contains(&to.as_str()) {
+                continue;
+            }
+            let kind = dependency["kind"].as_str().unwrap_or("normal");
+            violations.push(format!("{from} must not depend on {to} ({kind} dependency)"));
+        }
+    }
+    if !violations.is_empty() {
+        bail!("found forbidden dependencies; see ARCHITECTURE.md:\n  {}", violations.join("\n  "));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::project::Project;
+    use serde_json::json;
+    use std::collections::{BTreeMap, BTreeSet};
+    use std::fs;
+    use std::path::Path;
+
+    fn package(name: &str, dependencies: &[(&str, Option<&str>)]) -> Value {
+        let dependencies: Vec<Value> =
+            dependencies.iter().map(|(name, kind)| json!({ "name": name, "kind": kind })).collect();
+        json!({ "name": name, "dependencies": dependencies })
+    }
+
+    #[track_caller]
+    fn assert_violation(packages: &[Value], expected: &str) {
+        let error = check(&json!({ "packages": packages })).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+
+    #[test]
+    fn workspace_has_only_allowed_dependencies() {
+        check(&Project::find().unwrap().metadata().unwrap()).unwrap();
+    }
+
+    #[test]
+    fn forbidden_dependency_is_reported() {
+        let core = package("rumormill-core", &[("serde", None)]);
+        let node = package("rumormill-node", &[("rumormill-core", None)]);
+        let web = package("rumormill-web", &[("rumormill-node", None)]);
+        assert_violation(
+            &[core, node, web],
+            "rumormill-web must not depend on rumormill-node (normal dependency)",
+        );
+    }
+
+    #[test]
+    fn forbidden_dev_dependency_is_reported() {
+        let core = package("rumormill-core", &[("rumormill-sim", Some("dev"))]);
+        let sim = package("rumormill-sim", &[("rumormill-core", None)]);
+        assert_violation(&[core, sim], "rumormill-core must not depend on rumormill-sim (dev dependency)");
+    }
+
+    #[test]
+    fn unlisted_package_is_reported() {
+        assert_violation(&[package("rumormill-extra", &[])], "has no entry");
+    }
+
+    type Graph = BTreeMap<String, BTreeSet<String>>;
+
+    /// Returns the dependencies between the top-level modules of `core`, from the `crate::` paths in their
+    /// files. Dependencies on `base` are omitted.
+    fn modules(src: &Path) -> Graph {
+        let modules: BTreeSet<String> = fs::read_dir(src)
+            .unwrap()
+            .map(|entry| entry.unwrap())
+            .filter(|entry| entry.path().is_dir())
+            .map(|entry| entry.file_name().into_string().unwrap())
+            .collect();
+        let mut dependencies = Graph::new();
+        for module in &modules {
+            let mut folders = vec![src.join(module)];
+            while let Some(folder) = folders.pop() {
+                for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+                    if path.is_dir() {
+                        folders.push(path);
+                        continue;
+                    }
+                    let text = fs::read_to_string(path).unwrap();
+                    let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+                    let used = code.flat_map(|line| line.split("crate::").skip(1));
+                    let used = used.filter_map(|rest| rest.split(|c: char| !c.is_alphanumeric()).next());
+                    let used =
+                        used.filter(|used| modules.contains(*used) && used != module && *used != "base");
+                    dependencies.entry(module.clone()).or_default().extend(used.map(str::to_owned));
+                }
+            }
+        }
+        dependencies.retain(|_, used| !used.is_empty());
+        dependencies
+    }
+
+    /// Parses the edges of the diagram, which are lines such as `a --> b & c`.
+    fn drawn(text: &str) -> Graph {
+        let lines = text.lines().filter_map(|line| line.trim().split_once(" --> "));
+        lines.map(|(from, to)| (from.to_owned(), to.split(" & ").map(str::to_owned).collect())).collect()
+    }
+
+    #[test]
+    fn core_modules_match_diagram_and_have_no_cycle() {
+        let root = Project::find().unwrap().root().to_owned();
+        let dependencies = modules(&root.join("core/src"));
+        assert_eq!(dependencies, drawn(&fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap()));
+        let mut left = dependencies;
+        while !left.is_empty() {
+            let before = left.clone();
+            left.retain(|_, used| used.iter().any(|used| before.contains_key(used)));
+            assert!(left.len() < before.len(), "dependency cycle among {:?}", left.keys());
+        }
+    }
+}
