@@ -8,6 +8,7 @@
 //! This module decides which messages are due. The engine sends them.
 
 use super::overlay::Overlay;
+pub use super::recent::ANNOUNCE_AFTER;
 use super::recent::RecentWrites;
 use crate::id::NodeId;
 use crate::membership::Members;
@@ -16,12 +17,6 @@ use crate::state::{Part, State, WriteId};
 use crate::time::{Duration, Instant};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-
-/// How long announcements are batched before they are sent.
-///
-/// This limits each link to ten announcements per second at any write rate. There are usually fewer, because
-/// writes that the neighbour announces in the meantime are removed from the batch.
-pub const ANNOUNCE_AFTER: Duration = Duration::from_millis(100);
 
 /// Minimum time to wait for an announced write to arrive through the tree before requesting it.
 ///

@@ -8,11 +8,16 @@
 //! one-way link, may also drop later rumors. The node and its peers therefore announce every write to a few
 //! other members for a limited time, as GossipSub does permanently.
 
-use super::plumtree::ANNOUNCE_AFTER;
 use crate::state::WriteId;
 use crate::time::{Duration, Instant};
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
+
+/// How long announcements are batched before they are sent.
+///
+/// This limits each link to ten announcements per second at any write rate. There are usually fewer, because
+/// writes that the neighbour announces in the meantime are removed from the batch.
+pub const ANNOUNCE_AFTER: Duration = Duration::from_millis(100);
 
 /// Maximum number of write IDs to remember, which covers a few seconds in a busy cluster.
 const RECENT_MAX: usize = 16_384;

@@ -6,7 +6,7 @@
 use super::close::{CloseCode, Refusal};
 #[cfg(feature = "json")]
 use super::message::Message;
-use super::message::{Extensions, Frame, Hello, MessageKind, VERSION, VERSION_OLDEST};
+use super::message::{Extensions, FRAME_BYTES_MAX, Frame, Hello, MessageKind, VERSION, VERSION_OLDEST};
 use crate::base::record;
 use alloc::string::String;
 use bytes::Bytes;
@@ -14,12 +14,6 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 #[cfg(feature = "json")]
 use serde_json::value::RawValue;
-
-/// Maximum size of a frame that is sent or accepted, in bytes.
-///
-/// Most frames are small, and a repair batch is normally 64 KiB. The limit leaves room for a key with a
-/// hundred concurrent values of the maximum size, or for a context with fifty thousand past generations.
-pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The encoding of frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]

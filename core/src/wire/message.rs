@@ -1,6 +1,5 @@
 //! The messages that nodes exchange, and the causes for sending them.
 
-use super::codec::FRAME_BYTES_MAX;
 use crate::base::record::{self, Record};
 use crate::config::Mode;
 use crate::hash::StateHash;
@@ -12,6 +11,12 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
+
+/// Maximum size of a frame that is sent or accepted, in bytes.
+///
+/// Most frames are small, and a repair batch is normally 64 KiB. The limit leaves room for a key with a
+/// hundred concurrent values of the maximum size, or for a context with fifty thousand past generations.
+pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The newest protocol version that this build supports.
 pub const VERSION: u16 = 3;

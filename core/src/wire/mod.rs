@@ -9,10 +9,10 @@ mod codec;
 mod message;
 
 pub use close::{CloseCode, Refusal};
-pub use codec::{Codec, FRAME_BYTES_MAX, decode_frame, decode_hello, encode, encode_hello};
+pub use codec::{Codec, decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use codec::{decode_with, encode_with, preview, preview_unknown};
 pub use message::{
-    Cause, Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, MessageKind, RANGES, Report,
-    VERSION, VERSION_OLDEST, update_bytes_max,
+    Cause, Compare, FRAME_BYTES_MAX, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, MessageKind,
+    RANGES, Report, VERSION, VERSION_OLDEST, update_bytes_max,
 };
 pub(crate) use message::{Extensions, MergeReport, ORIGIN_MAX, ORIGINS, Origin, SyncFlag};
