@@ -1,8 +1,7 @@
-//! Types shared by a Rumormill node and its clients: the JSON bodies of the HTTP API under `/api/v1`, and the
-//! messages of the `/observe` WebSocket.
+//! Types shared by a Rumormill node and its clients: the JSON bodies of the HTTP API under `/api/v1`.
 //!
-//! Server and clients use the same definitions, which keeps their formats consistent. The [`text`] module
-//! decodes user-supplied text files for both. This crate contains no transport code.
+//! Server and clients use the same definitions, which keeps their formats consistent. This crate
+//! contains no transport code.
 
 #![forbid(unsafe_code)]
 
@@ -10,10 +9,13 @@ pub mod http;
 pub mod cluster;
 mod extension;
 pub mod incidents;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod observe;
 pub mod role;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod room;
 mod sync;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod text;
 pub mod values;
 
@@ -27,11 +29,13 @@ pub use http::{
     SeenView, ServiceBody, ServiceList, ServiceView, SetChanged, SetKind, StatusView, StoreView, Totals,
 };
 pub use incidents::{IncidentList, IncidentView};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use observe::{
     ArrivalView, Command, Gone, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,
     ServerMessage, TimedRequest,
 };
 pub use role::{Role, UnknownRole};
 pub use sync::SyncView;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use text::{NoText, decode_text, read_text};
 pub use values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent, exact};

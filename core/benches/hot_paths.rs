@@ -182,7 +182,7 @@ fn engines(c: &mut Criterion) {
     let (mut engine, link) = engine();
     let mut writer = Store::new(id(50), Generation(EPOCH));
     let mut now = NOW;
-    c.bench_function("engine: take in a rumor of one write and pass it on", |b| {
+    c.bench_function("engine: receive and forward a rumor of one write", |b| {
         b.iter_batched(
             || frame(Message::Rumor { delta: set(&mut writer, 1, "some value") }, Codec::Postcard),
             |frame| {

@@ -81,7 +81,9 @@ pub mod engine;
 pub use base::config::{self, ConfigError, EngineConfig, FirstRound, LimiterConfig, Mode, Strategy, Tuning};
 pub use base::id::{self, Address, Generation, Incarnation, LinkId, NodeId, Writer};
 pub use base::time::{self, Duration, Instant};
-pub use base::{hash, ordered, record, rng, sort};
+pub use base::{hash, ordered};
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use base::{record, rng, sort};
 pub use engine::event::{self, Event, TraceEvent, TraceRecord};
 pub use engine::{Engine, ForgetError, Input, LeaveError, Output};
 pub use membership::{Health, InvalidMetadata, Member, MemberMap, Members, Metadata, Service, Status, Tags};

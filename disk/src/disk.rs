@@ -79,6 +79,7 @@ pub enum CommitError {
 /// A damaged file that was quarantined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{why}; quarantined as {name}")]
+#[doc(alias = "quarantine")]
 pub struct SetAside {
     /// The file's new name.
     pub name: String,
@@ -100,6 +101,30 @@ pub struct Opened<M: Medium> {
 }
 
 /// The persistent storage of a running node.
+///
+/// # Examples
+///
+/// ```
+/// use rumormill_core::store::{Key, Limits};
+/// use rumormill_core::{Generation, Instant, NodeId, Value, Writer};
+/// use rumormill_disk::{Disk, Folder};
+///
+/// # let path = std::env::temp_dir().join(format!("rumormill-doctest-{}", std::process::id()));
+/// let (node, key) = (NodeId::new("a")?, Key::new("colour")?);
+/// // Each start needs a new generation.
+/// let writer = |generation| Writer { node: node.clone(), generation: Generation(generation) };
+///
+/// let mut opened = Disk::open(Folder::take(&path)?, "cluster", writer(1), Limits::default())?;
+/// opened.store.set(&key, Value::text("blue")?, None, Instant::ZERO)?;
+/// opened.disk.commit(opened.store.save(), &[])?;
+/// drop(opened);
+///
+/// let opened = Disk::open(Folder::take(&path)?, "cluster", writer(2), Limits::default())?;
+/// assert_eq!(opened.store.register(&key), Some(&Value::text("blue")?));
+/// # drop(opened);
+/// # std::fs::remove_dir_all(path)?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug)]
 pub struct Disk<M: Medium> {
     /// `None` after an error, because redb then requires reopening. Declared first so that it is closed

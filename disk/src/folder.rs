@@ -17,6 +17,7 @@ const RESERVE_BYTES: u64 = 1 << 20;
 
 /// A data directory, locked until this value is dropped or the process exits.
 #[derive(Debug)]
+#[doc(alias = "directory")]
 pub struct Folder {
     path: PathBuf,
     /// Device and inode number of the file that was opened last.

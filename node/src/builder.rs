@@ -59,6 +59,24 @@ impl Node {
 }
 
 /// The settings of a node that has not started yet.
+///
+/// # Examples
+///
+/// ```
+/// use rumormill_node::Node;
+///
+/// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+/// let first = Node::builder().name("a").listen("127.0.0.1:0").start().await?;
+/// first.set("colour", "blue").await?;
+///
+/// let second = Node::builder().name("b").listen("127.0.0.1:0").tag("zone", "east").join(first.url()).start().await?;
+/// second.ready().await?;
+/// assert_eq!(second.get("colour").await?, Some("blue".into()));
+/// # Ok(())
+/// # }
+/// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug, Clone, Default)]
 pub struct NodeBuilder {
     name: Option<String>,
@@ -234,6 +252,7 @@ impl NodeBuilder {
     /// By default the node serves the built-in dashboard (cargo feature `dashboard` or `page`), or else a
     /// page that explains how to get it.
     #[must_use]
+    #[doc(alias = "dashboard")]
     pub fn page(mut self, folder: impl Into<PathBuf>) -> Self {
         self.page = Some(folder.into());
         self
@@ -313,6 +332,7 @@ impl NodeBuilder {
     /// A client that has a key sends requests only to a node that proves knowledge of it. A loopback-only
     /// node without [cluster keys](Self::keys) reads this file to give that proof.
     #[must_use]
+    #[doc(alias = "client key file")]
     pub fn commands_key(mut self, file: impl Into<PathBuf>) -> Self {
         self.commands_key = Some(file.into());
         self
@@ -338,6 +358,7 @@ impl NodeBuilder {
 
     /// Routes the node's connections through a fault injector, so that tests can partition the network.
     #[must_use]
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn faults(mut self, faults: Faults) -> Self {
         self.faults = Some(faults);
         self

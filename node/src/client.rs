@@ -95,6 +95,25 @@ pub enum ClientError {
 }
 
 /// A client for one node's HTTP API. It connects only when a request is made.
+///
+/// # Examples
+///
+/// ```
+/// use rumormill_node::client::{Client, key_path};
+/// use rumormill_node::{EntryView, Node};
+///
+/// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+/// let node = Node::builder().listen("127.0.0.1:0").start().await?;
+/// node.set("app/colour", "blue").await?;
+///
+/// let client = Client::new(&node.url())?;
+/// let entry: EntryView = client.get(&format!("keys/{}", key_path("app/colour"))).await?;
+/// assert_eq!(entry.key, "app/colour");
+/// # Ok(())
+/// # }
+/// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug, Clone)]
 pub struct Client {
     url: String,

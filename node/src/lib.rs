@@ -19,11 +19,17 @@
 //! The engine in `rumormill-core` makes all protocol decisions. This crate gives it a clock and WebSocket
 //! connections, and serves the HTTP API.
 //!
-//! - [`builder`], [`handle`], [`mod@write`] and [`watch`] are the library interface.
-//! - `driver`, [`link`] and [`faults`] run the engine.
-//! - [`trust`] authenticates nodes and clients.
-//! - [`events`], `convert` and [`http`] expose the node's state, and [`client`] is a client for the HTTP API.
-//! - [`maelstrom`] runs the engine over standard input and output.
+//! | To | Use |
+//! |---|---|
+//! | Configure and start a node | [`NodeBuilder`] |
+//! | Read and write keys, counters and sets | [`NodeHandle`], [`Change`], [`Condition`] |
+//! | React to changes | [`Watch`], [`MemberEvents`] |
+//! | Publish and find services | [`NodeHandle::publish`], [`cluster`], [`owners`] |
+//! | Authenticate nodes and clients | [`trust`] |
+//! | Call a node in another process | [`client::Client`] |
+//!
+//! Items that this documentation omits exist for the `rumormill` binary and its tests. They keep working in
+//! later versions, but new programs should not use them.
 
 #![forbid(unsafe_code)]
 
@@ -36,6 +42,7 @@ pub mod cluster;
 pub mod owners;
 #[cfg(feature = "dns")]
 pub mod dns;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod http;
 pub mod client;
 pub mod trust;
@@ -48,10 +55,15 @@ mod os;
 mod tools;
 
 // Released programs import these modules from the crate root.
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use net::{address, faults, link};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use observability::events;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use os::{atomic_file as draft, rlimit};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use runtime::disk;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use tools::{maelstrom, manual, suggest};
 
 pub use builder::{LogControl, Node, NodeBuilder, StartError};
@@ -59,6 +71,7 @@ pub use cluster::Updates;
 pub use handle::{ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError};
 pub use http::{HostName, InvalidOrigin, Origin};
 pub use net::address::{InvalidAddress, OutOfReach, join_address};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use net::faults::Faults;
 pub use runtime::disk::FlushError;
 pub use runtime::driver::ExitReason;

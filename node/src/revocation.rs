@@ -16,6 +16,7 @@ impl NodeHandle {
     ///
     /// # Errors
     /// Fails if the node was started without keys, or has stopped.
+    #[doc(alias = "rotate_keys")]
     pub async fn exchange_keys(&self, keys: &Keys) -> Result<(), ExchangeError> {
         let proofs = self.call(|driver| driver.proofs.clone()).await?;
         proofs.ok_or(ExchangeError::Keyless)?.exchange(keys);

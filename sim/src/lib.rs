@@ -19,8 +19,6 @@
 //! - [`scenario`], [`latency`] and [`scenarios`] describe the input of a run.
 //! - [`sim`] executes it.
 //! - [`checkers`], [`swarm`] and [`shrink`] check correctness properties on generated scenarios.
-//! - [`theory`], [`spread`], [`steady`] and [`failures`] provide formulas and experiments, from which
-//!   [`tables`] generates the tables of the manual.
 //!
 //! To stay deterministic, this crate never reads a clock, starts a thread or iterates over a hash map. The
 //! course of a run never depends on floating-point arithmetic or on the width of `usize`.
@@ -33,6 +31,7 @@ pub mod scenarios;
 mod queue;
 mod network;
 mod clock;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod disk;
 mod host;
 mod trace;
@@ -41,18 +40,27 @@ pub mod sim;
 pub mod checkers;
 pub mod swarm;
 pub mod shrink;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod theory;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod spread;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod steady;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod failures;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod tables;
 
 pub use checkers::{Checked, Property, Violation, check, check_on, check_until_settled};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use failures::{FailuresConfig, FailuresResult};
 pub use latency::Latency;
 pub use scenario::{Act, Network, Scenario, ScenarioError, Start, Timed};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use scenarios::trace_hash_of;
 pub use sim::{ActError, Carried, InFlight, NodeView, Sim, Step, Totals};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use spread::{SpreadConfig, SpreadResult};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use steady::{SteadyConfig, SteadyResult};
 pub use watch::{Learned, Watch};

@@ -1,4 +1,4 @@
-//! Tests that the modules of the node have no dependency cycles. Modules in a cycle cannot be read, moved or
+//! Tests that groups of modules have no dependency cycles. Modules in a cycle cannot be read, moved or
 //! tested separately. Dependencies are found from `use` declarations and `crate::` paths.
 
 use crate::project::Project;
@@ -75,10 +75,12 @@ fn used(module: &Module, code: &str, all: &BTreeMap<Module, String>) -> BTreeSet
 }
 
 #[track_caller]
-fn check(src: &Path) {
+fn check(crate_root: &str, within: &[&str]) {
+    let directory = Project::find().unwrap().root().join(crate_root).join(within.join("/"));
+    let within: Module = within.iter().map(|name| (*name).to_owned()).collect();
     let mut all = BTreeMap::new();
-    files(src, &[], &mut all);
-    assert!(all.len() > 20, "too few modules were found");
+    files(&directory, &within, &mut all);
+    assert!(all.len() > 2, "too few modules were found");
     let mut left: BTreeMap<&Module, BTreeSet<Module>> =
         all.iter().map(|(module, code)| (module, used(module, code, &all))).collect();
     while !left.is_empty() {
@@ -93,9 +95,14 @@ fn check(src: &Path) {
 
 #[test]
 fn node_modules_have_no_dependency_cycle() {
-    let node = Project::find().unwrap().root().join("node/src");
-    check(&node);
-    check(&node.join("bin/rumormill"));
+    check("node/src", &[]);
+    check("node/src/bin/rumormill", &[]);
+}
+
+#[test]
+fn broadcast_and_wire_modules_have_no_dependency_cycle() {
+    check("core/src", &["broadcast"]);
+    check("core/src", &["wire"]);
 }
 
 #[test]

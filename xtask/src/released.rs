@@ -207,6 +207,8 @@ fn rust_api(project: &Project, progress: &Progress, source: &Path, copy: &Path) 
     if target.join("doc").exists() {
         fs::remove_dir_all(target.join("doc"))?;
     }
+    // The tool ignores items that are hidden from the documentation, and this flag reveals them.
+    tool.env("RUSTDOCFLAGS", "--cfg semver_checks");
     process::open(tool.env("CARGO_TARGET_DIR", target))
 }
 

@@ -3,7 +3,9 @@
 //! The strategies are range broadcast (`ranges`), a computed k-ary tree (`tree`) and Plumtree (`plumtree`).
 //! This module only chooses targets and times. The engine sends the messages.
 
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod overlay;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod plumtree;
 pub(crate) mod ranges;
 pub(crate) mod recent;
@@ -11,6 +13,7 @@ pub(crate) mod throttle;
 pub mod tree;
 pub(crate) mod zones;
 
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use ranges::sender;
 
 use crate::id::NodeId;
@@ -28,6 +31,7 @@ use zones::Zones;
 /// Maximum number of writes that are announced to one peer or queued for it. Beyond this limit, the node
 /// falls back to anti-entropy repair.
 #[doc(alias = "pending updates limit")]
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub const NEWS_MAX: usize = 1_024;
 
 /// The broadcast state of a node.

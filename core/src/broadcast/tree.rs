@@ -7,6 +7,16 @@ use crate::config::Tuning;
 use alloc::vec::Vec;
 
 /// The shape of the tree. All nodes must use the same shape.
+///
+/// # Examples
+///
+/// ```
+/// use rumormill_core::broadcast::tree::Tree;
+///
+/// let tree = Tree { arity: 2, cycles: false };
+/// assert_eq!(tree.children(0, 6), [1, 2]);
+/// assert_eq!(tree.children(2, 6), [5]);
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tree {
     /// Number of children of each node. A value of 0 gives a tree without edges.

@@ -35,11 +35,15 @@ mod send;
 mod services;
 mod stats;
 
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use crate::membership::detector::Suspicion;
 pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use deadline::{Due, Watchdog};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use introspection::{Backlog, PendingProbe};
 pub use leave::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use links::PASSING_LINKS;
 pub use members::ForgetError;
 pub use notice::Notice;

@@ -56,6 +56,7 @@ impl Status {
     }
 
     /// Returns `true` if the member is down or has left.
+    #[doc(alias = "is_inactive")]
     pub fn is_gone(self) -> bool {
         matches!(self, Self::Down | Self::Left)
     }

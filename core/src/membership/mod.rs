@@ -6,7 +6,9 @@ mod absent;
 mod inactive;
 mod death_reports;
 pub(crate) mod detector;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod list;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod member;
 pub mod metadata;
 mod partners;

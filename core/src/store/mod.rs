@@ -6,10 +6,10 @@
 //! a tombstone.
 //!
 //! This file defines the map and `Store::change`, through which every modification goes. Read the other
-//! modules in this order: `runs` and `context` (the causal context), `place` and `write` (entry keys and
+//! modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
 //! their writes), `delta` (the transfer format), `rumors` (broadcast of single writes), `repair` and
-//! `question` (anti-entropy in batches), `edit` (local writes), `counter`, `ending` (expiry and tombstone
-//! collection), `memory` (the memory estimate), `doubt` (unconfirmed writes), `read` and `save`.
+//! `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`, `expiry` (expiry and tombstone
+//! collection), `memory` (the memory estimate), `unconfirmed`, `read` and `save`.
 //!
 //! The tests check these invariants after every step:
 //!
@@ -46,13 +46,17 @@ mod tests;
 pub use crate::state::key::{InvalidKey, KEY_BYTES_MAX, Key, Kind};
 pub use delta::{Delta, Question, RESERVED_PREFIX};
 pub use edit::WriteError;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use entry_key::Place;
 pub use limits::Limits;
 pub use read::{Entry, Reading};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use runs::SEQUENCE_MAX;
 pub use save::Saved;
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use unconfirmed::DOUBTED_MAX;
 pub use value::{InvalidValue, VALUE_BYTES_MAX, VALUE_DEPTH_MAX, Value};
+#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use write::{Content, Taken};
 
 use crate::base::shared::Shared;
@@ -84,6 +88,25 @@ pub type Merged = state::Merged<Delta>;
 ///
 /// Clones share their collections until one of them is modified, so the simulator can keep thousands of
 /// snapshots.
+///
+/// # Examples
+///
+/// ```
+/// use rumormill_core::store::Key;
+/// use rumormill_core::{Generation, Instant, NodeId, State, Store};
+///
+/// let mut a = Store::new(NodeId::new("a")?, Generation(1));
+/// let mut b = Store::new(NodeId::new("b")?, Generation(1));
+/// let (hits, now) = (Key::new("hits")?, Instant::ZERO);
+///
+/// // Each replica increments the counter concurrently, and then merges the other's update.
+/// let from_a = a.increment(&hits, 2, None, now)?.1.news.expect("a write produces an update");
+/// let from_b = b.increment(&hits, 3, None, now)?.1.news.expect("a write produces an update");
+/// a.merge(from_b.delta, now)?;
+/// b.merge(from_a.delta, now)?;
+/// assert_eq!((a.counter(&hits), b.counter(&hits)), (Some(5), Some(5)));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug, Clone)]
 pub struct Store {
     limits: Limits,

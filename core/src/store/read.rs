@@ -160,11 +160,13 @@ impl Store {
     }
 
     /// Returns the sequence number of the local writer's latest write, or 0 if it has not written.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn sequence(&self) -> u32 {
         self.sequence
     }
 
     /// Returns the entry key of a write, or `None` if the write is not stored.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn place(&self, writer: &Writer, sequence: u32) -> Option<&Place> {
         let writer = self.context.find(writer)?;
         self.standing.get(&Dot { writer, sequence })
@@ -172,6 +174,7 @@ impl Store {
 
     /// Returns `true` if the store has seen the given write to the entry `place`, even if the write is
     /// unconfirmed or superseded.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn has_seen(&self, writer: &Writer, sequence: u32, place: &Place) -> bool {
         self.context.find(writer).is_some_and(|writer| {
             let dot = Dot { writer, sequence };
@@ -180,11 +183,13 @@ impl Store {
     }
 
     /// Returns the highest sequence number up to which the store has seen every write of `writer`.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn seen_up_to(&self, writer: &Writer) -> u32 {
         self.context.find(writer).map_or(0, |id| self.seen_of(id).up_to())
     }
 
     /// Returns all known writers of `node`.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn writers_of<'a>(&'a self, node: &'a NodeId) -> impl Iterator<Item = &'a Writer> {
         self.context.iter().map(|(_, known)| &known.writer).filter(move |writer| writer.node == *node)
     }
@@ -198,6 +203,7 @@ impl Store {
     }
 
     /// Returns the highest sequence number of `writer` whose tombstone may have been purged from this store.
+    #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn purged(&self, writer: &Writer) -> u32 {
         self.context.find(writer).map_or(0, |id| self.context.get(id).purged)
     }

@@ -72,6 +72,7 @@ pub enum Content {
 /// An increment that was concurrent with the delete can arrive later, and carries the total of the whole run.
 /// The removed amount is subtracted from that total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(alias = "removed amount")]
 pub struct Taken {
     /// Sequence number of the first increment of the run.
     pub start: u32,

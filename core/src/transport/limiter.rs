@@ -24,6 +24,20 @@ pub enum Purpose {
 const TOKEN: u64 = 1_000_000;
 
 /// A node's rate limiter.
+///
+/// # Examples
+///
+/// ```
+/// use rumormill_core::transport::limiter::Purpose;
+/// use rumormill_core::{Instant, Limiter, LimiterConfig};
+///
+/// let now = Instant::ZERO;
+/// let mut limiter = Limiter::new(LimiterConfig::Bucket { capacity: 2, refill_per_s: 10, reserve: 1 }, now);
+/// assert!(limiter.take(Purpose::Eager, now));
+/// // The last token is reserved for anti-entropy.
+/// assert!(!limiter.take(Purpose::Eager, now));
+/// assert!(limiter.take(Purpose::Repair, now));
+/// ```
 #[derive(Debug, Clone)]
 pub struct Limiter {
     config: LimiterConfig,

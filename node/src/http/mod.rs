@@ -4,8 +4,8 @@
 //! This file contains the router and the middleware that applies to all routes. The handlers and the accept
 //! loop are in submodules.
 //!
-//! If the cluster has a key, `authenticator` authenticates each request and `permissions` authorises it. Without a key,
-//! every local program has full access, and `origin` decides which web pages do.
+//! If the cluster has a key, `authentication` identifies the client and `authorization` checks its role.
+//! Without a key, every local program has full access, and `origin` decides which web pages do.
 
 mod acks;
 mod api;
@@ -159,9 +159,9 @@ async fn middleware(
     };
     // Read before the token is checked: a token that passes while the gate is closed must be checked again.
     let syncing = node.as_ref().filter(|node| !node.is_gate_open());
-    let mut guest = authenticator.admit(&access, &head, nodes).await;
+    let mut caller = authenticator.admit(&access, &head, nodes).await;
     let mut not_ready = None;
-    if let (Some(node), Ok(Caller { permissions, .. })) = (syncing, &guest)
+    if let (Some(node), Ok(Caller { permissions, .. })) = (syncing, &caller)
         && permissions.check(need(&method, uri.path())).is_ok()
     {
         let has_token = permissions.token.is_some() && !permissions.is_new;
@@ -173,14 +173,14 @@ async fn middleware(
         if waits && !is_preflight(&method, &head.headers) {
             not_ready = node.pass_gate().await.err().map(Failure::from);
             if has_token {
-                guest = authenticator.admit(&access, &head, nodes).await;
+                caller = authenticator.admit(&access, &head, nodes).await;
             }
         }
     }
     // Load balancers and orchestrators call the probes under arbitrary host names. The responses contain
     // nothing sensitive.
     let is_probe = matches!(head.uri.path(), "/healthz" | "/readyz");
-    let mut response = match &guest {
+    let mut response = match &caller {
         Err(refusal) if !is_probe => {
             access.log(refusal, node.as_ref().map(NodeHandle::id));
             Failure::from(refusal.clone()).into_response()
@@ -188,10 +188,11 @@ async fn middleware(
         Ok(Caller { client_kind: ClientKind::Page(_), .. }) if is_preflight(&head.method, &head.headers) => {
             preflight(&head.headers)
         }
-        guest => {
-            let permissions = guest.as_ref().map_or(Permissions::NOTHING, |guest| guest.permissions.clone());
+        caller => {
+            let permissions =
+                caller.as_ref().map_or(Permissions::NOTHING, |caller| caller.permissions.clone());
             let refusal = permissions.check(need(&head.method, head.uri.path())).err();
-            match refusal.or_else(|| wrong_cluster(&head.headers, node.as_ref())).or(not_ready) {
+            match refusal.or_else(|| wrong_node(&head.headers, node.as_ref())).or(not_ready) {
                 Some(refusal) => refusal.into_response(),
                 None if permissions.credential.is_some()
                     && !admit_connection(&head.extensions, permissions.has_key) =>
@@ -199,10 +200,10 @@ async fn middleware(
                     full()
                 }
                 None => {
-                    // Handlers use the grant to end streams and sockets when the credential becomes invalid.
+                    // Handlers use the permissions to end streams and sockets when the credential becomes invalid.
                     head.extensions.insert(permissions);
                     let (body, arrival) = arrival(body);
-                    answered(next.run(Request::from_parts(head, body)), &arrival).await
+                    with_timeout(next.run(Request::from_parts(head, body)), &arrival).await
                 }
             }
         }
@@ -219,8 +220,8 @@ async fn middleware(
     }
     // Responses reflect current state, so disable heuristic caching.
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache"));
-    let (client_kind, proof) = match guest {
-        Ok(guest) => (Some(guest.client_kind), guest.proof),
+    let (client_kind, proof) = match caller {
+        Ok(caller) => (Some(caller.client_kind), caller.proof),
         // Let a page read why its credential was rejected.
         Err(refusal) => (origin.filter(|_| refusal.is_of_credential()).map(ClientKind::Page), None),
     };
@@ -243,7 +244,7 @@ fn admit_connection(extensions: &Extensions, has_key: bool) -> bool {
 
 /// Waits for the response with a timeout. If the request body was incomplete, the status is 408, which
 /// clients may retry. Otherwise it is 504, because the operation may have taken effect.
-async fn answered(answer: impl Future<Output = Response>, arrival: &AtomicBool) -> Response {
+async fn with_timeout(answer: impl Future<Output = Response>, arrival: &AtomicBool) -> Response {
     timeout(REQUEST_TIMEOUT, answer).await.unwrap_or_else(|_| {
         let (status, what) = match arrival.load(Ordering::Relaxed) {
             false => (StatusCode::REQUEST_TIMEOUT, "timed out receiving the request"),
@@ -259,11 +260,11 @@ async fn answered(answer: impl Future<Output = Response>, arrival: &AtomicBool) 
 
 /// Wraps a request body, and returns a flag that is set once the body has been received completely.
 fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
-    let has_come = Arc::new(AtomicBool::new(body.is_end_stream()));
+    let is_complete = Arc::new(AtomicBool::new(body.is_end_stream()));
     if body.is_end_stream() {
-        return (body, has_come);
+        return (body, is_complete);
     }
-    let noted = has_come.clone();
+    let noted = is_complete.clone();
     let rest = stream::unfold(body.into_data_stream(), move |mut body| {
         let noted = noted.clone();
         async move {
@@ -272,11 +273,11 @@ fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
             next.map(|data| (data, body))
         }
     });
-    (Body::from_stream(rest), has_come)
+    (Body::from_stream(rest), is_complete)
 }
 
 /// Returns an error if the request names another node, for example one that previously had this address.
-fn wrong_cluster(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
+fn wrong_node(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
     let (meant, own) = (headers.get(client::NODE)?, node?.id());
     let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
     let is_other = meant.as_bytes() != own.as_str().as_bytes();

@@ -130,15 +130,15 @@ fn manual_demo_is_driven_by_stdin() {
     let script = format!("hello\n{}q\n", "\n".repeat(60));
     child.stdin.take().expect("piped").write_all(script.as_bytes()).expect("write stdin");
     let Output { status, stdout, stderr } = child.wait_with_output().expect("wait for exit");
-    let said = text(&stdout);
+    let stderr_text = text(&stdout);
     assert!(status.success(), "{}", text(&stderr));
-    assert!(said.contains("n1 sets its string to \"hello\""), "{said}");
-    assert!(said.contains("n1 sends to "), "{said}");
+    assert!(stderr_text.contains("n1 sets its string to \"hello\""), "{stderr_text}");
+    assert!(stderr_text.contains("n1 sends to "), "{stderr_text}");
     assert_eq!(
-        said.matches("its string is now \"hello\"").count(),
+        stderr_text.matches("its string is now \"hello\"").count(),
         2,
-        "each of the other two nodes receives the value once: {said}"
+        "each of the other two nodes receives the value once: {stderr_text}"
     );
-    assert!(said.contains("now: n1 \"hello\"  n2 \"hello\"  n3 \"hello\""), "{said}");
-    assert!(!said.contains("did not complete"), "{said}");
+    assert!(stderr_text.contains("now: n1 \"hello\"  n2 \"hello\"  n3 \"hello\""), "{stderr_text}");
+    assert!(!stderr_text.contains("did not complete"), "{stderr_text}");
 }

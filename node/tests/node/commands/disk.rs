@@ -253,10 +253,10 @@ fn backup_of_every_kind_restores_into_another_cluster() {
         + r#"{"key":"late","kind":"register","value":1}"#;
     std::fs::write(&file, mixed).expect("a writable directory");
     let restored = output(&["restore", &file, "--url", &new.url]);
-    let said = text(&restored.stderr);
-    assert_eq!(restored.status.code(), Some(1), "{said}");
+    let stderr_text = text(&restored.stderr);
+    assert_eq!(restored.status.code(), Some(1), "{stderr_text}");
     for part in ["'visits'", "is a counter", "1 keys could not be written"] {
-        assert!(said.contains(part), "{said}");
+        assert!(stderr_text.contains(part), "{stderr_text}");
     }
     assert_eq!(new.request(&["get", "late"])["value"], 1, "the rest is restored");
     std::fs::write(&file, "{}").expect("a writable directory");

@@ -58,10 +58,10 @@ impl Fixture {
     #[track_caller]
     pub(super) fn fails(&self, script: &str, code: i32, part: &str) {
         let output = self.shell(script).output().expect("a shell");
-        let said = text(&output.stderr);
+        let stderr_text = text(&output.stderr);
         assert!(
-            output.status.code() == Some(code) && said.contains(part),
-            "{script}: {}: {said}",
+            output.status.code() == Some(code) && stderr_text.contains(part),
+            "{script}: {}: {stderr_text}",
             output.status
         );
     }

@@ -117,11 +117,11 @@ pub(super) fn value(arguments: &[&str]) -> Value {
 #[track_caller]
 pub(super) fn fails(arguments: &[&str], code: i32, parts: &[&str]) {
     let Output { status, stdout, stderr } = output(arguments);
-    let said = text(&stderr);
-    assert_eq!(status.code(), Some(code), "{arguments:?}: {said}");
+    let stderr_text = text(&stderr);
+    assert_eq!(status.code(), Some(code), "{arguments:?}: {stderr_text}");
     assert_eq!(text(&stdout), "", "{arguments:?}");
     for part in parts {
-        assert!(said.contains(part), "{arguments:?} stderr does not contain {part}: {said}");
+        assert!(stderr_text.contains(part), "{arguments:?} stderr does not contain {part}: {stderr_text}");
     }
 }
 

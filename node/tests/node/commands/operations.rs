@@ -338,10 +338,14 @@ fn empty_and_unrelated_environment_variables_are_ignored() {
         if name != "URL" {
             command.args(["--url", &node.url]);
         }
-        let said = text(&command.output().expect("run rumormill").stderr);
+        let stderr_text = text(&command.output().expect("run rumormill").stderr);
         assert!(
-            if name == "URL" { said.contains("127.0.0.1:7700") || said.is_empty() } else { said.is_empty() },
-            "{name}: {said}"
+            if name == "URL" {
+                stderr_text.contains("127.0.0.1:7700") || stderr_text.is_empty()
+            } else {
+                stderr_text.is_empty()
+            },
+            "{name}: {stderr_text}"
         );
     }
     let plain = succeeds(&["run", "--print-config"]);
@@ -412,8 +416,12 @@ fn report_covers_all_nodes_and_omits_secrets() {
     let report: Value = serde_json::from_str(&report).expect("JSON");
     for (at, name) in ["first", "second"].iter().enumerate() {
         let node = &report["nodes"][at];
-        assert_eq!((&node["node"], &node["said"]["status"]["node"]), (&json!(name), &json!(name)), "{node}");
-        assert!(node["said"]["trace"].as_array().is_some_and(|trace| !trace.is_empty()), "{node}");
+        assert_eq!(
+            (&node["node"], &node["stderr_text"]["status"]["node"]),
+            (&json!(name), &json!(name)),
+            "{node}"
+        );
+        assert!(node["stderr_text"]["trace"].as_array().is_some_and(|trace| !trace.is_empty()), "{node}");
     }
 }
 
@@ -426,14 +434,14 @@ fn node_notifies_systemd_of_readiness_and_shutdown() {
     let mut command = rumormill(&[]);
     command.env("NOTIFY_SOCKET", &path);
     let node = Process::start_by(command, "service", "127.0.0.1:0", &[]);
-    let said = || {
+    let stderr_text = || {
         let mut text = [0; 64];
         let length = socket.recv(&mut text).expect("receive notification");
         String::from_utf8_lossy(&text[..length]).into_owned()
     };
-    assert!(said().contains("READY=1"));
+    assert!(stderr_text().contains("READY=1"));
     terminate(&node.running.0);
-    assert!(said().contains("STOPPING=1"));
+    assert!(stderr_text().contains("STOPPING=1"));
     std::fs::remove_file(path).expect("path exists");
 }
 
@@ -483,13 +491,13 @@ fn cli_reaches_node_started_before_keygen() {
         command.env("XDG_CONFIG_HOME", &home);
         command
     };
-    let said = |mut command: Command| {
+    let stderr_text = |mut command: Command| {
         let output = command.output().expect("run rumormill");
         text(&output.stdout) + &text(&output.stderr)
     };
     let old = Process::start_by(at_home(&[]), "old", "127.0.0.1:0", &[]);
-    said(at_home(&["keygen"]));
-    assert_eq!(said(at_home(&["set", "color", "blue", "--url", &old.url])), "color = blue\n");
+    stderr_text(at_home(&["keygen"]));
+    assert_eq!(stderr_text(at_home(&["set", "color", "blue", "--url", &old.url])), "color = blue\n");
     assert_eq!(code(&old.url, "GET", "/api/v1/keys/color", ""), Some(200), "the node still needs no key");
     // `output` uses the key shared by the other tests, which is a different key.
     let refused = output(&["get", "color", "--url", &old.url]);

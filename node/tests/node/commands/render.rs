@@ -106,8 +106,9 @@ fn line_endings_are_preserved() {
 #[test]
 fn tilde_is_expanded_in_check_commands() {
     let fixture = Fixture::new("check-home", "");
-    let said = fixture.run("echo 1 | HOME=/h rumormill render - file --once --check 'echo ~/a/ ~b a~/'");
-    assert!(said.starts_with("/h/a/ ~b a~/ "), "{said}");
+    let stderr_text =
+        fixture.run("echo 1 | HOME=/h rumormill render - file --once --check 'echo ~/a/ ~b a~/'");
+    assert!(stderr_text.starts_with("/h/a/ ~b a~/ "), "{stderr_text}");
     fixture.write(
         "home.yaml",
         "services: [{name: a, check: {command: [cp, home.yaml, ~/copy], interval_ms: 100}}]",

@@ -46,10 +46,12 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
     fails(&["run", "--listen", "0.0.0.0:0"], 2, &["--advertise"]);
     let open = ["run", "--listen", "0.0.0.0:0", "--advertise", "http://192.0.2.7:1"];
     let output = rumormill(&open).env("XDG_CONFIG_HOME", "/nowhere").output().expect("run rumormill");
-    let said = text(&output.stderr);
+    let stderr_text = text(&output.stderr);
     assert!(
-        output.status.code() == Some(2) && said.contains("rumormill keygen") && said.contains("--insecure"),
-        "{said}"
+        output.status.code() == Some(2)
+            && stderr_text.contains("rumormill keygen")
+            && stderr_text.contains("--insecure"),
+        "{stderr_text}"
     );
     fails(&["get", ""], 2, &["must not be empty"]);
     fails(&["status", "--url", "https://x"], 2, &["--url", "TLS"]);

@@ -300,7 +300,7 @@ pub(crate) struct RunArgs {
     pub(crate) insecure: bool,
     /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
     /// automatically [default: keep data in memory only]
-    #[arg(long, value_name = "FOLDER", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "DIR", value_parser = parse::path_flag())]
     pub(crate) data_dir: Option<PathBuf>,
     /// Limit on the total size of keys and values [default: 1073741824]
     #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
@@ -338,7 +338,7 @@ pub(crate) struct RunArgs {
 pub(crate) struct PageArgs {
     /// Directory with the dashboard's files, as built by `cargo xtask bundle` [default: the built-in
     /// dashboard]
-    #[arg(long, value_name = "FOLDER", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "DIR", value_parser = parse::path_flag())]
     pub(crate) page: Option<PathBuf>,
     /// Allow browser requests from this origin, such as `https://gossip.example`; can be repeated. The node's
     /// own dashboard and those of nodes on loopback addresses are always allowed

@@ -174,19 +174,19 @@ impl Cluster {
         let mut stage = DemoCluster { specs: Vec::new(), tuning, pages, keys, nodes: Vec::new() };
         for at in 0..count {
             let port = if args.processes { port(args, at)? } else { 0 };
-            let place = NodeSpec { name: name(at), listen: SocketAddr::new(args.listen.ip(), port) };
-            stage.specs.push(place);
+            let spec = NodeSpec { name: name(at), listen: SocketAddr::new(args.listen.ip(), port) };
+            stage.specs.push(spec);
         }
         for at in 0..count {
             cluster.names.push(stage.specs[at].name.clone());
             if args.processes {
-                let (place, first) = (&stage.specs[at], &stage.specs[0]);
-                let mut command = processes::command(place, first, &args.tuning, key_file.as_deref())?;
+                let (spec, first) = (&stage.specs[at], &stage.specs[0]);
+                let mut command = processes::command(spec, first, &args.tuning, key_file.as_deref())?;
                 processes::add_options(&mut command, &PageArgs::default(), &LogArgs::default());
-                let child = processes::spawn(place, command)?;
-                cluster.children.push((place.name.clone(), child));
+                let child = processes::spawn(spec, command)?;
+                cluster.children.push((spec.name.clone(), child));
                 if at == 0 {
-                    processes::wait_for_response(place, stage.keys.as_ref(), &mut cluster.children).await?;
+                    processes::wait_for_response(spec, stage.keys.as_ref(), &mut cluster.children).await?;
                 }
             } else {
                 // Join in a binary tree, two new nodes per existing node. A single seed would reach its

@@ -37,7 +37,7 @@ pub(crate) struct DemoCluster {
 
 impl DemoCluster {
     pub(crate) fn clients(&self) -> Result<Vec<Client>, ClientError> {
-        self.specs.iter().map(|place| client(place, self.keys.as_ref())).collect()
+        self.specs.iter().map(|spec| client(spec, self.keys.as_ref())).collect()
     }
 
     /// Starts the node at index `at` and joins it through the node at index `through`, unless the two are
@@ -58,8 +58,8 @@ impl DemoCluster {
 }
 
 /// Creates an API client for a demo node.
-pub(crate) fn client(place: &NodeSpec, keys: Option<&Keys>) -> Result<Client, ClientError> {
-    let client = Client::new(&place.url())?;
+pub(crate) fn client(spec: &NodeSpec, keys: Option<&Keys>) -> Result<Client, ClientError> {
+    let client = Client::new(&spec.url())?;
     Ok(match keys {
         Some(keys) => client.with_keys(keys, DEFAULT_CLUSTER),
         None => client,

@@ -39,7 +39,7 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     };
     announce(&args, &cluster.specs, cluster.keys.as_ref()).await?;
     let outcome = tokio::select! {
-        () = signals::end() => Ok(()),
+        () = signals::termination() => Ok(()),
         outcome = play_on(args.scenario, &mut cluster) => outcome,
     };
     println!("stopping");
@@ -89,8 +89,8 @@ pub(crate) fn specs(args: &DemoArgs) -> anyhow::Result<Vec<NodeSpec>> {
 }
 
 pub(crate) fn print_nodes(specs: &[NodeSpec], pid: impl Fn(usize) -> u32) {
-    let row = |(at, place): (usize, &NodeSpec)| {
-        [place.name.clone(), place.url(), format!("ws://{}/gossip", place.listen), pid(at).to_string()]
+    let row = |(at, spec): (usize, &NodeSpec)| {
+        [spec.name.clone(), spec.url(), format!("ws://{}/gossip", spec.listen), pid(at).to_string()]
     };
     let rows: Vec<_> = specs.iter().enumerate().map(row).collect();
     print!("{}", output::table(["NODE", "DASHBOARD AND API", "GOSSIP", "PID"], &rows));

@@ -19,7 +19,7 @@ q Enter      quit
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     let specs = specs(&args)?;
-    let named = specs.iter().map(|place| Ok((NodeId::new(&place.name)?, place.listen)));
+    let named = specs.iter().map(|spec| Ok((NodeId::new(&spec.name)?, spec.listen)));
     let named = named.collect::<anyhow::Result<Vec<_>>>()?;
     let mut cluster = ManualCluster::start(&named).await.map_err(start_error::explain)?;
     let rows: Vec<_> =
@@ -30,7 +30,7 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     );
     let outcome = tokio::select! {
         outcome = prompt_loop(&mut cluster) => outcome,
-        () = signals::end() => Ok(()),
+        () = signals::termination() => Ok(()),
     };
     cluster.shutdown().await;
     outcome

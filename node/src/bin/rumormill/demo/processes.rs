@@ -32,11 +32,11 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     let found = key_file::for_demo(&args.key, args.insecure)?;
     let (key_file, keys) = found.unzip();
     let mut children = Vec::new();
-    for place in &specs {
-        let mut command = command(place, &specs[0], &args.tuning, key_file.as_deref())?;
+    for spec in &specs {
+        let mut command = command(spec, &specs[0], &args.tuning, key_file.as_deref())?;
         add_options(&mut command, &args.pages, &log);
-        children.push((place.name.clone(), spawn(place, command)?));
-        if let Err(error) = wait_for_response(place, keys.as_ref(), &mut children).await {
+        children.push((spec.name.clone(), spawn(spec, command)?));
+        if let Err(error) = wait_for_response(spec, keys.as_ref(), &mut children).await {
             end(children).await;
             return Err(error);
         }
@@ -53,7 +53,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     }
     let (tuning, pages) = (args.tuning.tuning()?, Pages::default());
     let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
-    let (signal, play) = (signals::end(), play_on(args.scenario, &mut stage));
+    let (signal, play) = (signals::termination(), play_on(args.scenario, &mut stage));
     tokio::pin!(signal, play);
     loop {
         tokio::select! {
@@ -78,22 +78,22 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Builds the command that starts the node at `place` and joins it through `first`.
+/// Builds the command that starts the node at `spec` and joins it through `first`.
 pub(crate) fn command(
-    place: &NodeSpec,
+    spec: &NodeSpec,
     first: &NodeSpec,
     tuning: &TuningArgs,
     key_file: Option<&Path>,
 ) -> anyhow::Result<Command> {
     let program = std::env::current_exe().context("failed to locate the rumormill executable")?;
     let mut command = Command::new(program);
-    command.args(["run", "--until-stdin-ends", "--name", &place.name]);
-    command.args(["--listen", &place.listen.to_string()]);
+    command.args(["run", "--until-stdin-ends", "--name", &spec.name]);
+    command.args(["--listen", &spec.listen.to_string()]);
     match key_file {
         Some(path) => command.arg("--key-file").arg(path),
         None => command.arg("--insecure"),
     };
-    if place.listen != first.listen {
+    if spec.listen != first.listen {
         command.args(["--join", &first.url()]);
     }
     let numbers = [
@@ -127,19 +127,19 @@ pub(crate) fn add_options(command: &mut Command, pages: &PageArgs, log: &LogArgs
     }
 }
 
-pub(crate) fn spawn(place: &NodeSpec, mut command: Command) -> anyhow::Result<Child> {
+pub(crate) fn spawn(spec: &NodeSpec, mut command: Command) -> anyhow::Result<Child> {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true);
-    command.spawn().with_context(|| format!("failed to start the process for {}", place.name))
+    command.spawn().with_context(|| format!("failed to start the process for {}", spec.name))
 }
 
 /// Waits until the most recently started node responds. If the node exits instead, it prints the cause to the
 /// inherited stderr.
 pub(crate) async fn wait_for_response(
-    place: &NodeSpec,
+    spec: &NodeSpec,
     keys: Option<&Keys>,
     children: &mut [(String, Child)],
 ) -> anyhow::Result<()> {
-    let client = client(place, keys)?;
+    let client = client(spec, keys)?;
     let limit = Instant::now() + START_LIMIT;
     let (name, child) = children.last_mut().context("no node process was started")?;
     loop {
@@ -155,7 +155,7 @@ pub(crate) async fn wait_for_response(
             return Ok(());
         }
         if Instant::now() > limit {
-            bail!("{name} did not respond at {} within {} s", place.url(), START_LIMIT.as_secs());
+            bail!("{name} did not respond at {} within {} s", spec.url(), START_LIMIT.as_secs());
         }
         sleep(POLL_INTERVAL).await;
     }

@@ -82,7 +82,7 @@ async fn counter(cluster: &DemoCluster) -> anyhow::Result<()> {
         sleep(POLL_INTERVAL).await;
     }
     let rows: Vec<_> =
-        cluster.specs.iter().zip(&sums).map(|(place, sum)| [place.name.clone(), sum.to_string()]).collect();
+        cluster.specs.iter().zip(&sums).map(|(spec, sum)| [spec.name.clone(), sum.to_string()]).collect();
     print!("{}", output::table(["NODE", "READS"], &rows));
     println!(
         "All nodes agree: {count} × {INCREMENTS} = {expected}. Written in {added_ms} ms, converged after {} ms.",
@@ -101,9 +101,9 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
     println!("The nodes take turns writing settings. A watcher on each node reports when they arrive.");
     let (tell, mut told) = mpsc::channel(1_024);
     let mut watchers = JoinSet::new();
-    for (place, client) in cluster.specs.iter().zip(&clients) {
+    for (spec, client) in cluster.specs.iter().zip(&clients) {
         let mut follow = client.watch(SETTINGS, None).await?;
-        let (name, tell) = (place.name.clone(), tell.clone());
+        let (name, tell) = (spec.name.clone(), tell.clone());
         watchers.spawn(async move {
             while let Ok(Some(next)) = follow.next().await {
                 let WatchItem::Event(event) = next else { continue };
@@ -196,7 +196,7 @@ async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
 }
 
 fn step(cluster: &DemoCluster, what: &str) {
-    println!("\n{} {what}.", cluster.specs.last().map_or("", |place| &place.name));
+    println!("\n{} {what}.", cluster.specs.last().map_or("", |spec| &spec.name));
 }
 
 async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), ClientError> {

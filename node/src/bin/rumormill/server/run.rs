@@ -88,7 +88,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         tokio::select! {
             end = ends.next() => {
                 systemd::stops();
-                if end == Termination::System {
+                if end == Termination::Terminate {
                     drain(&node, &settings, &mut ends).await;
                 }
                 leave(&node, &settings, &mut ends).await;

@@ -67,13 +67,13 @@ pub(crate) fn print(text: &str) -> anyhow::Result<()> {
 
 /// Replaces `std::println!`, which panics if stdout is closed.
 macro_rules! println {
-    () => { $crate::support::output::say("\n") };
-    ($($text:tt)*) => { $crate::support::output::say(&format!("{}\n", format_args!($($text)*))) };
+    () => { $crate::support::output::print_or_exit("\n") };
+    ($($text:tt)*) => { $crate::support::output::print_or_exit(&format!("{}\n", format_args!($($text)*))) };
 }
 
 /// Replaces `std::print!`, which panics if stdout is closed.
 macro_rules! print {
-    ($($text:tt)*) => { $crate::support::output::say(&format!($($text)*)) };
+    ($($text:tt)*) => { $crate::support::output::print_or_exit(&format!($($text)*)) };
 }
 
 /// Replaces `std::eprintln!` with a version that ignores write errors.
@@ -81,7 +81,7 @@ macro_rules! eprintln {
     ($($text:tt)*) => { drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{}\n", format_args!($($text)*)))) };
 }
 
-pub(crate) fn say(text: &str) {
+pub(crate) fn print_or_exit(text: &str) {
     if let Err(error) = print(text) {
         eprintln!("error: {error:#}");
         std::process::exit(1);

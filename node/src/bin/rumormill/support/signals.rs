@@ -6,13 +6,13 @@ use std::io;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Termination {
     /// Ctrl-C (SIGINT), from a user who is waiting for the process to exit.
-    Person,
+    Interrupt,
     /// SIGTERM, from a supervisor. Requests may still be routed to the node.
-    System,
+    Terminate,
 }
 
 /// Waits for Ctrl-C or SIGTERM.
-pub(crate) async fn end() {
+pub(crate) async fn termination() {
     match Terminations::new() {
         Ok(mut ends) => drop(ends.next().await),
         Err(_) => std::future::pending().await,
@@ -40,8 +40,8 @@ mod system {
         /// Waits for the next signal.
         pub(crate) async fn next(&mut self) -> Termination {
             tokio::select! {
-                _ = self.interrupts.recv() => Termination::Person,
-                _ = self.terminations.recv() => Termination::System,
+                _ = self.interrupts.recv() => Termination::Interrupt,
+                _ = self.terminations.recv() => Termination::Terminate,
             }
         }
     }
@@ -78,7 +78,7 @@ mod system {
             if tokio::signal::ctrl_c().await.is_err() {
                 std::future::pending::<()>().await;
             }
-            Termination::Person
+            Termination::Interrupt
         }
     }
 
