@@ -176,7 +176,7 @@ pub(crate) async fn serve(
                 });
             }
             Err(error) => {
-                warn_once!("accept", &error, %error, "failed to accept a connection; retrying");
+                warn_once!(target: "rumormill_node::http::server", "accept", &error, %error, "failed to accept a connection; retrying");
                 sleep(ACCEPT_PAUSE).await;
             }
         }

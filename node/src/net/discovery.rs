@@ -64,6 +64,7 @@ async fn look_up_now(name: &Name, look_up: Lookup) -> Vec<Address> {
     look_up(name.clone()).await.unwrap_or_else(|error| {
         let host = &name.host;
         warn_once!(
+            target: "rumormill_node::discovery",
             "look up",
             host,
             host,

@@ -88,14 +88,16 @@ pub(crate) fn is_new(what: &str, of: impl fmt::Display, lasts: Duration) -> bool
 
 /// Logs a warning, or a debug message if the same warning was logged recently.
 macro_rules! warn_once {
-    ($what:literal, $of:expr, $($logged_at:tt)*) => {
-        $crate::observability::log::warn_once!(after std::time::Duration::ZERO, $what, $of, $($logged_at)*)
+    (target: $target:expr, $what:literal, $of:expr, $($message:tt)*) => {
+        $crate::observability::log::warn_once!(
+            target: $target, after std::time::Duration::ZERO, $what, $of, $($message)*
+        )
     };
-    (after $lasts:expr, $what:literal, $of:expr, $($logged_at:tt)*) => {
-        if $crate::observability::log::is_new($what, $of, $lasts) {
-            tracing::warn!(target: TARGET, $($logged_at)*);
+    (target: $target:expr, after $delay:expr, $what:literal, $of:expr, $($message:tt)*) => {
+        if $crate::observability::log::is_new($what, $of, $delay) {
+            tracing::warn!(target: $target, $($message)*);
         } else {
-            tracing::debug!(target: TARGET, $($logged_at)*);
+            tracing::debug!(target: $target, $($message)*);
         }
     };
 }
@@ -131,6 +133,7 @@ pub(crate) fn closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, 
         }
         CloseCode::Myself => {}
         _ => warn_once!(
+            target: TARGET,
             "refused",
             format_args!("{node} {code} {reason}"),
             %node, remote, %code, number = code.number(), %reason, "rejected a connection"
@@ -144,6 +147,7 @@ pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason
         debug!(target: TARGET, %node, remote, %code, %reason, "the peer closed a link");
     } else {
         warn_once!(
+            target: TARGET,
             "was refused",
             format_args!("{node} {remote} {code}"),
             %node, remote, %code, number = code.number(), %reason, "the peer rejected the connection"
@@ -161,6 +165,7 @@ pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_
     let node = engine.id();
     if remote.starts_with("ws") && !is_member(remote) {
         warn_once!(
+            target: TARGET,
             after if is_refused { Duration::ZERO } else { UNREACHABLE_WARNING_AFTER },
             "cannot join",
             format_args!("{node} {remote}"),
@@ -196,6 +201,7 @@ pub(crate) fn event(node: &NodeId, event: &Event) {
         }
         Event::ClockAhead { from, writes } => {
             warn_once!(
+                target: TARGET,
                 "clock",
                 format_args!("{node} {from}"),
                 %node, %from, writes, "received writes with timestamps from the future; check the clocks of all nodes"
