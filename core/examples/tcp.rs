@@ -196,6 +196,8 @@ fn write_replicates_to_other_node() -> Result<(), Box<dyn Error>> {
     let key = Key::new("color")?;
     one.sender.send(Wakeup::Set(key.clone(), Value::text("blue")?))?;
     thread::spawn(move || one.run(|_, _| true));
-    other.run(|_, engine| engine.state().register(&key).is_none())?;
+    let (done, replicated) = channel();
+    thread::spawn(move || done.send(other.run(|_, engine| engine.state().register(&key).is_none())));
+    replicated.recv_timeout(Duration::from_secs(30))??;
     Ok(())
 }

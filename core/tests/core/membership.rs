@@ -366,10 +366,10 @@ fn merged_clusters_keep_one_node_per_name() {
 fn stale_peer_does_not_resurrect_a_purged_member() {
     let tuning = Tuning { forget_us: Duration::from_secs(60), ..Tuning::default() };
     let mut net = Net::joined(&ABCDE, tuning);
-    net.kill("c");
     // A suspended process keeps its outdated member list.
     let asleep = net.engines.remove(&id("e")).expect("the node is running");
-    assert!(asleep.members().is_active(&id("c")));
+    net.kill("c");
+    assert_eq!(asleep.members().status(&id("c")), Some(Status::Alive));
     net.run_until("c is down", |net| status(net, "a", "c") == Some(Status::Down));
     net.run(Duration::from_secs(50));
     assert_eq!(status(&net, "a", "c"), Some(Status::Down), "c has not been purged yet");

@@ -13,9 +13,9 @@ fn concurrent_edits_settle_with_messages_linear_in_nodes_and_edits() {
                 assert!(settled.took.is_some(), "{strategy}, {nodes} nodes, {count} edits: {settled:?}");
                 settled.messages as f64 / f64::from(nodes * count)
             };
-            // `hybrid` needs at most two messages per node and write. Before its tree has formed, Plumtree
+            // `hybrid` sends each write to each node once. Before its tree has formed, Plumtree
             // floods about six neighbours and sends announcements and prunes as well.
-            let bound = if strategy == Strategy::Hybrid { 2.5 } else { 10.0 };
+            let bound = if strategy == Strategy::Hybrid { 1.1 } else { 10.0 };
             for (nodes, count) in [(16, 1), (16, 16), (32, 8), (32, 32)] {
                 let cost = per_node_and_edit(nodes, count);
                 assert!(cost < bound, "{strategy}, {nodes} nodes, {count} edits: {cost}");
