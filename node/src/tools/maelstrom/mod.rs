@@ -7,6 +7,8 @@
 mod links;
 mod protocol;
 mod workloads;
+#[cfg(test)]
+mod tests;
 
 pub use links::{ANSWER_WITHIN, GATHER};
 pub use workloads::{UnknownWorkload, Workload};
@@ -47,10 +49,11 @@ where
     R: BufRead + Send + 'static,
 {
     let clock = Clock::start();
-    let mut server = Server::new(tuning, workload, clock.start_ms());
+    let seed = RandomState::new().hash_one(clock.start_ms());
+    let mut server = Server::new(tuning, workload, clock.start_ms(), seed);
     let (lines, received) = mpsc::sync_channel(LINES_MAX);
     // The thread exits at the end of the input, or at the first line after the receiver is dropped.
-    thread::spawn(move || input.lines().try_for_each(|line| lines.send(line).ok()));
+    thread::Builder::new().spawn(move || input.lines().try_for_each(|line| lines.send(line).ok()))?;
     loop {
         server.tick(clock.now());
         for line in server.lines.drain(..) {
@@ -77,6 +80,7 @@ struct Server {
     workload: Option<Workload>,
     /// The node's generation: its start time in milliseconds since the Unix epoch.
     generation_ms: u64,
+    seed: u64,
     generated: u64,
     node: Option<Node>,
     /// Pending output lines, including their line endings.
@@ -91,8 +95,8 @@ struct Node {
 }
 
 impl Server {
-    fn new(tuning: Tuning, workload: Option<Workload>, generation_ms: u64) -> Self {
-        Self { tuning, workload, generation_ms, generated: 0, node: None, lines: Vec::new() }
+    fn new(tuning: Tuning, workload: Option<Workload>, generation_ms: u64, seed: u64) -> Self {
+        Self { tuning, workload, generation_ms, seed, generated: 0, node: None, lines: Vec::new() }
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -209,9 +213,8 @@ impl Server {
             ..EngineConfig::new(CLUSTER, own.clone())
         };
         let store = Store::new(own, Generation(self.generation_ms));
-        let seed = RandomState::new().hash_one(self.generation_ms);
-        let mut engine =
-            Engine::with_members(config, store, members, seed, now).map_err(|error| error.to_string())?;
+        let mut engine = Engine::with_members(config, store, members, self.seed, now)
+            .map_err(|error| error.to_string())?;
         let mut links = Links::default();
         links.perform(&mut engine, now);
         Ok(Node { name, engine, links })

@@ -1,5 +1,5 @@
 //! A small Maelstrom-like harness. It runs nodes as processes, delivers their messages with a delay, drops
-//! messages that cross a partition, counts messages between nodes, and sends client requests. The tests check
+//! messages that cross a partition, and sends client requests. The tests check
 //! the responses.
 
 use crate::support::LIMIT;
@@ -23,9 +23,9 @@ pub(super) struct Bench {
     /// The partition that each node is in. All values are equal if the network is whole.
     sides: Vec<usize>,
     /// Number of messages between nodes, including dropped ones.
-    pub(super) messages: u64,
+    messages: u64,
     asked: u64,
-    answers: BTreeMap<u64, (Instant, Value)>,
+    answers: BTreeMap<u64, Value>,
 }
 
 /// Arrival time, sequence number, sender, receiver and content.
@@ -101,11 +101,11 @@ impl Bench {
 
     pub(super) fn call(&mut self, at: usize, body: Value) -> Value {
         let number = self.request(at, body);
-        self.answered(number).1
+        self.response(number)
     }
 
     /// Waits for the response to a request.
-    pub(super) fn answered(&mut self, number: u64) -> (Instant, Value) {
+    pub(super) fn response(&mut self, number: u64) -> Value {
         let end = Instant::now() + LIMIT;
         loop {
             if let Some(answer) = self.answers.remove(&number) {
@@ -147,7 +147,7 @@ impl Bench {
             self.in_flight.push(Reverse((arrives, self.messages, from, to, line)));
         } else {
             let number = message["body"]["in_reply_to"].as_u64().expect("a reply has in_reply_to");
-            self.answers.insert(number, (Instant::now(), message["body"].clone()));
+            self.answers.insert(number, message["body"].clone());
         }
     }
 

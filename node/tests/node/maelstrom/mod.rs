@@ -1,8 +1,8 @@
 //! Tests `rumormill maelstrom` under the conditions of the Gossip Glomers challenges: 25 nodes, 100 ms
 //! latency, 100 operations per second of which half are reads, and partitions.
 //!
-//! The message count is asserted, unless the harness itself fell behind in every attempt, which the test then
-//! reports. Latencies depend on machine load and are only printed (`--nocapture`).
+//! Message counts and latencies of real processes depend on machine load, so a unit test of the driver checks
+//! those in virtual time.
 
 mod bench;
 
@@ -10,74 +10,30 @@ use crate::support::LIMIT;
 use bench::Bench;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::io::{Write, stderr};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-
-/// The strictest limit of any challenge (3e).
-const MESSAGES_PER_OPERATION_MAX: f64 = 20.0;
-
-/// Maximum scheduling delay at which the message count is meaningful. If the harness is starved of CPU, so
-/// are the nodes. They then time out on each other, and the resulting probes inflate the count.
-const LATE: Duration = Duration::from_millis(50);
-
-/// Number of attempts before the machine is considered too busy for the measurement.
-const TRIES: usize = 3;
-
-/// Serialises the tests that run 25 nodes, which would otherwise distort each other's measurements.
-static ALONE: Mutex<()> = Mutex::new(());
 
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The results of a load run.
-struct Load {
-    written: BTreeSet<u64>,
-    operations: u64,
-    /// Stable latencies in ascending order.
-    latencies: Vec<Duration>,
-    /// The largest scheduling delay of any operation.
-    late: Duration,
-}
-
-/// Sends 100 broadcasts and reads per second to random nodes, and measures stable latency.
-///
-/// Stable latency is the time from a write's acknowledgement to the start of the last read that misses it, as
-/// defined by Jepsen's `set-full` checker, which Maelstrom uses.
-fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench, u64)) -> Load {
-    let (begun, operations) = (Instant::now(), seconds * 100);
-    let mut asked = Vec::new();
-    let (mut random, mut late) = (1, Duration::ZERO);
-    for operation in 0..operations {
+/// Sends 100 broadcasts and reads per second to random nodes, and returns the messages that were written.
+fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench, u64)) -> BTreeSet<u64> {
+    let (begun, mut random) = (Instant::now(), 1);
+    let mut requests = Vec::new();
+    for operation in 0..seconds * 100 {
         if operation % 100 == 0 {
             each_second(bench, operation / 100);
         }
-        late = late.max(begun.elapsed().saturating_sub(PAUSE * operation as u32));
         let at = next(&mut random) as usize % bench.len();
         let writes = next(&mut random).is_multiple_of(2);
         let body =
             if writes { json!({"type": "broadcast", "message": operation}) } else { json!({"type": "read"}) };
-        asked.push((bench.request(at, body), Instant::now(), writes.then_some(operation)));
+        requests.push((bench.request(at, body), writes.then_some(operation)));
         bench.carry(begun + PAUSE * (operation as u32 + 1));
     }
-    bench.carry(Instant::now() + Duration::from_secs(2));
-    let (mut written, mut reads) = (Vec::new(), Vec::new());
-    for (number, at, message) in asked {
-        let (answered, body) = bench.answered(number);
-        match message {
-            Some(message) => {
-                assert_eq!(body["type"], "broadcast_ok", "{body}");
-                written.push((message, answered));
-            }
-            None => reads.push((at, messages(&body))),
-        }
+    for (number, message) in &requests {
+        let body = bench.response(*number);
+        assert_eq!(body["type"], if message.is_some() { "broadcast_ok" } else { "read_ok" }, "{body}");
     }
-    let stable = |(message, known): &(u64, Instant)| {
-        let lacking = reads.iter().rev().find(|(_, read)| !read.contains(message));
-        lacking.map_or(Duration::ZERO, |(at, _)| at.saturating_duration_since(*known))
-    };
-    let mut latencies: Vec<Duration> = written.iter().map(stable).collect();
-    latencies.sort();
-    Load { written: written.into_iter().map(|(message, _)| message).collect(), operations, latencies, late }
+    requests.into_iter().filter_map(|(_, message)| message).collect()
 }
 
 /// A deterministic pseudo-random generator.
@@ -116,38 +72,10 @@ fn topology(bench: &mut Bench) {
 }
 
 #[test]
-fn broadcast_stays_within_gossip_glomers_message_limit() {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    for tried in 1..=TRIES {
-        let mut bench = Bench::start(25, &[]);
-        topology(&mut bench);
-        let Load { written, operations, latencies, late } = load(&mut bench, 15, |_, _| {});
-        all_read(&mut bench, |read| messages(read) == written);
-        let per_operation = bench.messages as f64 / operations as f64;
-        let median = latencies[latencies.len() / 2];
-        let longest = latencies.last().expect("there were writes");
-        let found = format!(
-            "{per_operation:.1} messages per operation; stable after {median:?}, at most {longest:?}; asked {late:?} late"
-        );
-        println!("{found}");
-        if per_operation < MESSAGES_PER_OPERATION_MAX {
-            return;
-        }
-        assert!(late >= LATE, "too many: {found}");
-        if tried == TRIES {
-            // Write to stderr directly, because the test runner captures the output of passing tests.
-            writeln!(stderr(), "LATE, so messages were counted but not judged: {found}")
-                .expect("stderr is open");
-        }
-    }
-}
-
-#[test]
 fn broadcast_reaches_all_nodes_despite_partitions() {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let mut bench = Bench::start(25, &[]);
     topology(&mut bench);
-    let Load { written, operations, .. } = load(&mut bench, 16, |bench, second| match second {
+    let written = load(&mut bench, 16, |bench, second| match second {
         2 => bench.cut(|at| at % 2),
         8 => bench.heal(),
         10 => bench.cut(|at| usize::from(at < 8)),
@@ -155,7 +83,6 @@ fn broadcast_reaches_all_nodes_despite_partitions() {
         _ => {}
     });
     all_read(&mut bench, |read| messages(read) == written);
-    println!("{:.1} messages per operation with two cuts", bench.messages as f64 / operations as f64);
 }
 
 #[test]
