@@ -21,6 +21,7 @@ mod cluster;
 mod dns;
 mod sse;
 mod metrics;
+mod normalize;
 mod observe;
 mod peers;
 mod openapi;
@@ -54,11 +55,12 @@ use authorization::{Permissions, need};
 use axum::body::{Body, HttpBody};
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state, map_request};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use futures_util::{StreamExt, stream};
+use normalize::is_preflight;
 use origin::ClientKind;
 use problem::{BODY_BYTES_MAX, Failure, full, problem};
 use requests::{Remote, Requests};
@@ -97,7 +99,7 @@ pub(crate) fn router(
         requests: requests.clone(),
     };
     let name = node.id().clone();
-    Router::new()
+    let routes = Router::new()
         .merge(openapi::described(api::router))
         .route("/metrics", get(metrics::metrics))
         .route("/healthz", get(api::healthz))
@@ -110,7 +112,9 @@ pub(crate) fn router(
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(Extension(authenticator))
         .layer(Extension(requests))
-        .layer(from_fn_with_state(guard, middleware))
+        .layer(from_fn_with_state(guard, middleware));
+    // A router's own layers run after routing, so the rewriting needs an outer router.
+    Router::new().fallback_service(routes).layer(map_request(normalize::normalize))
 }
 
 /// Returns a router with only the gossip socket, for nodes without an API.
@@ -282,11 +286,6 @@ fn wrong_node(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure>
     let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
     let is_other = meant.as_bytes() != own.as_str().as_bytes();
     is_other.then(|| problem(StatusCode::MISDIRECTED_REQUEST, "misdirected", "Misdirected request", detail))
-}
-
-/// Returns `true` for a CORS preflight request.
-fn is_preflight(method: &Method, headers: &HeaderMap) -> bool {
-    method == Method::OPTIONS && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
 }
 
 /// Responds to a CORS preflight. An allowed origin may use any method and header.

@@ -103,6 +103,11 @@ const RULES: [Rule; 5] = [
     Rule { need: Need::Synced, routes: &[], commands: &["backup", "restore"], calls: &[] },
 ];
 
+/// Returns the path pattern of every route.
+pub(crate) fn route_paths() -> impl Iterator<Item = &'static str> {
+    RULES.iter().flat_map(|rule| rule.routes).filter_map(|route| Some(route.split_once(' ')?.1))
+}
+
 /// Returns the requirement of an HTTP request. The dashboard's files need nothing.
 pub(crate) fn route_need(method: &str, path: &str) -> Need {
     let method = if method == "HEAD" { "GET" } else { method };

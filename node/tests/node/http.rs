@@ -27,6 +27,53 @@ async fn status_and_members_routes_report_cluster_state() {
     assert_eq!(request(&nodes[0], "GET", "/healthz", &[], "").await.body, "ok\n");
 }
 
+/// HAProxy sends `OPTIONS` without a `Host` header, and with the path `/` unless another is configured.
+#[tokio::test]
+async fn options_requests_reach_the_probes() {
+    let node = node("probed").start().await.expect("the node starts");
+    node.ready().await.expect("the node is running");
+    let status = async |path: &str| {
+        let mut stream = TcpStream::connect(node.local_addr()).await.expect("the node listens");
+        stream
+            .write_all(format!("OPTIONS {path} HTTP/1.0\r\n\r\n").as_bytes())
+            .await
+            .expect("the node reads");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.expect("the node responds");
+        response[9..12].to_owned()
+    };
+    assert_eq!([status("/healthz").await, status("/readyz").await, status("/").await], ["200"; 3]);
+    node.drain().await.expect("the node is running");
+    assert_eq!(
+        [status("/healthz").await, status("/readyz/").await, status("/").await],
+        ["200", "503", "503"]
+    );
+}
+
+#[tokio::test]
+async fn trailing_slash_is_ignored_except_in_a_key() {
+    let node = node("slash").start().await.expect("the node starts");
+    for path in
+        ["/healthz/", "/metrics/", "/api/v1/status/", "/api/v1/openapi.json/", "/api/v1/seen/slash/1/"]
+    {
+        assert_eq!(request(&node, "GET", path, &[], "").await.status, 200, "{path}");
+    }
+    for path in ["keys/a", "keys/a/"] {
+        assert_eq!(
+            request(&node, "PUT", &format!("/api/v1/{path}"), &[], r#"{"value": 1}"#).await.status,
+            200
+        );
+    }
+    assert_eq!(request(&node, "POST", "/api/v1/counters/c/", &[], "{}").await.json()["name"], "c/");
+    let keys = async |path| {
+        let list = request(&node, "GET", path, &[], "").await.json();
+        list["keys"].as_array().expect("a list").iter().map(|entry| entry["key"].clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(keys("/api/v1/keys/").await, ["a", "a/", "c/"]);
+    assert_eq!(keys("/api/v1/keys/?prefix=a").await, ["a", "a/"]);
+    assert_eq!(request(&node, "DELETE", "/api/v1/keys/", &[], "").await.status, 405);
+}
+
 #[tokio::test]
 async fn keys_and_counters_are_written_and_read() {
     let nodes = cluster(2, |builder| builder).await;
