@@ -20,13 +20,17 @@ use rumormill_node::{maelstrom, rlimit};
 use std::io::{BufReader, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
-use support::{exit, logs, output};
+use support::{exit, logs, output, signals, threads};
 
 /// mimalloc returns unused memory to the operating system in cases where the system allocator retains it.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    #[cfg(target_os = "linux")]
+    if let Some(code) = support::init::supervise() {
+        return code;
+    }
     let args = without_empty_variables(Args::command()).get_matches();
     match Args::from_arg_matches(&args).map_or_else(|error| error.exit(), run) {
         Ok(()) => ExitCode::SUCCESS,
@@ -60,6 +64,8 @@ fn format_error(error: &anyhow::Error) -> String {
 }
 
 fn run(args: Args) -> anyhow::Result<()> {
+    let uses_all_cores = matches!(args.command, Command::Demo(_) | Command::Sim(_) | Command::Bench(_));
+    threads::check(if uses_all_cores { threads::cores() } else { 0 })?;
     if let Command::Run(run) = args.command {
         return run_node(*run, args.log);
     }
@@ -130,7 +136,10 @@ fn block_on(threads: Threads, work: impl Future<Output = anyhow::Result<()>>) ->
         Threads::Many => tokio::runtime::Builder::new_multi_thread(),
     };
     let runtime = builder.enable_all().build()?;
-    let outcome = runtime.block_on(work);
+    let outcome = runtime.block_on(async {
+        signals::ignore_unused()?;
+        work.await
+    });
     // A normal shutdown would wait for any thread that is blocked reading stdin.
     runtime.shutdown_background();
     outcome

@@ -5,7 +5,7 @@
 
 use super::connect::{client, explain, print_json};
 use crate::args::Target;
-use crate::support::output::{print, table};
+use crate::support::output::{natural_key, print, table};
 use rumormill_api::{MemberList, StatusView};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -45,10 +45,14 @@ pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
     unknown.extend(
         members.iter().filter(|member| !member.status.is_active()).map(|member| member.id.to_string()),
     );
-    let held: Vec<KeyUsage> = held.into_values().collect();
+    let mut held: Vec<KeyUsage> = held.into_values().collect();
     if target.json {
         return print_json(&serde_json::json!({ "keys": held, "unknown": unknown }));
     }
+    for usage in &mut held {
+        usage.only_key_of.sort_by_cached_key(|name| natural_key(name));
+    }
+    unknown.sort_by_cached_key(|name| natural_key(name));
     let rows: Vec<_> = held
         .iter()
         .map(|held| [held.key.clone(), held.nodes.to_string(), held.only_key_of.join(", ")])

@@ -25,8 +25,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
     if target.json {
         return print_json(&list);
     }
-    let mut rows: Vec<_> = list.services.into_iter().map(row).collect();
-    rows.sort();
+    let rows: Vec<_> = list.services.into_iter().map(row).collect();
     print(&table(["SERVICE", "NODE", "HEALTH", "ADDRESS", "PORT", "TAGS", "REASON"], &rows))
 }
 

@@ -3,7 +3,6 @@
 use super::args::Seeds;
 use rumormill_sim::{Checked, Scenario, Violation, check, check_until_settled};
 use std::io::{IsTerminal, stderr};
-use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::thread;
@@ -36,7 +35,7 @@ pub(crate) fn play(
     scenario: impl Fn(u64) -> Scenario + Sync,
 ) -> Played {
     let started = Instant::now();
-    let threads = thread::available_parallelism().map_or(1, NonZero::get);
+    let threads = crate::support::threads::cores();
     let (next, over) = (AtomicU64::new(seeds.first), AtomicBool::new(false));
     let (sender, results) = mpsc::sync_channel(threads);
     let mut played = Played { seeds: 0, settled: 0, took: Duration::ZERO, failure: None };

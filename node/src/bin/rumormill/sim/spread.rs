@@ -7,7 +7,6 @@ use crate::support::output::print;
 use rumormill_core::Duration;
 use rumormill_sim::{Act, Latency, ScenarioError, SpreadConfig, SpreadResult, spread};
 use std::collections::BTreeMap;
-use std::num::NonZero;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc;
 use std::thread;
@@ -60,7 +59,7 @@ fn in_order(
     topology: &[Act],
     mut each: impl FnMut(Result<SpreadResult, ScenarioError>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    let cores = crate::support::threads::cores();
     let threads = cores.min(config.runs as usize);
     let next = AtomicU32::new(0);
     // The channel holds one result per thread, so workers block if the consumer falls behind.

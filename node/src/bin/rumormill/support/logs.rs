@@ -3,10 +3,11 @@
 //! Logs go to stderr, so that stdout contains only command output. Logging never blocks a node: if the reader
 //! stalls or the disk is full, lines are dropped and counted.
 
+use super::output;
 use crate::args::LogFormat;
 use crate::args::parse;
 use rumormill_node::LogControl;
-use std::io::{self, IsTerminal, Write, stderr};
+use std::io::{self, Write, stderr};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tracing_appender::non_blocking::{ErrorCounter, NonBlockingBuilder, WorkerGuard};
@@ -58,7 +59,9 @@ pub(crate) fn start(
     let dropped = writer.error_counter();
     let lines = tracing_subscriber::fmt::layer().with_writer(writer);
     match format {
-        LogFormat::Text => registry.with(lines.with_ansi(stderr().is_terminal()).with_target(false)).init(),
+        LogFormat::Text => {
+            registry.with(lines.with_ansi(output::is_coloured(&stderr())).with_target(false)).init()
+        }
         LogFormat::Json => registry.with(lines.json().flatten_event(true)).init(),
     }
     Ok((Arc::new(Log { dropped, refused, filter: Mutex::new(wanted), handle }), written))

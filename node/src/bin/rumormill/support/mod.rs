@@ -9,3 +9,6 @@ pub(crate) mod logs;
 pub(crate) mod signals;
 pub(crate) mod locked_file;
 pub(crate) mod runner;
+pub(crate) mod threads;
+#[cfg(target_os = "linux")]
+pub(crate) mod init;

@@ -1,6 +1,7 @@
 //! Output to stdout: aligned tables, coloured on a terminal, and print macros that do not panic on a closed
 //! pipe.
 
+use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use anyhow::Context;
@@ -9,10 +10,33 @@ use std::io::{self, Write, stdout};
 /// Headings of the columns whose values are coloured.
 const COLOURED: [&str; 2] = ["STATUS", "HEALTH"];
 
-/// Formats a heading and rows as a table. Each column is as wide as its widest cell.
+/// Returns `true` if `stream` is a terminal, unless `NO_COLOR`, `CLICOLOR_FORCE` or `TERM=dumb` decides otherwise.
+pub(crate) fn is_coloured(stream: &impl RawStream) -> bool {
+    AutoStream::choice(stream) != ColorChoice::Never
+}
+
+/// Formats a heading and rows as a table. The rows are sorted in natural order, and each column is as wide as its
+/// widest cell.
 pub(crate) fn table<const N: usize>(heading: [&str; N], rows: &[[String; N]]) -> String {
-    // This also honours `NO_COLOR`, `CLICOLOR_FORCE` and `TERM=dumb`.
-    format_table(heading, rows, AutoStream::choice(&stdout()) != ColorChoice::Never)
+    let mut rows = rows.to_vec();
+    rows.sort_by_cached_key(|row| row.each_ref().map(|cell| natural_key(cell)));
+    format_table(heading, &rows, is_coloured(&stdout()))
+}
+
+/// Returns a sort key in which numbers compare by value, so that `n2` precedes `n10`. The original text breaks
+/// ties, such as that between `n02` and `n2`.
+pub(crate) fn natural_key(text: &str) -> (Vec<u8>, String) {
+    let mut key = Vec::new();
+    for run in text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
+        let digits = &run[run.iter().take_while(|byte| **byte == b'0').count()..];
+        if run[0].is_ascii_digit() {
+            // The `0` keeps numbers in their place among other characters. A longer number is greater.
+            key.push(b'0');
+            key.extend(digits.len().to_be_bytes());
+        }
+        key.extend(digits);
+    }
+    (key, text.to_owned())
 }
 
 fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], coloured: bool) -> String {
@@ -111,6 +135,26 @@ pub(crate) async fn unread() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn natural_order_compares_numbers_by_value() {
+        let sorted = [
+            "",
+            "0",
+            "9",
+            "10",
+            "n",
+            "n-3",
+            "n02",
+            "n2",
+            "n2a9",
+            "n2a10",
+            "n10",
+            "n99999999999999999999",
+            "na",
+        ];
+        assert!(sorted.is_sorted_by(|a, b| natural_key(a) < natural_key(b)));
+    }
 
     #[test]
     fn columns_align() {

@@ -24,6 +24,16 @@ mod system {
     use super::{Termination, io};
     use tokio::signal::unix::{Signal, SignalKind, signal};
 
+    /// Keeps signals that have no meaning for this program from killing it. Log rotation often sends SIGUSR1 or
+    /// SIGUSR2. SIGXFSZ accompanies a write beyond the file size limit, which then fails with an error instead.
+    pub(crate) fn ignore_unused() -> io::Result<()> {
+        let file_size = SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw());
+        // Tokio never removes a handler. Unlike an ignored signal, a handler is not inherited by child processes.
+        [SignalKind::user_defined1(), SignalKind::user_defined2(), file_size]
+            .into_iter()
+            .try_for_each(|kind| signal(kind).map(drop))
+    }
+
     /// A stream of termination signals: Ctrl-C and SIGTERM.
     pub(crate) struct Terminations {
         interrupts: Signal,
@@ -65,6 +75,10 @@ mod system {
 mod system {
     use super::{Termination, io};
 
+    pub(crate) fn ignore_unused() -> io::Result<()> {
+        Ok(())
+    }
+
     /// A stream of termination signals: Ctrl-C only.
     pub(crate) struct Terminations;
 
@@ -97,4 +111,4 @@ mod system {
     }
 }
 
-pub(crate) use system::{Hangups, Terminations};
+pub(crate) use system::{Hangups, Terminations, ignore_unused};
