@@ -22,8 +22,8 @@ const ALLOWED: [(&str, &[&str]); 9] = [
     ),
     // Must not depend on `node`.
     ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
-    // Tests the node and the dashboard as black boxes, so it links neither.
-    ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
+    // Tests the binary and the dashboard as black boxes. It uses `node` only for its HTTP client.
+    ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-node"]),
     ("xtask", &[]),
 ];
 

@@ -1,4 +1,5 @@
 use super::{Process, fails, rumormill, signal, succeeds, text, until};
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -76,13 +77,13 @@ fn sighup_reloads_the_configuration() {
     let fanout = || node.request(&["status"])["tuning"]["fanout"].as_u64();
     assert_eq!(fanout(), Some(2));
     file.write("fanout: 3\nlog: debug\n");
-    signal("-HUP", node.running.0.id());
+    signal(Signal::HUP, node.running.0.id());
     until("the new fanout", || (fanout() == Some(3)).then_some(()));
     let config = || http_request(&node.url, "GET", "/api/v1/config", "");
     until("the new log", || (config()["log"] == "debug").then_some(()));
 
     file.write("fanout: many\n");
-    signal("-HUP", node.running.0.id());
+    signal(Signal::HUP, node.running.0.id());
     until("the error in the log", || node.logged("'fanout' cannot be"));
     assert_eq!(fanout(), Some(3), "the previous value is kept");
 
@@ -104,7 +105,7 @@ fn sighup_reloads_the_configuration() {
     );
 
     file.write("fanout: 2\ncluster: other\n");
-    signal("-HUP", node.running.0.id());
+    signal(Signal::HUP, node.running.0.id());
     until("the fanout of the file", || (fanout() == Some(2)).then_some(()));
     until("the warning about the cluster name", || node.logged("take effect only after a restart"));
     assert_eq!(node.request(&["status"])["cluster"], "rumormill", "that needs a restart");

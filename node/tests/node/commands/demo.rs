@@ -130,14 +130,14 @@ fn manual_demo_is_driven_by_stdin() {
     let script = format!("hello\n{}q\n", "\n".repeat(60));
     child.stdin.take().expect("piped").write_all(script.as_bytes()).expect("write stdin");
     let Output { status, stdout, stderr } = child.wait_with_output().expect("wait for exit");
-    let stderr_text = text(&stdout);
+    let printed = text(&stdout);
     assert!(status.success(), "{}", text(&stderr));
-    assert!(stderr_text.contains("n1 sets its string to \"hello\""), "{stderr_text}");
-    assert!(stderr_text.contains("n1 sends to "), "{stderr_text}");
+    assert!(printed.contains("n1 sets its string to \"hello\""), "{printed}");
+    assert!(printed.contains("n1 sends to "), "{printed}");
     assert_eq!(
-        stderr_text.matches("its string is now \"hello\"").count(),
+        printed.matches("its string is now \"hello\"").count(),
         2,
-        "each of the other two nodes receives the value once: {stderr_text}"
+        "each of the other two nodes receives the value once: {printed}"
     );
     assert!(stderr_text.contains("now: n1 \"hello\"  n2 \"hello\"  n3 \"hello\""), "{stderr_text}");
     assert!(!stderr_text.contains("did not complete"), "{stderr_text}");

@@ -1,5 +1,6 @@
 use super::fixture::Fixture;
 use super::until;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 /// A script that prints its key and value, blocks while the file `hold` exists, and fails for the value
@@ -101,10 +102,10 @@ fn restart_with_empty_store_is_not_reported_as_deletion() {
     other.run("rumormill set a 1");
     let _watcher = fixture.spawn("rumormill watch --exec sh act");
     fixture.holds("out", "a=1\n");
-    super::signal("-STOP", other.node.running.0.id());
+    super::signal(Signal::STOP, other.node.running.0.id());
     fixture.restart_node();
     fixture.wait_for_text("log", "has not reached a peer yet");
-    super::signal("-CONT", other.node.running.0.id());
+    super::signal(Signal::CONT, other.node.running.0.id());
     other.run("rumormill set b 1");
     fixture.holds("out", "a=1\nb=1\n");
 }

@@ -8,6 +8,7 @@ use rumormill_core::{LimiterConfig, Tuning};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::trust::{Keys, file};
 use rumormill_node::{ChangeError, Condition, Faults, Node, NodeBuilder, NodeHandle, SyncState};
+use rustix::process::Signal;
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -226,13 +227,13 @@ fn rolling_update_with_stalled_syncs_loses_nothing() {
         old.running.0.wait().expect("the node exits");
         let new = start(name, &nodes);
         until("the transfer to begin", || (count(&new) > 0).then_some(()));
-        nodes.iter().for_each(|peer| signal("-STOP", peer.running.0.id()));
+        nodes.iter().for_each(|peer| signal(Signal::STOP, peer.running.0.id()));
         let resume_at = Instant::now() + Duration::from_secs(stall_s);
         while Instant::now() < resume_at {
             assert!(!is_synced(&new) || count(&new) == 3 * KEYS, "{name} reports a partial store as synced");
             std::thread::sleep(Duration::from_millis(100));
         }
-        nodes.iter().for_each(|peer| signal("-CONT", peer.running.0.id()));
+        nodes.iter().for_each(|peer| signal(Signal::CONT, peer.running.0.id()));
         until("the sync to end", || is_synced(&new).then_some(()));
         assert_eq!(count(&new), 3 * KEYS, "{name}");
         nodes.push(new);

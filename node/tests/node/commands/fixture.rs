@@ -1,11 +1,21 @@
 //! A fixture for the `--exec`, template, health check and recipe tests: a directory with a node, in which
-//! shell scripts can run.
+//! shell scripts can run. The tests in `e2e/tests/system` include this file.
 
-use super::{Process, Running, free_ports, home, rumormill, terminate, text, until};
+use super::{Process, Running, free_ports, home, program, rumormill, terminate, text, until};
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+const RECIPES: &str = include_str!("../../../../docs/recipes.md");
+
+/// Returns the two code blocks in the section of `docs/recipes.md` whose title starts with `heading`.
+pub(super) fn recipe(heading: &str) -> [&'static str; 2] {
+    assert_eq!(RECIPES.matches("\n## ").count(), 5, "each recipe needs a test");
+    let section = RECIPES.split("\n## ").find(|section| section.starts_with(heading)).expect("that heading");
+    let blocks = section.split("```").skip(1).step_by(2).map(|it| it.split_once('\n').expect("lines").1);
+    blocks.collect::<Vec<_>>().try_into().expect("two blocks")
+}
 
 pub(super) struct Fixture {
     pub(super) folder: PathBuf,
@@ -19,7 +29,7 @@ pub(super) struct Group(pub(super) Running);
 impl Fixture {
     /// Starts a node called `name`, with `configuration` as its `node.yaml`.
     pub(super) fn new(name: &str, configuration: &str) -> Self {
-        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("scenes").join(name);
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fixtures").join(name);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder");
         fs::write(folder.join("node.yaml"), configuration).expect("written");
@@ -39,7 +49,8 @@ impl Fixture {
     }
 
     fn shell(&self, script: &str) -> Command {
-        let programs = Path::new(env!("CARGO_BIN_EXE_rumormill")).parent().expect("a folder").display();
+        let program = program();
+        let programs = program.parent().expect("a folder").display();
         let path = format!("{programs}:{}:/usr/sbin", std::env::var("PATH").expect("a PATH"));
         let mut command = Command::new("sh");
         command.args(["-ec", script]).current_dir(&self.folder).env("PATH", path).env("RUST_LOG", "info");

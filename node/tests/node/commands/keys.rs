@@ -1,5 +1,6 @@
 use super::{Process, begun, fails, output, rumormill, signal, succeeds, text, until, value, with_files};
 use rumormill_node::trust::{Keys, file};
+use rustix::process::Signal;
 use std::fs;
 use std::path::PathBuf;
 
@@ -44,7 +45,7 @@ fn key_file_is_reloaded_on_change() {
     succeeds(&request);
 
     fs::write(&path, "hunter2\n").expect("modify key file");
-    signal("-HUP", node.running.0.id());
+    signal(Signal::HUP, node.running.0.id());
     until("the key file error to be logged", || node.logged("keeping the previous keys"));
     fs::remove_file(&path).expect("modify key file");
     succeeds(&[&["keygen"], &named[..]].concat());

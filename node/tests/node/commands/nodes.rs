@@ -1,4 +1,5 @@
 use super::{Process, Running, begun, fails, free_ports, rumormill, signal, succeeds, terminate, until};
+use rustix::process::Signal;
 use serde_json::json;
 use std::io::Read;
 use std::net::SocketAddr;
@@ -103,11 +104,11 @@ fn replaced_node_exits_when_it_resumes() {
     let join = ["--join", &first.url];
     let mut old = Process::start("twin", "127.0.0.1:0", &join);
     first.holds("twin", "alive");
-    signal("-STOP", old.running.0.id());
+    signal(Signal::STOP, old.running.0.id());
     first.holds("twin", "down");
     let new = Process::start("twin", "127.0.0.1:0", &join);
     first.holds("twin", "alive");
-    signal("-CONT", old.running.0.id());
+    signal(Signal::CONT, old.running.0.id());
     let ended = until("the replaced node to exit", || old.running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(1));
     thread::sleep(Duration::from_secs(3));

@@ -3,15 +3,15 @@
 //!
 //! Most of them were reported against other systems. Those tests cite the original report.
 
-use super::disk::client;
 use super::{
-    Process, Running, begun, fails, free_ports, output, rumormill, signal, succeeds, terminate, text, until,
-    with_files,
+    Process, Running, begun, client, fails, free_ports, output, rumormill, signal, succeeds, terminate, text,
+    until, with_files,
 };
 use axum::http::Method;
 use futures_util::{StreamExt, stream};
 use rumormill_node::client::Client;
 use rumormill_node::http::OBSERVERS_MAX;
+use rustix::process::Signal;
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
 use std::fs::File;
@@ -302,10 +302,10 @@ fn unresponsive_observers_and_watched_nodes_time_out() {
         changes.next().expect("a change").expect("valid UTF-8");
         is_seen.store(true, Ordering::Relaxed);
     });
-    signal("-STOP", silent.running.0.id());
+    signal(Signal::STOP, silent.running.0.id());
     let complaint = complaints.next().expect("a warning").expect("valid UTF-8");
     assert!(complaint.contains("no data or keep-alive"), "{complaint}");
-    signal("-CONT", silent.running.0.id());
+    signal(Signal::CONT, silent.running.0.id());
     silent.request(&["set", "k", "after"]);
     while !changes.next().expect("a change").expect("valid UTF-8").contains("after") {}
 
@@ -371,11 +371,11 @@ fn key_that_expired_during_suspension_is_not_served() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
     let second = Process::start("second", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
     until("the node to be ready", || (code(&second.url, "GET", "/readyz", "") == Some(200)).then_some(()));
-    signal("-STOP", second.running.0.id());
+    signal(Signal::STOP, second.running.0.id());
     let body = r#"{"value": "first", "ttl_ms": 2500}"#;
     assert_eq!(code(&first.url, "PUT", "/api/v1/keys/lock", body), Some(200));
     thread::sleep(Duration::from_secs(4));
-    signal("-CONT", second.running.0.id());
+    signal(Signal::CONT, second.running.0.id());
     let woken = Instant::now();
     while woken.elapsed() < Duration::from_secs(2) {
         assert_eq!(code(&second.url, "GET", "/api/v1/keys/lock", ""), Some(404));
@@ -416,12 +416,8 @@ fn report_covers_all_nodes_and_omits_secrets() {
     let report: Value = serde_json::from_str(&report).expect("JSON");
     for (at, name) in ["first", "second"].iter().enumerate() {
         let node = &report["nodes"][at];
-        assert_eq!(
-            (&node["node"], &node["stderr_text"]["status"]["node"]),
-            (&json!(name), &json!(name)),
-            "{node}"
-        );
-        assert!(node["stderr_text"]["trace"].as_array().is_some_and(|trace| !trace.is_empty()), "{node}");
+        assert_eq!((&node["node"], &node["said"]["status"]["node"]), (&json!(name), &json!(name)), "{node}");
+        assert!(node["said"]["trace"].as_array().is_some_and(|trace| !trace.is_empty()), "{node}");
     }
 }
 
@@ -434,14 +430,14 @@ fn node_notifies_systemd_of_readiness_and_shutdown() {
     let mut command = rumormill(&[]);
     command.env("NOTIFY_SOCKET", &path);
     let node = Process::start_by(command, "service", "127.0.0.1:0", &[]);
-    let stderr_text = || {
+    let notification = || {
         let mut text = [0; 64];
         let length = socket.recv(&mut text).expect("receive notification");
         String::from_utf8_lossy(&text[..length]).into_owned()
     };
-    assert!(stderr_text().contains("READY=1"));
+    assert!(notification().contains("READY=1"));
     terminate(&node.running.0);
-    assert!(stderr_text().contains("STOPPING=1"));
+    assert!(notification().contains("STOPPING=1"));
     std::fs::remove_file(path).expect("path exists");
 }
 
@@ -491,13 +487,13 @@ fn cli_reaches_node_started_before_keygen() {
         command.env("XDG_CONFIG_HOME", &home);
         command
     };
-    let stderr_text = |mut command: Command| {
+    let all_output = |mut command: Command| {
         let output = command.output().expect("run rumormill");
         text(&output.stdout) + &text(&output.stderr)
     };
     let old = Process::start_by(at_home(&[]), "old", "127.0.0.1:0", &[]);
-    stderr_text(at_home(&["keygen"]));
-    assert_eq!(stderr_text(at_home(&["set", "color", "blue", "--url", &old.url])), "color = blue\n");
+    all_output(at_home(&["keygen"]));
+    assert_eq!(all_output(at_home(&["set", "color", "blue", "--url", &old.url])), "color = blue\n");
     assert_eq!(code(&old.url, "GET", "/api/v1/keys/color", ""), Some(200), "the node still needs no key");
     // `output` uses the key shared by the other tests, which is a different key.
     let refused = output(&["get", "color", "--url", &old.url]);

@@ -2,6 +2,7 @@ use super::fixture::Fixture;
 use super::{signal, until};
 use crate::support::{node, request};
 use rumormill_node::cluster::instances;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 /// Waits until the service's only instance has the given health and its reason contains `reason`. Returns its
@@ -63,7 +64,7 @@ fn declared_services_change_only_through_configuration() {
     let listed = fixture.run("rumormill service add a/b --port 81 --tag v=2 --health degraded --reason cold");
     assert!(listed.ends_with("a/b      declared  degraded  127.0.0.1  81    v=2   cold\n"), "{listed}");
     fixture.write("node.yaml", "services: [{name: new, check: {command: no-such-program}}]");
-    signal("-HUP", fixture.node.running.0.id());
+    signal(Signal::HUP, fixture.node.running.0.id());
     becomes(&fixture, "new", "down", "cannot start 'no-such-program'");
     fixture.fails("rumormill service remove old", 3, "old");
     assert!(!fixture.run("rumormill service remove a/b").contains("a/b"));

@@ -1,6 +1,6 @@
 //! Host name resolution on a machine whose first name server is unresponsive.
 
-use super::{Process, home};
+use crate::{Process, home};
 use std::net::UdpSocket;
 use std::process::Command;
 use std::thread;
@@ -9,9 +9,7 @@ use std::thread;
 const INSIDE: &str = "INSIDE_NETWORK_NAMESPACE";
 
 /// The C library queries the unresponsive server first on every lookup and waits five seconds for it.
-#[test]
-#[cfg(target_os = "linux")]
-fn node_joins_by_name_despite_unresponsive_name_server() {
+pub(crate) fn node_joins_by_name_despite_unresponsive_name_server() {
     if std::env::var_os(INSIDE).is_some() {
         return inside();
     }
@@ -24,10 +22,7 @@ fn node_joins_by_name_despite_unresponsive_name_server() {
         command.args(["--map-root-user", "--mount", "--net", "sh", "-c", &begin, "sh"]).arg(&resolv);
         command
     };
-    if !alone("true").status().is_ok_and(|status| status.success()) {
-        return eprintln!("skipped: this system does not allow creating a network namespace");
-    }
-    let test = "commands::names::node_joins_by_name_despite_unresponsive_name_server";
+    let test = "names::node_joins_by_name_despite_unresponsive_name_server";
     let mut again = alone("exec \"$@\"");
     again
         .arg(std::env::current_exe().expect("path of the test binary"))
@@ -41,19 +36,19 @@ fn inside() {
     let _dead = UdpSocket::bind("127.0.0.2:53").expect("bind port 53 in the namespace");
     let server = UdpSocket::bind("127.0.0.3:53").expect("bind port 53 in the namespace");
     thread::spawn(move || {
-        let mut question = [0; 512];
-        while let Ok((length, asker)) = server.recv_from(&mut question) {
+        let mut query = [0; 512];
+        while let Ok((length, client)) = server.recv_from(&mut query) {
             // Echo the header (RFC 1035, section 4.1.1) and the question, and append one answer for an A
             // query.
-            let end = 12 + question[12..].iter().position(|byte| *byte == 0).expect("name terminator") + 5;
-            let is_a = question[end - 3] == 1;
-            let mut answer = question[..end.min(length)].to_vec();
+            let end = 12 + query[12..].iter().position(|byte| *byte == 0).expect("name terminator") + 5;
+            let is_a = query[end - 3] == 1;
+            let mut answer = query[..end.min(length)].to_vec();
             (answer[2], answer[3]) = (0x81, 0x80);
             answer[4..12].copy_from_slice(&[0, 1, 0, u8::from(is_a), 0, 0, 0, 0]);
             if is_a {
                 answer.extend([0xC0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, 1]);
             }
-            let _ = server.send_to(&answer, asker);
+            let _ = server.send_to(&answer, client);
         }
     });
     let _seed = Process::start("seed", "127.0.0.1:7700", &[]);

@@ -1,0 +1,152 @@
+//! Nodes whose disk is full. Each test mounts a small file system in a private mount namespace.
+
+use crate::{Process, client, data_directory, home, output, program, text, until};
+use reqwest::Method;
+use serde_json::{Value, json};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+fn start(name: &str, listen: &str, data: &Path, further: &[&str]) -> Process {
+    let data = data.display().to_string();
+    Process::start(name, listen, &[&["--data-dir", &data][..], further].concat())
+}
+
+pub(crate) fn node_with_a_full_disk_keeps_serving_and_reports_it() {
+    let data = data_directory("full");
+    std::fs::create_dir_all(&data).expect("a writable directory");
+    // Runs a command with a 2 MB file system that is almost filled by another file.
+    let on_small_disk = || {
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c"]);
+        let mount = "mount -t tmpfs -o size=2m none \"$1\" && head -c 1900000 /dev/zero > \"$1\"/filler && shift && exec \"$@\"";
+        command.arg(mount).arg("sh").arg(&data);
+        command
+    };
+    let mut command = on_small_disk();
+    command.arg(program()).env("XDG_CONFIG_HOME", home());
+    let node =
+        Process::start_by(command, "full", "127.0.0.1:0", &["--data-dir", &data.display().to_string()]);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let write = |number: u32| {
+        let value = json!({ "value": "x".repeat(50_000) });
+        let path = format!("keys/large/{number}?durable=true");
+        runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&value)))
+    };
+    let mut writes = 0;
+    let refused = loop {
+        writes += 1;
+        if let Err(error) = write(writes) {
+            break error;
+        }
+    };
+    assert_eq!(refused.status().map(|status| status.as_u16()), Some(507), "{refused}");
+    assert!(refused.to_string().contains("the write was applied and will be replicated"), "{refused}");
+    let why = |node: &Process| node.request(&["status"])["disk"]["refused"].as_str().map(str::to_owned);
+    assert!(why(&node).is_some_and(|why| why.contains("No space left")), "{:?}", why(&node));
+    assert_eq!(
+        node.request(&["keys"])["keys"].as_array().map(Vec::len),
+        Some(writes as usize),
+        "the node keeps serving"
+    );
+    node.logged("failed to write to disk").expect("the failure is logged");
+
+    // The mount is visible only through the root directory of the node's process.
+    let root = format!("/proc/{}/root{}", node.running.0.id(), data.display());
+    std::fs::remove_file(format!("{root}/filler")).expect("the path exists");
+    until("disk writes to succeed", || why(&node).is_none().then_some(()));
+    write(writes + 1).expect("space was freed");
+}
+
+/// A small tmpfs in a private mount namespace. It exists until this value is dropped.
+struct SmallDisk {
+    _holder: crate::Running,
+    /// The mount point, as seen from outside the namespace.
+    path: PathBuf,
+}
+
+impl SmallDisk {
+    fn mount(name: &str, kibibytes: usize) -> Self {
+        let mount_point = data_directory(name);
+        std::fs::create_dir_all(&mount_point).expect("create the mount point");
+        let script = format!("mount -t tmpfs -o size={kibibytes}k none \"$1\" && echo && exec cat");
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c", &script, "sh"]).arg(&mount_point);
+        let holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("run `unshare`");
+        let mut holder = crate::Running(holder);
+        holder.0.stdout.as_mut().expect("piped").read_exact(&mut [0]).expect("mount the file system");
+        let path = format!("/proc/{}/root{}", holder.0.id(), mount_point.display()).into();
+        Self { _holder: holder, path }
+    }
+}
+
+/// Writes a value of this size and waits until it is on disk. Returns `false` if the node responds with 507.
+fn write_durably(node: &Process, key: &str, bytes: usize) -> bool {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let (path, body) = (format!("keys/{key}?durable=true"), json!({ "value": "x".repeat(bytes) }));
+    let result = runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&body)));
+    result.inspect_err(|error| assert_eq!(error.status().map(u16::from), Some(507), "{error}")).is_ok()
+}
+
+/// Writes the keys `0`, `1`, ... until the disk is full. Returns the number of keys.
+fn fill(node: &Process, value_bytes: usize) -> usize {
+    let failed = (0..10_000).find(|key| !write_durably(node, &key.to_string(), value_bytes));
+    failed.expect("the disk fills up") + 1
+}
+
+fn exit_code_after_sigterm(node: &mut Process) -> Option<i32> {
+    crate::terminate(&node.running.0);
+    until("the node to exit", || node.running.0.try_wait().expect("wait")).code()
+}
+
+pub(crate) fn deleting_keys_frees_a_disk_that_the_state_file_filled() {
+    let disk = SmallDisk::mount("filled", 4_096);
+    let mut node = start("a", "127.0.0.1:0", &disk.path, &["--drain-ms", "0"]);
+    // Deleting all keys, then only the oldest half. The second round needs the reserve to have been restored.
+    for (value_bytes, divisor) in [(50_000, 1), (20_000, 2)] {
+        let keys = fill(&node, value_bytes);
+        for key in 0..keys / divisor {
+            node.request(&["del", &key.to_string()]);
+        }
+        until("a durable write", || write_durably(&node, "after", 10).then_some(()));
+        assert!((0..3).all(|key| write_durably(&node, &key.to_string(), value_bytes)));
+    }
+    let keys = |node: &Process| node.request(&["status"])["store"]["keys"].clone();
+    let before = keys(&node);
+    assert_eq!(exit_code_after_sigterm(&mut node), Some(0));
+    assert_eq!(keys(&start("a", "127.0.0.1:0", &disk.path, &[])), before);
+}
+
+pub(crate) fn failed_first_start_on_a_full_disk_leaves_no_damaged_file() {
+    for free_kibibytes in [0, 4, 8, 12] {
+        let disk = SmallDisk::mount("first", 256);
+        let filler = disk.path.join("filler");
+        std::fs::write(&filler, vec![0; (256 - free_kibibytes) * 1024]).expect("fill the disk");
+        let data = disk.path.display().to_string();
+        // Standard input is empty, so a node that starts stops immediately.
+        let run =
+            ["run", "--name", "a", "--listen", "127.0.0.1:0", "--data-dir", &data, "--until-stdin-ends"];
+        let first = text(&output(&run).stderr);
+        assert!(first.contains("No space left"), "{free_kibibytes} KiB free: {first}");
+        std::fs::remove_file(filler).expect("remove the filler");
+        let second = output(&run);
+        let log = text(&second.stderr);
+        assert!(second.status.success() && !log.contains("damaged"), "{free_kibibytes} KiB free: {log}");
+    }
+}
+
+pub(crate) fn sigterm_exits_with_1_only_if_changes_remain_unsaved() {
+    for is_space_freed in [false, true] {
+        let disk = SmallDisk::mount("unsaved", 1_024);
+        let filler = disk.path.join("filler");
+        std::fs::write(&filler, vec![0; 700 * 1024]).expect("fill the disk");
+        let mut command = crate::rumormill(&[]);
+        command.env("RUMORMILL_DRAIN_MS", "0").env("RUMORMILL_DATA_DIR", &disk.path);
+        let mut node = Process::start_by(command, "a", "127.0.0.1:0", &[]);
+        fill(&node, 50_000);
+        if is_space_freed {
+            std::fs::remove_file(filler).expect("remove the filler");
+        }
+        assert_eq!(exit_code_after_sigterm(&mut node), Some(i32::from(!is_space_freed)));
+    }
+}

@@ -1,0 +1,83 @@
+//! Tests of the binary that need outside programs or privileges. Run them with `cargo xtask test system`.
+//!
+//! A test whose requirement is not met is reported as ignored, with the reason. The standard harness cannot decide
+//! that at run time, so the tests are listed here.
+
+mod full_disk;
+mod names;
+mod processes;
+mod recipes;
+#[path = "../../../node/tests/node/commands/fixture.rs"]
+#[expect(dead_code, reason = "the node's own tests use the other helpers")]
+mod fixture;
+#[path = "../../../node/tests/node/commands/process.rs"]
+#[expect(dead_code, reason = "the node's own tests use the other helpers")]
+mod process;
+
+use libtest_mimic::{Arguments, Completion, Trial};
+use process::*;
+use std::path::PathBuf;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
+
+/// Time limit for a condition.
+const LIMIT: Duration = Duration::from_secs(30);
+
+/// Something that a test needs from the machine.
+#[derive(Clone, Copy)]
+struct Requirement {
+    description: &'static str,
+    /// A shell command that succeeds if the requirement is met.
+    probe: &'static str,
+}
+
+const NGINX: Requirement = Requirement { description: "nginx", probe: "PATH=$PATH:/usr/sbin nginx -v" };
+const OPENSSL: Requirement = Requirement { description: "openssl", probe: "openssl version" };
+const ROOT: Requirement = Requirement { description: "root, to switch users", probe: "test $(id -u) = 0" };
+const MOUNTS: Requirement = Requirement {
+    description: "permission to mount a tmpfs in a user namespace",
+    probe: "unshare --map-root-user --mount mount -t tmpfs none /tmp",
+};
+const NETWORK: Requirement = Requirement {
+    description: "`ip` and permission to create a network namespace",
+    probe: "unshare --map-root-user --mount --net ip link set lo up",
+};
+const PIDS: Requirement = Requirement {
+    description: "permission to create a PID namespace",
+    probe: "unshare --map-root-user --pid --fork --mount-proc true",
+};
+
+macro_rules! trials {
+    ($($requirement:ident: $module:ident::$test:ident,)*) => {
+        vec![$(trial(concat!(stringify!($module), "::", stringify!($test)), $requirement, $module::$test)),*]
+    };
+}
+
+fn main() -> ExitCode {
+    let trials = trials![
+        MOUNTS: full_disk::node_with_a_full_disk_keeps_serving_and_reports_it,
+        MOUNTS: full_disk::deleting_keys_frees_a_disk_that_the_state_file_filled,
+        MOUNTS: full_disk::failed_first_start_on_a_full_disk_leaves_no_damaged_file,
+        MOUNTS: full_disk::sigterm_exits_with_1_only_if_changes_remain_unsaved,
+        NETWORK: names::node_joins_by_name_despite_unresponsive_name_server,
+        PIDS: processes::node_as_pid_1_reaps_orphans_and_handles_signals,
+        ROOT: processes::data_that_another_user_shares_with_the_group_opens,
+        NGINX: recipes::nginx_recipe_tracks_healthy_instances,
+        OPENSSL: recipes::certificate_recipe_installs_only_valid_pairs,
+    ];
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+fn trial(name: &str, requirement: Requirement, test: fn()) -> Trial {
+    Trial::ignorable_test(name, move || {
+        if !Command::new("sh").args(["-c", requirement.probe]).output()?.status.success() {
+            return Ok(Completion::ignored_with(format!("needs {}", requirement.description)));
+        }
+        test();
+        Ok(Completion::Completed)
+    })
+}
+
+fn program() -> PathBuf {
+    rumormill_e2e::settings::node_program().get_program().into()
+}
