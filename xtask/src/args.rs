@@ -75,6 +75,8 @@ pub(crate) enum Command {
 pub(crate) enum Group {
     /// Unit, integration and documentation tests on the host
     Native,
+    /// Tests of the binary that need nginx, OpenSSL, namespaces or root
+    System,
     /// The tests of `core` and the simulator's determinism tests, compiled to WebAssembly
     Wasm,
     /// Tests of the dashboard in a browser, against the node binary
@@ -85,7 +87,7 @@ pub(crate) enum Group {
 
 impl Group {
     /// The groups that run by default.
-    pub(crate) const USUAL: [Self; 3] = [Self::Native, Self::Wasm, Self::Browser];
+    pub(crate) const USUAL: [Self; 4] = [Self::Native, Self::System, Self::Wasm, Self::Browser];
 }
 
 #[cfg(test)]

@@ -1,114 +1,152 @@
-//! Runs the test groups: native, WebAssembly, browser and hundred-node tests. A failed group does not prevent
-//! the others from running.
+//! Runs the test groups. A failed group does not prevent the others from running.
+//!
+//! Two cores are the bottleneck, and most node tests only wait. The groups whose tests depend on timing
+//! therefore run in sequence at normal priority, while background threads use the idle CPU time to build the
+//! dashboard and to run everything else.
 
 use crate::{
     args::Group,
+    checks::Checks,
     demo, process,
-    progress::duration,
     project::Project,
     tools::{self, Need, Tools, targets},
 };
-use anyhow::{Result, bail};
-use std::{path::Path, process::Command, thread, time::Instant};
+use anyhow::{Context, Result, bail};
+use serde_json::Value;
+use std::{
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    sync::mpsc,
+    thread,
+};
+
+/// Number of concurrent tests on the host. It exceeds the number of cores because most of them wait for timers.
+const NATIVE_THREADS: &str = "8";
 
 /// Number of concurrent browser tests. Two saturate two cores, and more would make tests time out.
-const BROWSERS_AT_ONCE: &str = "2";
-
-/// The numbers of passed and failed tests, as reported by the test binaries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tally {
-    passed: u64,
-    failed: u64,
-}
-
-/// The results of the groups that have run.
-struct Results<'a> {
-    tally: &'a mut Tally,
-    /// Each failed group, with the relevant lines of its output.
-    failed: Vec<(&'static str, Vec<String>)>,
-}
+const BROWSER_THREADS: &str = "2";
 
 /// Runs the groups and prints the totals last. Fails if a test failed or a group could not run.
 pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
-    if groups.contains(&Group::Native) {
-        tools::ensure(project, &[Need::Recipes])?;
-    }
-    let mut needs = Vec::new();
-    if groups.contains(&Group::Wasm) {
-        needs.push(Need::WasmTests);
-    }
-    if groups.contains(&Group::Browser) {
-        needs.extend([Need::Bundle, Need::Browser]);
-    }
-    let started = Instant::now();
-    let mut tally = Tally::default();
-    let result = thread::scope(|scope| {
-        let tools = scope.spawn(|| match groups.contains(&Group::Browser) {
-            true => demo::build_page(project, &needs),
-            false => tools::ensure(project, &needs),
-        });
-        run_beside(project, groups, &mut tally, || tools::joined(tools))
-    });
-    eprintln!("\nTotal time: {}.", duration(started.elapsed()));
-    tally.close(result)
+    let checks = Checks::default();
+    run_with(project, groups, &checks, || ());
+    checks.close()
 }
 
-/// Runs the groups while the tools and the dashboard are still being built, and adds the counts to `tally`.
-/// `tools` blocks until they are ready. It is called after the groups that do not need them.
-pub(crate) fn run_beside(
+/// Runs the groups, and `background` at low priority once the tests have been built.
+pub(crate) fn run_with(
     project: &Project,
     groups: &[Group],
-    tally: &mut Tally,
-    tools: impl FnOnce() -> Result<Tools>,
-) -> Result<()> {
-    let mut results = Results { tally, failed: Vec::new() };
+    checks: &Checks,
+    background: impl FnOnce() + Send,
+) {
+    let has = |group| groups.contains(&group);
+    let needs = [
+        (Group::System, Need::System),
+        (Group::Wasm, Need::WasmTests),
+        (Group::Browser, Need::Bundle),
+        (Group::Browser, Need::Browser),
+    ];
+    let needs: Vec<Need> = needs.into_iter().filter(|(group, _)| has(*group)).map(|(_, need)| need).collect();
+    let tools = std::sync::OnceLock::new();
+    let prepare = || match has(Group::Browser) {
+        true => demo::build_page(project, &needs),
+        false => tools::ensure(project, &needs),
+    };
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            process::lower_priority(5);
+            tools.get_or_init(|| checks.run("tools and dashboard", prepare));
+        });
+        // Builds exclude each other with a lock, so the background must not start before the native tests do.
+        let (hold, released) = mpsc::channel::<()>();
+        let tools = &tools;
+        scope.spawn(move || {
+            let _ = released.recv();
+            process::lower_priority(19);
+            background();
+            if has(Group::Wasm)
+                && let Some(tools) = tools.wait()
+            {
+                checks.run("wasm tests", || {
+                    wasm(project, tools).into_iter().try_for_each(|command| run_tests(checks, command, || ()))
+                });
+            }
+        });
+
+        let mut hold = Some(hold);
+        let e2e = (has(Group::System) || has(Group::Browser))
+            .then(|| checks.run("test build", || build(project, groups)))
+            .flatten();
+        if has(Group::Native) {
+            let mut command = test(project);
+            command.env("RUST_TEST_THREADS", NATIVE_THREADS);
+            checks.run("native tests", || run_tests(checks, command, || hold = None));
+        }
+        if has(Group::Hundred) {
+            checks.run("hundred tests", || run_tests(checks, hundred(project), || ()));
+        }
+        drop(hold);
+        if let (Some(e2e), Some(tools)) = (e2e, tools.wait()) {
+            let command = |program: &Path, threads: &str| {
+                let mut command = Command::new(program);
+                command.args(["--test-threads", threads]).current_dir(project.root().join("e2e"));
+                set_browser_environment(project, tools, &mut command);
+                tools.offer(&mut command);
+                command
+            };
+            if has(Group::System) {
+                checks.run("system tests", || run_tests(checks, command(&e2e.system, NATIVE_THREADS), || ()));
+            }
+            if has(Group::Browser) {
+                checks.run("browser tests", || {
+                    run_tests(checks, command(&e2e.browser, BROWSER_THREADS), || ())
+                });
+            }
+        }
+    });
+}
+
+/// Runs a test command and shows its output. Calls `on_output` for each line that the tests print.
+fn run_tests(checks: &Checks, mut command: Command, mut on_output: impl FnMut()) -> Result<()> {
+    let watched = process::watched(&mut command, |line| {
+        on_output();
+        checks.count(line);
+    })?;
+    if !watched.succeeded {
+        bail!("{}", watched.why.join("\n"));
+    }
+    Ok(())
+}
+
+/// The test programs of the `e2e` package. They are started directly, because cargo would wait for the build
+/// lock.
+struct Programs {
+    system: PathBuf,
+    browser: PathBuf,
+}
+
+/// Builds the binary and the tests of `groups`.
+fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     if groups.contains(&Group::Native) {
-        results.run("native", &mut test(project))?;
+        process::open(test(project).arg("--no-run"))?;
     }
-    if groups.contains(&Group::Hundred) {
-        results.run("hundred", &mut hundred(project))?;
-    }
-    match tools() {
-        Ok(tools) => {
-            if groups.contains(&Group::Wasm) {
-                for mut command in wasm(project, &tools) {
-                    results.run("wasm", &mut command)?;
-                }
-            }
-            if groups.contains(&Group::Browser) {
-                results.run("browser", &mut browser(project, &tools)?)?;
-            }
-        }
-        Err(error) => results.failed.push(("tools and dashboard", vec![format!("{error:#}")])),
-    }
-    results.end()
+    let mut command = test(project);
+    // Cargo builds the binary for the node's integration tests.
+    command.args(["--no-run", "--test", "reference", "--test", "system", "--test", "e2e"]);
+    let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
+    let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+    let messages = messages.collect::<Result<Vec<_>, _>>()?;
+    let program = |name: &str| {
+        let mut built = messages.iter().filter(|message| message["target"]["name"] == name);
+        let path =
+            built.find_map(|message| message["executable"].as_str()).filter(|_| output.status.success());
+        path.map(PathBuf::from).context("failed to build the end-to-end tests")
+    };
+    Ok(Programs { system: program("system")?, browser: program("e2e")? })
 }
 
-impl Results<'_> {
-    /// Runs a test command and shows its output.
-    fn run(&mut self, group: &'static str, command: &mut Command) -> Result<()> {
-        eprintln!("\n== {group} tests");
-        let watched = process::watched(command, |line| self.tally.add(line))?;
-        if !watched.succeeded {
-            self.failed.push((group, watched.why));
-        }
-        Ok(())
-    }
-
-    /// Prints the failures again, because they are hard to find in a long log.
-    fn end(self) -> Result<()> {
-        for (group, lines) in &self.failed {
-            eprintln!("\n== failures in {group}\n{}", lines.join("\n"));
-        }
-        if !self.failed.is_empty() {
-            let groups: Vec<&str> = self.failed.iter().map(|(group, _)| *group).collect();
-            bail!("tests failed in: {}", groups.join(", "));
-        }
-        Ok(())
-    }
-}
-
-/// Returns the command that runs all tests except the browser tests, which set `test = false`. It always
+/// Returns the command that runs all tests except those of the `e2e` package, which set `test = false`. It always
 /// selects the whole workspace: the selection determines the features of shared dependencies, and another one
 /// would recompile them.
 fn test(project: &Project) -> Command {
@@ -131,7 +169,7 @@ fn wasm(project: &Project, tools: &Tools) -> [Command; 2] {
     let script = project.root().join("xtask").join("wasi.py");
     [&["--lib", "--test", "core"][..], &["--test", "sim", "determinism"][..]].map(|tests| {
         let mut command = project.cargo();
-        command.args(["test", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
+        command.args(["test", "--quiet", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
         command.args(["--package", "rumormill-core", "--package", "rumormill-sim"]).args(tests);
         command.env("CARGO_TARGET_WASM32_WASIP1_RUNNER", format!("python3 {}", script.display()));
         if let Some(wasmtime) = &tools.wasmtime {
@@ -142,17 +180,7 @@ fn wasm(project: &Project, tools: &Tools) -> [Command; 2] {
     })
 }
 
-/// Builds the node binary and returns the command for the browser tests.
-fn browser(project: &Project, tools: &Tools) -> Result<Command> {
-    process::open(test(project).args(["--no-run", "--test", "node", "--test", "e2e"]))?;
-    let mut command = test(project);
-    command.args(["--test", "e2e"]).env("RUST_TEST_THREADS", BROWSERS_AT_ONCE);
-    set_browser_environment(project, tools, &mut command);
-    tools.offer(&mut command);
-    Ok(command)
-}
-
-/// Passes the locations of the binary, the bundle and the tools to the browser tests.
+/// Passes the locations of the binary, the bundle and the tools to the end-to-end tests.
 pub(crate) fn set_browser_environment(project: &Project, tools: &Tools, command: &mut Command) {
     let mut set = |name: &str, path: &Path| {
         command.env(name, path);
@@ -168,54 +196,5 @@ pub(crate) fn set_browser_environment(project: &Project, tools: &Tools, command:
         if let Some(program) = &browser.program {
             set("E2E_BROWSER", program);
         }
-    }
-}
-
-impl Tally {
-    /// Prints the counts as the last line of output, whether or not the run succeeded.
-    pub(crate) fn close(self, result: Result<()>) -> Result<()> {
-        let counts = format!("{} passed, {} failed", self.passed, self.failed);
-        match result {
-            Ok(()) => eprintln!("{counts}"),
-            Err(error) => bail!("{error:#}\n{counts}"),
-        }
-        Ok(())
-    }
-
-    /// Adds the counts from a line such as `test result: ok. 3 passed; 0 failed; ...`. Ignores other lines.
-    fn add(&mut self, line: &str) {
-        let Some((_, counts)) = line.split_once("test result: ") else {
-            return;
-        };
-        for part in counts.split([';', '.']) {
-            let mut words = part.split_whitespace();
-            let (Some(count), Some(what)) = (words.next(), words.next()) else {
-                continue;
-            };
-            let Ok(count) = count.parse::<u64>() else {
-                continue;
-            };
-            match what {
-                "passed" => self.passed += count,
-                "failed" => self.failed += count,
-                _ => {}
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_result_lines_are_counted() {
-        let mut tally = Tally::default();
-        tally.add(
-            "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 2 filtered out; finished in 0.01s",
-        );
-        tally.add("test result: FAILED. 2 passed; 4 failed; 0 ignored; 0 measured; 0 filtered out");
-        tally.add("7 passed; 7 failed");
-        assert_eq!(tally, Tally { passed: 5, failed: 4 });
     }
 }

@@ -6,6 +6,7 @@ mod dependencies;
 mod bench;
 mod progress;
 mod bundle;
+mod checks;
 #[cfg(test)]
 mod cycles;
 mod demo;

@@ -88,11 +88,15 @@ pub(crate) struct Watched {
     pub(crate) why: Vec<String>,
 }
 
-/// Runs a cargo command with its output shown, and also passes each line of its standard output to `each`.
+/// Runs cargo or a test program with its output shown, and also passes each line of its standard output to `each`.
 pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Result<Watched> {
     let shown = describe(command);
     let is_free = |name| env::var_os(name).is_none();
-    if stderr().is_terminal() && is_free("CARGO_TERM_COLOR") && is_free("NO_COLOR") {
+    if stderr().is_terminal()
+        && is_free("CARGO_TERM_COLOR")
+        && is_free("NO_COLOR")
+        && env::var("TERM").is_ok_and(|term| term != "dumb")
+    {
         // Cargo cannot detect the terminal through the pipe.
         command.env("CARGO_TERM_COLOR", "always");
     }
@@ -120,7 +124,9 @@ pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Resu
         anyhow::Ok(())
     })?;
     let succeeded = child.wait().with_context(|| format!("failed to wait for `{shown}`"))?.success();
-    let why = excerpts.into_inner().unwrap_or_else(PoisonError::into_inner).kept;
+    let Excerpts { before, kept, .. } = excerpts.into_inner().unwrap_or_else(PoisonError::into_inner);
+    // A test program that was not started by cargo lists its failures last.
+    let why = if kept.is_empty() { before.into() } else { kept };
     Ok(Watched { succeeded, why: if succeeded { Vec::new() } else { why } })
 }
 
@@ -173,8 +179,17 @@ fn lines(from: impl Read) -> impl Iterator<Item = String> {
         .map(|line| String::from_utf8_lossy(&line).into_owned())
 }
 
-fn locked(excerpts: &Mutex<Excerpts>) -> MutexGuard<'_, Excerpts> {
-    excerpts.lock().unwrap_or_else(PoisonError::into_inner)
+/// Locks a mutex, even if another thread has panicked.
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Sets the nice value of the current thread, which the threads and processes that it starts inherit. Only Linux
+/// has a value per thread, so this does nothing elsewhere.
+pub(crate) fn lower_priority(_nice: i32) {
+    // This fails if the priority is lower already.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::setpriority_process(None, _nice);
 }
 
 /// Returns the standard output of a program without trailing whitespace, or `None` if it is missing or fails.

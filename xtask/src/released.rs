@@ -7,7 +7,7 @@
 //! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
 //! is built there must therefore have a version of its own.
 
-use crate::{demo, finish, process, progress::Progress, project::Project, tools, verify::Checks};
+use crate::{checks::Checks, demo, finish, process, progress::Progress, project::Project, tools};
 use anyhow::{Context, Result, ensure};
 use std::{
     env::consts::EXE_SUFFIX,
@@ -47,7 +47,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         "version {CURRENT} is already released; increase the workspace version in Cargo.toml"
     );
     let progress = Progress::new();
-    let mut checks = Checks::default();
+    let checks = Checks::default();
     for release in &RELEASES {
         let version = release.version;
         let source = release.extract(project)?;

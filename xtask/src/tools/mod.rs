@@ -38,13 +38,13 @@ pub(crate) enum Need {
     Browser,
     /// Building `core` for a target without `std`.
     Bare,
-    /// Running the documentation's recipes, which the native tests do.
-    Recipes,
+    /// Running the system tests.
+    System,
 }
 
 impl Need {
     pub(crate) const ALL: [Self; 5] =
-        [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::Recipes];
+        [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::System];
 }
 
 /// The locations of the installed tools.
@@ -117,10 +117,16 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
         wanted.extend(browser::missing(path));
         wanted.extend(fonts::missing());
     }
-    if needs.contains(&Need::Recipes) {
+    if needs.contains(&Need::System) {
         // `/usr/sbin` is not on every `PATH`. The tests search it as well.
         let has_daemon = |name| process::find(name, Some(OsStr::new("/usr/sbin"))).is_some();
-        wanted.extend(["nginx", "openssl"].into_iter().filter(|name| !has(name) && !has_daemon(name)));
+        let programs = [("nginx", "nginx"), ("openssl", "openssl"), ("ip", "iproute2")];
+        wanted.extend(
+            programs
+                .into_iter()
+                .filter(|(name, _)| !has(name) && !has_daemon(name))
+                .map(|(_, package)| package),
+        );
     }
     apt::install(progress, path, &wanted)?;
     let wasm_opt = if bundle { optimizer::ensure(project, progress, path)? } else { None };
