@@ -50,7 +50,7 @@ impl Status {
     pub const ALL: [Self; 6] =
         [Self::Joining, Self::Alive, Self::Suspect, Self::Down, Self::Leaving, Self::Left];
 
-    /// Returns `true` if a member with this status takes part in gossip.
+    /// Returns `true` if a member with this status participates in gossip.
     pub fn is_active(self) -> bool {
         matches!(self, Self::Joining | Self::Alive | Self::Suspect)
     }

@@ -32,10 +32,10 @@ fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
     check("current client with released nodes", || {
         before.compare(&commands::answers(released, current, released)?)
     })?;
-    check("current node with released data", || updates::open_what_is_stored(released, current))?;
+    check("current node with released data", || updates::open_stored_data(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {
         let what = format!("{count} released nodes without data directories, rolling update");
-        check(&what, || updates::one_by_one(count, released, current))
+        check(&what, || updates::rolling_update(count, released, current))
     })
 }
 

@@ -7,7 +7,7 @@ use anyhow::ensure;
 const KEYS: usize = 200;
 
 /// Checks that the current binary opens a released node's data directory and restores its backup.
-pub(crate) fn open_what_is_stored(released: &Program, current: &Program) -> anyhow::Result<String> {
+pub(crate) fn open_stored_data(released: &Program, current: &Program) -> anyhow::Result<String> {
     let data = released.home().join("data").display().to_string();
     let mut node = Node::start(released, "stored", &["--data-dir", &data])?;
     node.write("stored", KEYS)?;
@@ -27,7 +27,7 @@ pub(crate) fn open_what_is_stored(released: &Program, current: &Program) -> anyh
 /// Performs a rolling update: restarts each node with the current binary as soon as the previous node is ready.
 ///
 /// The first node has no `--join` address. As the changelog says, it needs one only when it is updated from 0.1.0.
-pub(crate) fn one_by_one(count: usize, released: &Program, current: &Program) -> anyhow::Result<String> {
+pub(crate) fn rolling_update(count: usize, released: &Program, current: &Program) -> anyhow::Result<String> {
     let mut nodes: Vec<Node> = Vec::new();
     for number in 0..count {
         let join = nodes.first().map(|first| vec!["--join", first.url()]).unwrap_or_default();
