@@ -261,6 +261,11 @@ pub const INTERVAL_MIN: Duration = Duration::from_millis(10);
 pub const INTERVAL_MAX: Duration = Duration::from_secs(3_600);
 
 impl Tuning {
+    /// Returns the direction of the exchanges in a gossip round. Only the random strategy uses `mode`.
+    pub(crate) fn round_mode(&self) -> Mode {
+        if self.strategy == Strategy::Random { self.mode } else { Mode::PushPull }
+    }
+
     /// Checks that all settings are within their limits, and returns the first violation.
     pub fn check(&self) -> Result<(), ConfigError> {
         let within = |ok: bool, error: ConfigError| if ok { Ok(()) } else { Err(error) };

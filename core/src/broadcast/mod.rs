@@ -1,7 +1,7 @@
 //! Eager dissemination: selects the peers to which a new write is forwarded.
 //!
 //! The strategies are range broadcast (`ranges`), a computed k-ary tree (`tree`) and Plumtree (`plumtree`).
-//! This module only chooses targets and times. The engine sends the messages.
+//! `Broadcast` holds their state, and `router` selects the targets. The engine sends the messages.
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod overlay;
@@ -9,23 +9,24 @@ pub mod overlay;
 pub mod plumtree;
 pub(crate) mod ranges;
 pub(crate) mod recent;
+pub(crate) mod router;
 pub(crate) mod throttle;
 pub mod tree;
-pub(crate) mod zones;
+mod zones;
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use ranges::sender;
 
+use crate::config::{EngineConfig, Strategy, Tuning};
 use crate::id::NodeId;
-use crate::membership::{Members, Status};
-use crate::state::{Part, State};
+use crate::membership::{Member, Members};
+use crate::state::{Part, State, WriteId};
 use crate::time::{Duration, Instant};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use plumtree::Plumtree;
 use recent::RecentWrites;
 use throttle::Throttle;
-use tree::Tree;
 use zones::Zones;
 
 /// Maximum number of writes that are announced to one peer or queued for it. Beyond this limit, the node
@@ -38,10 +39,10 @@ pub const NEWS_MAX: usize = 1_024;
 #[derive(Debug, Clone)]
 pub(crate) struct Broadcast<S: State> {
     /// Has no neighbours unless the strategy is Plumtree.
-    pub(crate) plumtree: Plumtree<S>,
+    plumtree: Plumtree<S>,
     pub(crate) recent: RecentWrites,
     pub(crate) throttle: Throttle,
-    pub(crate) zones: Zones,
+    zones: Zones,
     /// Recently forwarded updates, oldest first. They are sent again if a forwarder becomes unreachable.
     forwarded: VecDeque<Forwarded<S>>,
     /// Until this time the hybrid strategy uses the tree, because some member does not support range
@@ -76,6 +77,121 @@ impl<S: State> Broadcast<S> {
         }
     }
 
+    /// Resets the state that belongs to a strategy. Must be called at the start and when the strategy changes.
+    pub(crate) fn start(&mut self, config: &EngineConfig, members: &Members) {
+        self.plumtree = match config.tuning.strategy {
+            Strategy::Plumtree if config.address.is_some() => Plumtree::new(&config.id, members),
+            _ => Plumtree::default(),
+        };
+    }
+
+    /// Sets the name of the zone tag. It takes effect on the next call to `refresh`.
+    pub(crate) fn set_zone_tag(&mut self, tag: &str) {
+        self.zones.set_tag(tag);
+    }
+
+    /// Brings the zones up to date with the member list. Must be called before targets are selected.
+    pub(crate) fn refresh(&mut self, members: &Members) {
+        self.zones.follow(members);
+    }
+
+    /// Records that a member's record has changed from `before` to `after`.
+    pub(crate) fn on_member(
+        &mut self,
+        own: &NodeId,
+        members: &Members,
+        (before, after): (Option<&Member>, &Member),
+        now: Instant,
+    ) {
+        self.throttle.on_change(now);
+        if before.is_some_and(Member::is_in_tree) != after.is_in_tree() {
+            self.plumtree.on_member(own, members, &after.id, after.is_in_tree());
+        }
+    }
+
+    /// Records that a link to `peer` was established.
+    pub(crate) fn on_link_up(&mut self, own: &NodeId, members: &Members, peer: &NodeId) {
+        self.plumtree.on_reached(own, members, peer);
+    }
+
+    /// Records that an established link to `peer` broke.
+    pub(crate) fn on_link_down(&mut self, peer: &NodeId) {
+        self.plumtree.on_link_down(peer);
+    }
+
+    /// Replaces a neighbour that has become unreachable. Returns the new neighbours, or `None` if the
+    /// neighbours are unchanged.
+    pub(crate) fn replace(&mut self, own: &NodeId, members: &Members, lost: &NodeId) -> Option<Vec<NodeId>> {
+        self.plumtree.pass_over(own, members, lost)
+    }
+
+    /// Records new writes that were made locally or received from `from`.
+    pub(crate) fn on_update(&mut self, news: &Part<S::Delta>, from: Option<&NodeId>, now: Instant) {
+        self.recent.on_rumor(&news.writes);
+        if self.plumtree.is_on() {
+            self.plumtree.on_update(news, from, now);
+        }
+    }
+
+    /// Records a new or duplicate rumor. Returns `true` if the link to its sender must be pruned.
+    pub(crate) fn on_rumor(&mut self, from: &NodeId, is_new: bool, now: Instant) -> bool {
+        if self.plumtree.is_on() {
+            self.plumtree.on_rumor(from, is_new, &self.recent, now);
+        }
+        self.plumtree.is_on() && !is_new
+    }
+
+    /// Handles an announcement. Returns a peer from which missing writes must be fetched by anti-entropy.
+    pub(crate) fn on_announce(
+        &mut self,
+        from: &NodeId,
+        writes: &[WriteId],
+        tuning: &Tuning,
+        now: Instant,
+    ) -> Option<NodeId> {
+        if writes.is_empty() {
+            self.recent.on_loss(now);
+            None
+        } else if self.recent.contains(writes) {
+            self.plumtree.cancel_announcements(from, writes);
+            None
+        } else if tuning.strategy == Strategy::Plumtree {
+            self.plumtree.on_announce(from, writes, tuning.interval_us, now)
+        } else {
+            Some(from.clone())
+        }
+    }
+
+    /// Handles a request for announced writes. Returns the updates to send, and whether they are complete.
+    pub(crate) fn on_graft(
+        &mut self,
+        from: &NodeId,
+        writes: &[WriteId],
+        now: Instant,
+    ) -> (Vec<Part<S::Delta>>, bool) {
+        self.plumtree.on_graft(from, writes, now)
+    }
+
+    /// Handles a request to send `from` only announcements.
+    pub(crate) fn on_prune(&mut self, from: &NodeId) {
+        self.plumtree.on_prune(from);
+    }
+
+    /// Returns when `due_announcements` or `due_graft` next has a result.
+    pub(crate) fn graft_deadline(&self) -> Option<Instant> {
+        self.plumtree.deadline()
+    }
+
+    /// Removes and returns the announcements that are due on pruned links.
+    pub(crate) fn due_announcements(&mut self, now: Instant) -> Vec<(NodeId, Vec<WriteId>)> {
+        self.plumtree.due_announcements(now)
+    }
+
+    /// Returns announced writes that are overdue, and the peer to request them from.
+    pub(crate) fn due_graft(&mut self, tuning: &Tuning, now: Instant) -> Option<(NodeId, Vec<WriteId>)> {
+        self.plumtree.due_graft(&self.recent, tuning.interval_us, now)
+    }
+
     /// Records that `news` was forwarded. `to` lists each receiver together with the end of its range.
     pub(crate) fn record_forwarded(
         &mut self,
@@ -91,8 +207,9 @@ impl<S: State> Broadcast<S> {
         }
     }
 
-    /// Discards forwarded updates that are older than `RESEND_WINDOW`.
-    pub(crate) fn on_round(&mut self, now: Instant) {
+    /// Retries unreachable neighbours, and discards forwarded updates that are older than `RESEND_WINDOW`.
+    pub(crate) fn on_round(&mut self, own: &NodeId, members: &Members, round: u64, now: Instant) {
+        self.plumtree.on_round(own, members, round);
         self.forwarded.retain(|forward| now.since(forward.at) <= RESEND_WINDOW);
     }
 
@@ -129,36 +246,4 @@ impl<S: State> Broadcast<S> {
         // Round down. Otherwise nodes that report this value to each other would extend it forever.
         (left.as_micros() / 1_000_000) as u8
     }
-}
-
-/// Maximum number of targets that `children` checks for suspicion, which bounds the extra fanout. It is sized
-/// for a cluster of thousands in which a tenth of the members have failed.
-const CHECKED_TARGETS_MAX: usize = 16;
-
-/// Returns the members to which `of` forwards along the tree, or an empty list if `of` is not in the tree.
-///
-/// A suspected child may not forward anything, so its own children are included too. Otherwise the subtree of
-/// a failed member would receive nothing, not even the suspicion, until the member is declared down.
-pub(crate) fn children(of: &NodeId, members: &Members, tree: Tree) -> Vec<NodeId> {
-    let Some(position) = members.tree_position(of) else { return Vec::new() };
-    let count = members.tree_count();
-    let mut receivers = tree.targets(position, count);
-    let mut seen = 0;
-    while seen < receivers.len().min(CHECKED_TARGETS_MAX) {
-        let child = receivers[seen];
-        seen += 1;
-        if members.tree_at(child).is_some_and(|member| member.status == Status::Suspect) {
-            let further = tree.targets(child, count).into_iter();
-            let further = further.filter(|at| *at != position && !receivers.contains(at));
-            receivers.extend(further.collect::<Vec<u32>>());
-        }
-    }
-    receivers.into_iter().filter_map(|at| members.tree_at(at)).map(|member| member.id.clone()).collect()
-}
-
-/// Returns `true` if either member forwards to the other along the tree.
-pub(crate) fn are_neighbours(a: &NodeId, b: &NodeId, members: &Members, tree: Tree) -> bool {
-    let (Some(a), Some(b)) = (members.tree_position(a), members.tree_position(b)) else { return false };
-    let count = members.tree_count();
-    tree.targets(a, count).contains(&b) || tree.targets(b, count).contains(&a)
 }

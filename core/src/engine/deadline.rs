@@ -84,7 +84,7 @@ impl<S: State> Engine<S> {
                     (self.newcomers_deadline(), Due::Answer),
                     ((!self.discarded_from.is_empty()).then_some(self.waking_until), Due::Answer),
                     (broadcast.recent.deadline(), Due::Announcement),
-                    (broadcast.plumtree.deadline(), Due::Graft),
+                    (broadcast.graft_deadline(), Due::Graft),
                     (broadcast.throttle.dial_deadline(pace, self.now), Due::Neighbours),
                     (broadcast.throttle.batch_deadline(pace), Due::Neighbours),
                     (self.membership.metadata.deadline(), Due::Service),

@@ -71,7 +71,7 @@ impl<S: State> Engine<S> {
             self.suspect_member(id);
             // Other nodes must confirm the refusal. Broadcasts use only existing links, so dial the nearest
             // members explicitly.
-            for other in self.nearest() {
+            for other in self.router().nearest() {
                 if self.links.preferred(&other).is_none() {
                     self.outbox(&other).members.insert(id.clone(), Cause::Silence);
                 }

@@ -122,7 +122,9 @@ impl<S: State> Engine<S> {
                 let merged = self.merge(delta, from, now)?;
                 let is_new = merged.news.is_some();
                 self.on_update(merged.news, until, Some(from), now);
-                self.on_rumored(from, is_new, now);
+                if self.broadcast.on_rumor(from, is_new, now) {
+                    self.send_control(from, Message::Prune, Cause::Duplicate);
+                }
                 self.emit_changes(merged.changes, Some(from));
                 return Ok(is_new);
             }
@@ -166,7 +168,7 @@ impl<S: State> Engine<S> {
             }
             Message::Announce { writes } => self.on_announce(from, &writes, now),
             Message::Graft { writes } => self.on_graft(from, &writes, now),
-            Message::Prune => self.broadcast.plumtree.on_prune(from),
+            Message::Prune => self.broadcast.on_prune(from),
             Message::Report(report) => {
                 self.on_status_response(from);
                 if report.store == self.state.version().hash {

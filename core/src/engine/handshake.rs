@@ -105,7 +105,7 @@ impl<S: State> Engine<S> {
             self.first_sync.on_contact(peer, self.now);
         }
         self.emit(Event::LinkUp { peer: peer.clone(), dialed });
-        self.broadcast.plumtree.on_reached(&own.id, self.membership.list(), &peer);
+        self.broadcast.on_link_up(&own.id, self.membership.list(), &peer);
 
         if own.status == Status::Joining {
             self.on_member(Member { status: Status::Alive, ..own }, None);

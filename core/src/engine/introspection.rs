@@ -2,7 +2,6 @@
 //! suspicions and the next round.
 
 use super::Engine;
-use crate::config::Strategy;
 use crate::id::NodeId;
 use crate::membership::detector::Suspicion;
 use crate::state::{Progress, State};
@@ -61,18 +60,7 @@ impl<S: State> Engine<S> {
     /// Returns the peers to which this node sends a local write immediately. The list is empty for the
     /// `random` strategy.
     pub fn pushes_to(&self) -> Vec<NodeId> {
-        match self.config.tuning.strategy {
-            Strategy::Random => Vec::new(),
-            Strategy::Tree | Strategy::Hybrid => {
-                let targets = self.broadcast_targets(None, None, &[], u32::MAX);
-                targets.into_iter().map(|(id, _)| id).collect()
-            }
-            Strategy::Plumtree => {
-                let mut neighbours = self.broadcast.plumtree.eager_neighbours(None);
-                neighbours.extend(self.attached(None));
-                neighbours
-            }
-        }
+        self.router().write_targets(None, None).into_iter().map(|(id, _)| id).collect()
     }
 
     /// Returns a summary of the messages pending for a peer, or `None` if there are none.

@@ -296,7 +296,7 @@ impl<S: State> Engine<S> {
     /// Announces this node's new status to all connected peers and its nearest neighbours, and returns them.
     fn announce_status(&mut self, status: Status) -> Set<NodeId> {
         let mut notified = self.links.peers();
-        notified.extend(self.nearest());
+        notified.extend(self.router().nearest());
         let record = Member { status, accusers: Default::default(), ..self.membership.own().clone() };
         let id = record.id.clone();
         self.merge_member(record);

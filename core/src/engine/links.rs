@@ -167,7 +167,7 @@ impl<S: State> Engine<S> {
                     if link.guest.is_none() {
                         self.on_broken();
                     }
-                    self.broadcast.plumtree.on_link_down(peer);
+                    self.broadcast.on_link_down(peer);
                     // The peer may have lost data since it sent its digest. A delta against that digest would
                     // mark writes as seen that the peer no longer has.
                     if let Some(outbox) = self.pending.get_mut(peer) {
@@ -191,11 +191,8 @@ impl<S: State> Engine<S> {
             }
             (None, _) => {}
         }
-        if let (Some(peer), false) = (&peer, expected) {
-            if self.links.preferred(peer).is_none() {
-                self.take_over(peer, now);
-            }
-            self.pass_over(peer, now);
+        if let Some(peer) = peer.as_ref().filter(|peer| !expected && self.links.preferred(peer).is_none()) {
+            self.bypass(peer, now);
         }
         if !is_absent {
             let reason = match link.target {
@@ -371,8 +368,9 @@ impl<S: State> Engine<S> {
     pub(super) fn close_unused_links(&mut self, now: Instant) {
         self.links.expire_backoffs(now);
         let link_idle = self.config.tuning.link_idle_us;
-        let neighbours = self.neighbours();
-        let unneeded = self.links.unneeded(link_idle, |peer| self.is_neighbour(peer, &neighbours), now);
+        let router = self.router();
+        let neighbours = router.neighbours();
+        let unneeded = self.links.unneeded(link_idle, |peer| router.needs_link(peer, &neighbours), now);
         for (id, refusal) in unneeded {
             self.close(id, refusal);
         }
@@ -383,8 +381,9 @@ impl<S: State> Engine<S> {
         if self.links.to_nodes() < links_max {
             return true;
         }
-        let neighbours = self.neighbours();
-        let evictable = self.links.evictable(|peer| self.is_neighbour(peer, &neighbours), now);
+        let router = self.router();
+        let neighbours = router.neighbours();
+        let evictable = self.links.evictable(|peer| router.needs_link(peer, &neighbours), now);
         let has_room = evictable.is_some();
         if let Some((id, refusal)) = evictable {
             self.close(id, refusal);

@@ -69,13 +69,9 @@ impl<S: State> Engine<S> {
         let Some(news) = self.membership.merge(record, &self.config.tuning, self.now) else { return false };
         let News { before, after } = news;
         let (before, id) = (before.as_deref(), &after.id);
-        self.broadcast.throttle.on_change(self.now);
+        self.broadcast.on_member(&self.config.id, self.membership.list(), (before, &after), self.now);
         if *id != self.config.id && !after.is_client() {
             self.saved_contacts.clear();
-        }
-        if before.is_some_and(Member::is_in_tree) != after.is_in_tree() {
-            let members = self.membership.list();
-            self.broadcast.plumtree.on_member(&self.config.id, members, id, after.is_in_tree());
         }
         let (incarnation, status) = (after.incarnation, after.status);
         let was = before.map(|before| before.status);

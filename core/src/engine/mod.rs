@@ -322,7 +322,7 @@ impl<S: State> Engine<S> {
             rng,
             config,
         };
-        engine.start_spreading();
+        engine.broadcast.start(&engine.config, engine.membership.list());
         engine.start_merge_detection();
         let pace = engine.pace();
         engine.broadcast.throttle.on_round(pace);
@@ -460,7 +460,7 @@ impl<S: State> Engine<S> {
     ///
     /// An empty tag, which is the default, disables zones. All nodes should use the same tag.
     pub fn set_zone_tag(&mut self, tag: &str) {
-        self.broadcast.zones.set_tag(tag);
+        self.broadcast.set_zone_tag(tag);
     }
 
     /// Enables or disables the events for sent and received messages.

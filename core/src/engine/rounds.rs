@@ -2,7 +2,6 @@
 //! neighbours and closes idle links.
 
 use super::Engine;
-use crate::config::Strategy;
 use crate::engine::event::Event;
 use crate::id::NodeId;
 use crate::membership::member::Member;
@@ -20,11 +19,11 @@ impl<S: State> Engine<S> {
         self.stats.rounds += 1;
         self.emit(Event::Round { number: self.stats.rounds });
         self.next_round = now + self.rng.jitter(tuning.interval_us, tuning.jitter_percent);
-        let members = self.membership.list();
-        self.broadcast.plumtree.on_round(&self.config.id, members, self.stats.rounds);
         self.repairs.on_round(now);
-        self.broadcast.on_round(now);
-        self.check_for_old_peers(now);
+        self.broadcast.on_round(&self.config.id, self.membership.list(), self.stats.rounds, now);
+        if self.router().has_old_peer() {
+            self.broadcast.on_old_peer(now);
+        }
         self.report_loss(now);
 
         self.sync_random_partners(tuning.fanout);
@@ -94,7 +93,7 @@ impl<S: State> Engine<S> {
 
     pub(super) fn sync_random_partners(&mut self, count: u32) -> Vec<NodeId> {
         let strategy = self.config.tuning.strategy;
-        let (mut linked, keeps_links) = (self.linked_partners(), strategy != Strategy::Random);
+        let (mut linked, keeps_links) = (self.linked_partners(), strategy.is_eager());
         // During a partition, links appear to be open for a while.
         linked.retain(|id| !self.membership.detector.gave_up(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);
@@ -108,7 +107,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the active members that have an established link.
     pub(super) fn linked_partners(&self) -> Vec<NodeId> {
-        self.links.peers().into_iter().filter(|id| self.membership.list().is_active(id)).collect()
+        self.router().active_peers()
     }
 
     pub(super) fn probe_suspects(&mut self) {

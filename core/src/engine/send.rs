@@ -3,7 +3,7 @@
 
 use super::{Engine, Lifecycle, MessageOf};
 use crate::base::record::Record;
-use crate::config::{Mode, Strategy, Tuning};
+use crate::config::Mode;
 use crate::engine::event::Event;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
@@ -178,9 +178,8 @@ impl<S: State> Engine<S> {
             });
         }
         let summary = outbox.take_summary()?;
-        let Tuning { strategy, mode, .. } = self.config.tuning;
-        let chosen = strategy == Strategy::Random && matches!(summary.cause, Cause::Round | Cause::Silence);
-        let mode = if chosen { mode } else { Mode::PushPull };
+        let is_round = matches!(summary.cause, Cause::Round | Cause::Silence);
+        let mode = if is_round { self.config.tuning.round_mode() } else { Mode::PushPull };
         let store = summary.store.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
         Some(Outgoing::new(Message::Summary { store, members, mode }, summary.cause))

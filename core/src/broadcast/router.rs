@@ -1,0 +1,371 @@
+//! Selects the peers to which a node broadcasts, and the links that it keeps open for them.
+//!
+//! All strategies are implemented behind [`Router`], so the engine does not distinguish between them.
+
+use super::Broadcast;
+use super::ranges::{self, Ring, Role};
+use super::throttle::Pace;
+use super::tree::Tree;
+use crate::config::{EngineConfig, Strategy};
+use crate::id::NodeId;
+use crate::membership::{Member, Members, Status};
+use crate::ordered::Set;
+use crate::sort::sort;
+use crate::state::State;
+use crate::time::Instant;
+use alloc::vec::Vec;
+
+/// Number of direct recipients of an update that other nodes also broadcast. There are two in case one has
+/// failed.
+const FEW: u32 = 2;
+
+/// Number of peers to which each write is announced while rumors are being lost.
+///
+/// At 10% message loss, one announcement in four fails to deliver the write, and all four fail about once in
+/// 200 times.
+const ANNOUNCED_TO: u32 = 4;
+
+/// Number of finger links that a node opens while the cluster is forming.
+const FORMING: u32 = 4;
+
+/// Number of members that are sent an important update even if they have to be dialled first. There are two
+/// in case one has failed.
+const NEAREST: usize = 2;
+
+/// Maximum number of tree children that are checked for suspicion, which bounds the extra fanout. It is sized
+/// for a cluster of thousands in which a tenth of the members have failed.
+const CHECKED_CHILDREN_MAX: usize = 16;
+
+/// The recipients of an update, each with the end of the range that it must forward to, if it has one.
+pub(crate) type Targets = Vec<(NodeId, Option<NodeId>)>;
+
+/// A node's established links.
+pub(crate) trait Peers {
+    /// Returns the connected peers, sorted by name.
+    fn all(&self) -> Vec<NodeId>;
+    /// Returns `true` if the peer is connected.
+    fn contains(&self, id: &NodeId) -> bool;
+    /// Returns `true` if the peer is connected and supports range broadcast.
+    fn supports_ranges(&self, id: &NodeId) -> bool;
+}
+
+/// The paths that broadcasts currently take. The hybrid strategy uses `Ranges`, or `Tree` while a member does
+/// not support ranges.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Topology {
+    None,
+    Tree,
+    Ranges,
+    Plumtree,
+}
+
+/// A read-only view of a node that selects its broadcast targets and neighbours.
+pub(crate) struct Router<'a, S: State> {
+    pub(crate) broadcast: &'a Broadcast<S>,
+    pub(crate) config: &'a EngineConfig,
+    pub(crate) members: &'a Members,
+    pub(crate) peers: &'a dyn Peers,
+    pub(crate) now: Instant,
+}
+
+impl<S: State> Router<'_, S> {
+    fn topology(&self) -> Topology {
+        match self.config.tuning.strategy {
+            Strategy::Random => Topology::None,
+            Strategy::Hybrid if self.broadcast.tree_s(self.now) == 0 => Topology::Ranges,
+            Strategy::Tree | Strategy::Hybrid => Topology::Tree,
+            Strategy::Plumtree => Topology::Plumtree,
+        }
+    }
+
+    /// Returns `true` if each member receives a write over a single path, so that lost rumors must be detected
+    /// and compensated for.
+    pub(crate) fn is_single_path(&self) -> bool {
+        self.topology() == Topology::Ranges
+    }
+
+    /// Returns `true` if a connected member does not support range broadcast.
+    pub(crate) fn has_old_peer(&self) -> bool {
+        let is_on_ring = |id: &NodeId| self.members.member(id).is_some_and(Member::is_in_tree);
+        self.peers.all().iter().any(|id| is_on_ring(id) && !self.peers.supports_ranges(id))
+    }
+
+    /// Returns the members to which this node keeps a link open because it broadcasts to them.
+    pub(crate) fn neighbours(&self) -> Vec<NodeId> {
+        match self.topology() {
+            Topology::None => Vec::new(),
+            Topology::Tree => self.children(None),
+            Topology::Ranges => {
+                let mut neighbours = self.attached(None);
+                let own = &self.config.id;
+                neighbours.extend(ranges::kept(own, self.ring(), &self.peers.all(), &self.kept_distances()));
+                neighbours.extend(self.gateways());
+                neighbours
+            }
+            Topology::Plumtree => self.broadcast.plumtree.neighbours(),
+        }
+    }
+
+    /// Returns the neighbours that this node should dial. While the membership is changing, only one end of a
+    /// mutual finger link dials.
+    pub(crate) fn neighbours_to_dial(&self) -> Vec<NodeId> {
+        let mut wanted = self.neighbours();
+        if self.topology() == Topology::Ranges && !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
+            let (ring, distances) = (self.ring(), self.kept_distances());
+            wanted.retain(|id| ranges::dials(&self.config.id, id, ring, &distances));
+        }
+        wanted
+    }
+
+    /// Returns `true` if the strategy needs a link between this node and `id` in either direction, or if one
+    /// of them is a client node.
+    ///
+    /// `neighbours` is the result of [`neighbours`](Self::neighbours), which the caller computes once for all
+    /// links.
+    pub(crate) fn needs_link(&self, id: &NodeId, neighbours: &[NodeId]) -> bool {
+        let (own, members) = (&self.config.id, self.members);
+        if self.is_client() || members.member(id).is_some_and(Member::is_client) {
+            return members.is_active(id);
+        }
+        match self.topology() {
+            Topology::None => false,
+            Topology::Tree => {
+                members.tree_position(own).zip(members.tree_position(id)).is_some_and(|(a, b)| {
+                    let (tree, count) = (Tree::from(self.config.tuning), members.tree_count());
+                    tree.targets(a, count).contains(&b) || tree.targets(b, count).contains(&a)
+                })
+            }
+            Topology::Ranges => {
+                neighbours.contains(id)
+                    || ranges::is_kept(id, own, self.ring(), &self.kept_distances())
+                    || self.broadcast.zones.gateways(id, members, |_| false).contains(own)
+            }
+            Topology::Plumtree => self.broadcast.plumtree.is_neighbour(id),
+        }
+    }
+
+    /// Returns the members that must receive an important update, whether or not they are connected.
+    pub(crate) fn nearest(&self) -> Vec<NodeId> {
+        if self.topology() != Topology::Ranges {
+            return self.children(None);
+        }
+        let mut nearest = self.neighbours();
+        nearest.truncate(NEAREST);
+        nearest
+    }
+
+    /// Returns the recipients of a write that was received from `from` with the range end `until`. Both are
+    /// `None` for a local write.
+    pub(crate) fn write_targets(&self, until: Option<&NodeId>, from: Option<&NodeId>) -> Targets {
+        match self.topology() {
+            Topology::None => Vec::new(),
+            Topology::Tree if until.is_none() => without_ranges(self.children(from)),
+            Topology::Tree | Topology::Ranges => self.range_targets(until, from, &[], u32::MAX),
+            Topology::Plumtree => {
+                without_ranges([self.attached(from), self.broadcast.plumtree.eager_neighbours(from)].concat())
+            }
+        }
+    }
+
+    /// Returns the recipients of the changed records of the members `ids`. `is_bulk` means that the other
+    /// nodes probably have the records already.
+    pub(crate) fn record_targets(
+        &self,
+        ids: &[NodeId],
+        until: Option<&NodeId>,
+        from: Option<&NodeId>,
+        is_bulk: bool,
+    ) -> Targets {
+        match self.topology() {
+            Topology::None => Vec::new(),
+            Topology::Tree | Topology::Plumtree if until.is_none() => {
+                let mut targets = [self.attached(from), self.neighbours()].concat();
+                // Include the previous children: they are connected, while the new children may not be yet.
+                let before = self.broadcast.throttle.children().iter();
+                targets.extend(before.filter(|id| self.peers.contains(id)).cloned());
+                targets.retain(|id| Some(id) != from);
+                sort(&mut targets);
+                targets.dedup();
+                without_ranges(targets)
+            }
+            _ => {
+                // Other nodes make the same observations and receive the same handshakes, so few recipients
+                // suffice. The exception is a forming cluster, in which joining nodes have no links to forward
+                // on yet.
+                let is_handshake =
+                    until.is_none() && matches!(ids, [id] if Some(id) == from) && !self.is_forming();
+                let is_seen = is_handshake || (from.is_none() && !ids.contains(&self.config.id));
+                self.range_targets(until, from, ids, if is_bulk || is_seen { FEW } else { u32::MAX })
+            }
+        }
+    }
+
+    /// Returns the peers to which the IDs of recent writes are announced.
+    pub(crate) fn announcement_targets(&self) -> Set<NodeId> {
+        let targets = if self.topology() != Topology::Ranges {
+            self.neighbours()
+        } else if self.broadcast.recent.is_lossy(self.now) {
+            let distances = ranges::distances(self.ring().count(), ANNOUNCED_TO);
+            ranges::used(&self.config.id, self.ring(), &self.active_peers(), &distances)
+        } else {
+            // The range that missed the rumor may be on either side of this node.
+            self.active_peers()
+        };
+        targets.into_iter().chain(self.attached(None)).collect()
+    }
+
+    /// Returns the recipients that cover the range of the unreachable member `lost`, which ends at `until`.
+    pub(crate) fn replacements(&self, lost: &NodeId, until: &NodeId) -> Targets {
+        self.divide((lost, until), None, &[], u32::MAX)
+    }
+
+    /// Returns this node's children in the tree and its attached peers, except `from`.
+    ///
+    /// A suspected child may not forward anything, so its own children are included too. Otherwise the subtree
+    /// of a failed member would receive nothing, not even the suspicion, until the member is declared down.
+    pub(crate) fn children(&self, from: Option<&NodeId>) -> Vec<NodeId> {
+        let (members, mut targets) = (self.members, self.attached(from));
+        let Some(position) = members.tree_position(&self.config.id) else { return targets };
+        let (tree, count) = (Tree::from(self.config.tuning), members.tree_count());
+        let mut children = tree.targets(position, count);
+        let mut seen = 0;
+        while seen < children.len().min(CHECKED_CHILDREN_MAX) {
+            let child = children[seen];
+            seen += 1;
+            if members.tree_at(child).is_some_and(|member| member.status == Status::Suspect) {
+                let mut further = tree.targets(child, count);
+                further.retain(|at| *at != position && !children.contains(at));
+                children.extend(further);
+            }
+        }
+        let children = children.into_iter().filter_map(|at| members.at(at));
+        targets.extend(children.filter(|id| Some(*id) != from).cloned());
+        targets
+    }
+
+    /// Returns the peers that receive broadcasts regardless of the topology, except `from`: this node's
+    /// client nodes, or its relay if it is a client node itself.
+    fn attached(&self, from: Option<&NodeId>) -> Vec<NodeId> {
+        let is_in_tree = self.members.tree_position(&self.config.id).is_some();
+        // This is a fast path, because the function runs for every forwarded record.
+        if is_in_tree && !self.members.has_clients() {
+            return Vec::new();
+        }
+        let is_client = |id: &NodeId| self.members.member(id).is_some_and(Member::is_client);
+        let mut ids = self.active_peers();
+        ids.retain(|id| Some(id) != from && (!is_in_tree || is_client(id)));
+        ids
+    }
+
+    /// Returns the recipients of a range broadcast, of which at most `most` on this node's ring forward it.
+    ///
+    /// The broadcast covers the ring up to `until`, or the whole cluster if that is `None`, and skips the
+    /// sender `from`. The members that the update is `about` do not forward it, because they have newer
+    /// information about themselves.
+    fn range_targets(
+        &self,
+        until: Option<&NodeId>,
+        from: Option<&NodeId>,
+        about: &[NodeId],
+        most: u32,
+    ) -> Targets {
+        if self.is_client() {
+            return without_ranges(self.children(from));
+        }
+        let own = &self.config.id;
+        let whole_ring = |id: NodeId| (id.clone(), Some(id));
+        let mut targets = without_ranges(self.attached(from));
+        match from.is_none().then(|| self.proxy()).flatten() {
+            Some(proxy) => targets.push(whole_ring(proxy)),
+            None => targets.extend(self.divide((own, until.unwrap_or(own)), from, about, most)),
+        }
+        if until.is_none() {
+            targets.extend(self.gateways().into_iter().map(whole_ring));
+        }
+        targets
+    }
+
+    /// Returns a peer that broadcasts on this node's behalf while this node has no link to its nearest
+    /// successors.
+    fn proxy(&self) -> Option<NodeId> {
+        let ring = self.ring();
+        let at = ring.position(&self.config.id)?;
+        let mut next = (1..=NEAREST as u32).filter_map(|distance| ring.at((at + distance) % ring.count()));
+        if next.any(|id| self.peers.contains(id)) {
+            return None;
+        }
+        self.active_peers()
+            .into_iter()
+            .find(|id| self.peers.supports_ranges(id) && ring.position(id).is_some())
+    }
+
+    /// Splits the ring range between `after` and `until` into subranges, and returns their recipients.
+    fn divide(
+        &self,
+        (after, until): (&NodeId, &NodeId),
+        from: Option<&NodeId>,
+        about: &[NodeId],
+        most: u32,
+    ) -> Targets {
+        let role = |id: &NodeId| match self.members.status(id) {
+            _ if Some(id) == from || *id == self.config.id => Role::Informed,
+            Some(Status::Suspect) | None => Role::Receives,
+            _ if about.contains(id) || !self.peers.supports_ranges(id) => Role::Receives,
+            _ => Role::Forwards,
+        };
+        let ring = self.broadcast.zones.ring(after, self.members);
+        // Most recipients have an empty range.
+        if ring.distance(after, until) == Some(1) {
+            return Vec::new();
+        }
+        let mut linked = self.peers.all();
+        if *after == self.config.id {
+            linked.retain(|id| role(id) == Role::Forwards);
+            let distances = ranges::distances(ring.count(), self.config.tuning.links_max / 2);
+            linked = ranges::used(after, ring, &linked, &distances);
+        }
+        let targets = ranges::divide(after, until, ring, &linked, role, most);
+        targets.into_iter().map(|(id, until)| (id, Some(until))).collect()
+    }
+
+    /// Returns the ring on which this node broadcasts: all members, or those in its zone.
+    fn ring(&self) -> &dyn Ring {
+        self.broadcast.zones.ring(&self.config.id, self.members)
+    }
+
+    /// Returns this node's gateway in each other zone.
+    fn gateways(&self) -> Vec<NodeId> {
+        self.broadcast.zones.gateways(&self.config.id, self.members, |id| self.peers.contains(id))
+    }
+
+    /// Returns the finger offsets at which this node keeps links. They use at most half of `links_max`, which
+    /// leaves room for the fingers of other nodes.
+    fn kept_distances(&self) -> Vec<u32> {
+        let most = if self.is_forming() { FORMING } else { u32::MAX };
+        ranges::distances(self.ring().count(), most.min(self.config.tuning.links_max / 2))
+    }
+
+    /// Returns the connected peers that are active members.
+    pub(crate) fn active_peers(&self) -> Vec<NodeId> {
+        let mut peers = self.peers.all();
+        peers.retain(|id| self.members.is_active(id));
+        peers
+    }
+
+    /// Returns the inputs of the topology throttle.
+    pub(crate) fn pace(&self) -> Pace {
+        Pace { interval: self.config.tuning.interval_us, members: self.members.len() }
+    }
+
+    fn is_forming(&self) -> bool {
+        self.broadcast.throttle.is_forming(self.pace())
+    }
+
+    fn is_client(&self) -> bool {
+        self.config.address.is_none()
+    }
+}
+
+fn without_ranges(ids: Vec<NodeId>) -> Targets {
+    ids.into_iter().map(|id| (id, None)).collect()
+}
