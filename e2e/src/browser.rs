@@ -126,7 +126,7 @@ impl Browser {
     /// # Panics
     /// Panics if the page cannot be loaded.
     pub async fn open(&self, url: &str) {
-        self.client.goto(url).await.unwrap_or_else(|error| panic!("cannot open {url}: {error}"));
+        self.client.goto(url).await.unwrap_or_else(|error| panic!("failed to open {url}: {error}"));
         self.started().await;
     }
 
@@ -135,7 +135,7 @@ impl Browser {
     /// # Panics
     /// Panics if the page cannot be loaded.
     pub async fn reload(&self) {
-        self.client.refresh().await.unwrap_or_else(|error| panic!("cannot load the page again: {error}"));
+        self.client.refresh().await.unwrap_or_else(|error| panic!("failed to reload the page: {error}"));
         self.started().await;
     }
 
@@ -212,7 +212,7 @@ impl Browser {
     /// Panics if the driver returns an error.
     pub async fn console(&self) -> Vec<Message> {
         let log = self.client.issue_cmd(Raw { path: "se/log", body: json!({ "type": "browser" }) }).await;
-        let log = log.unwrap_or_else(|error| panic!("cannot read the console: {error}"));
+        let log = log.unwrap_or_else(|error| panic!("failed to read the console: {error}"));
         let text = |entry: &Value, key: &str| entry[key].as_str().unwrap_or_default().to_owned();
         let entries = log.as_array().cloned().unwrap_or_default();
         entries

@@ -29,7 +29,7 @@ impl Guard {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .unwrap_or_else(|error| panic!("cannot start {name} ({command:?}): {error}"));
+            .unwrap_or_else(|error| panic!("failed to start {name} ({command:?}): {error}"));
         let lines = Arc::default();
         collect(child.stdout.take().expect("stdout is piped"), Arc::clone(&lines));
         collect(child.stderr.take().expect("stderr is piped"), Arc::clone(&lines));

@@ -53,7 +53,7 @@ impl Cluster {
         for node in 0..nodes {
             let healthz = format!("{}healthz", cluster.url(node));
             let http = cluster.http.clone();
-            until(&format!("node {node} to answer"), START_LIMIT, async || {
+            until(&format!("node {node} to respond"), START_LIMIT, async || {
                 cluster.guard.assert_running();
                 let answer = http.get(&healthz).send().await.ok()?;
                 answer.status().is_success().then_some(())
@@ -96,7 +96,7 @@ impl Cluster {
     /// Panics if the node does not respond.
     pub async fn send(&self, node: u16, method: reqwest::Method, path: &str, body: &Value) -> (u16, String) {
         let request = self.http.request(method, self.api(node, path)).json(body);
-        let answer = request.send().await.expect("the node answers");
+        let answer = request.send().await.expect("the request failed");
         let status = answer.status().as_u16();
         (status, answer.text().await.unwrap_or_default())
     }
@@ -116,5 +116,5 @@ fn consecutive_ports(count: u16) -> u16 {
     let mut firsts = (0..PORTS).step_by(count.into()).map(|at| PORT_LEAST + start.wrapping_add(at) % PORTS);
     let first =
         firsts.find(|first| (*first..*first + count).map(bind).collect::<Result<Vec<_>, _>>().is_ok());
-    first.unwrap_or_else(|| panic!("found no {count} free ports in a row"))
+    first.unwrap_or_else(|| panic!("failed to find {count} consecutive free ports"))
 }

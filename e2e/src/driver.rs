@@ -70,7 +70,7 @@ mod tests {
     static TURN: Mutex<()> = Mutex::new(());
 
     /// A script that imitates a driver. It is deleted on drop.
-    struct Script(PathBuf, #[expect(dead_code, reason = "it is held")] MutexGuard<'static, ()>);
+    struct Script(PathBuf, #[expect(dead_code, reason = "kept for its drop guard")] MutexGuard<'static, ()>);
 
     impl Script {
         /// Creates a script that fails with the message `words` until its start number `starts`.
@@ -78,20 +78,21 @@ mod tests {
             // Some of these tests panic on purpose, which poisons the lock.
             let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
             let folder = env::temp_dir().join(format!("rumormill-driver-{}-{name}", process::id()));
-            fs::create_dir_all(&folder).expect("a folder for the test");
+            fs::create_dir_all(&folder).expect("failed to create the test directory");
             let script = format!(
                 "#!/bin/sh\ncd \"$(dirname \"$0\")\"\necho . >> starts\n\
                  [ $(wc -l < starts) -lt {starts} ] && {{ echo '{words}' >&2; exit 1; }}\n\
                  echo 'ChromeDriver was started successfully on port 4123.'\nexec sleep 60\n"
             );
             let file = folder.join("driver");
-            fs::write(&file, script).expect("a file for the test");
-            fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("it may run");
+            fs::write(&file, script).expect("failed to write the script");
+            fs::set_permissions(&file, fs::Permissions::from_mode(0o755))
+                .expect("failed to make the script executable");
             Self(folder, turn)
         }
 
         fn starts(&self) -> usize {
-            fs::read_to_string(self.0.join("starts")).expect("it was started").lines().count()
+            fs::read_to_string(self.0.join("starts")).expect("the script never started").lines().count()
         }
     }
 

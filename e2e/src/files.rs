@@ -99,7 +99,7 @@ pub fn new_folder(what: &str) -> PathBuf {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let number = COUNT.fetch_add(1, Ordering::Relaxed);
     let folder = env::temp_dir().join(format!("rumormill-e2e-{what}-{}-{number}", process::id()));
-    fs::create_dir_all(&folder).expect("the folder for temporary files can be written");
+    fs::create_dir_all(&folder).expect("failed to create a temporary directory");
     folder
 }
 
@@ -114,7 +114,7 @@ impl BundleCopy {
     /// Panics if the copy fails.
     pub fn new() -> Self {
         let folder = new_folder("bundle");
-        copy(&settings::dist(), &folder).expect("the bundle is there and can be copied");
+        copy(&settings::dist(), &folder).expect("failed to copy the bundle");
         Self(folder)
     }
 
@@ -128,7 +128,7 @@ impl BundleCopy {
     /// # Panics
     /// Panics if there is no such file.
     pub fn file(&self, begin: &str, end: &str) -> PathBuf {
-        let entries = fs::read_dir(&self.0).expect("it can be listed").filter_map(Result::ok);
+        let entries = fs::read_dir(&self.0).expect("failed to list the bundle").filter_map(Result::ok);
         let mut names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
         let name = names.find(|name| name.starts_with(begin) && name.ends_with(end));
         self.0.join(name.unwrap_or_else(|| panic!("the bundle has no {begin}…{end}")))
@@ -170,12 +170,14 @@ impl Drop for FileServer {
 
 /// Returns a TLS configuration with a new self-signed certificate for loopback.
 fn certified() -> Arc<ServerConfig> {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a key can be made");
+    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
+        .expect("failed to generate a certificate");
     let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
     let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let config = config.with_safe_default_protocol_versions().expect("the provider has them");
+    let config =
+        config.with_safe_default_protocol_versions().expect("the provider supports the default TLS versions");
     let config = config.with_no_client_auth().with_single_cert(vec![made.cert.der().clone()], key.into());
-    Arc::new(config.expect("the key fits its certificate"))
+    Arc::new(config.expect("the key matches its certificate"))
 }
 
 fn answer(mut stream: impl Read + Write, root: &Path, prefix: &str, headers: &str) -> std::io::Result<()> {

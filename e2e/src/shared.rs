@@ -103,7 +103,7 @@ impl Instance {
         let client = builder.capabilities(capabilities(&profile)).connect(&url);
         let client = tokio::time::timeout(START_LIMIT, client)
             .await
-            .expect("the browser starts in time")
+            .expect("the browser did not start in time")
             .unwrap_or_else(|error| {
                 panic!("failed to start the browser: {error}\n{}", driver.lines().join("\n"))
             });
@@ -120,9 +120,9 @@ impl Instance {
     pub(crate) async fn open(&self) -> (Client, Context) {
         let url = format!("http://127.0.0.1:{}", self.port);
         let client = Client::with_existing_session(&url, &self.session, HttpConnector::new()).await;
-        let client = client.expect("the session is still there");
+        let client = client.expect("failed to attach to the session");
         client.persist().await.expect("the session outlives its client");
-        until("the pages of the last test to be gone", CLOSE_LIMIT, async || {
+        until("the previous test's pages to close", CLOSE_LIMIT, async || {
             (client.windows().await.ok()?.len() == 1).then_some(())
         })
         .await;
@@ -135,8 +135,8 @@ impl Instance {
     }
 
     async fn switch(&self, client: &Client, window: &str) {
-        let window = window.to_owned().try_into().expect("a window has a name");
-        client.switch_to_window(window).await.expect("the window is there");
+        let window = window.to_owned().try_into().expect("invalid window handle");
+        client.switch_to_window(window).await.expect("failed to switch to the window");
     }
 
     /// Creates a context and a page through DevTools, because WebDriver has no command for contexts.
@@ -145,7 +145,7 @@ impl Instance {
         let about = reqwest::get(about).await.expect("the browser responds");
         let about: Value = about.json().await.expect("the response is JSON");
         let url = about["webSocketDebuggerUrl"].as_str().expect("the response contains the DevTools URL");
-        let stream = TcpStream::connect(&self.address).await.expect("the browser listens");
+        let stream = TcpStream::connect(&self.address).await.expect("failed to connect to DevTools");
         let (mut socket, _) = client_async(url, stream).await.expect("the WebSocket handshake failed");
         let name =
             |answer: &Value, key: &str| answer[key].as_str().expect("the response contains an ID").to_owned();

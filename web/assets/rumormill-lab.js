@@ -20,7 +20,7 @@
 
     constructor() {
       super();
-      this.#button.append(Object.assign(document.createElement("slot"), { textContent: "Watch a cluster gossip" }));
+      this.#button.append(Object.assign(document.createElement("slot"), { textContent: "Run the gossip simulation" }));
       this.#button.addEventListener("click", () => this.#load());
       this.attachShadow({ mode: "open" }).append(this.#button);
       this.shadowRoot.adoptedStyleSheets = [STYLE];
@@ -34,7 +34,7 @@
       const query = (this.getAttribute("run") || "story=1").trim().replace(/^.*#\/lab\??/, "");
       const frame = document.createElement("iframe");
       frame.src = new URL(`index.html?embed#/lab?${query}`, HERE);
-      frame.title = this.textContent.trim() || "A cluster that gossips";
+      frame.title = this.textContent.trim() || "Gossip simulation";
       this.shadowRoot.replaceChildren(frame);
       frame.focus();
     }

@@ -9,7 +9,7 @@ const isFixed = (url) => /-[0-9a-f]{12}/.test(url);
 const keep = async () => {
   const cache = await caches.open(CACHE);
   const page = await fetch("./", { cache: "no-cache" });
-  if (!page.ok) throw new Error(`the page answers ${page.status}`);
+  if (!page.ok) throw new Error(`failed to fetch the page: status ${page.status}`);
   const text = await page.clone().text();
   if (text === (await (await cache.match(registration.scope))?.text())) return;
   const names = text.match(/[\w./-]+\.(?:js|wasm|css|svg|webmanifest)\b/g);

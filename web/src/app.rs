@@ -122,9 +122,9 @@ impl Component for App {
 
     fn view(&self, ctx: &Context<Self>) -> Html {
         let (icon, theme, next) = match self.theme {
-            Theme::System => (IconName::System, "Theme: as the system", "Switch to light"),
-            Theme::Light => (IconName::Sun, "Theme: light", "Switch to dark"),
-            Theme::Dark => (IconName::Moon, "Theme: dark", "Switch to the system's"),
+            Theme::System => (IconName::System, "Theme: system", "Switch to the light theme"),
+            Theme::Light => (IconName::Sun, "Theme: light", "Switch to the dark theme"),
+            Theme::Dark => (IconName::Moon, "Theme: dark", "Switch to the system theme"),
         };
         let to_place = Callback::from(|_: MouseEvent| page::focus("place"));
         let (replay, compare) = (self.last(Place::Replay).to_string(), self.last(Place::Compare).to_string());
@@ -133,7 +133,7 @@ impl Component for App {
                 <a class="button skip" href="#place" onclick={Callback::from(skip)}>{ "Skip to content" }</a>
                 <header class="topbar">
                     <h1 class="brand">{ mark() }<span>{ "Rumormill" }</span></h1>
-                    <nav class="places" aria-label="Places">
+                    <nav class="places" aria-label="Sections">
                         { for Place::ALL.into_iter().filter(|it| it.is_main() || self.is_in_sight(*it)).map(|it| self.tab(it)) }
                     </nav>
                     // The key remounts the menu on navigation, which closes it.
@@ -147,10 +147,9 @@ impl Component for App {
                 </header>
                 if self.says_unstored {
                     <div class="unstored">
-                        <Notice tone={Tone::Still} title="Nothing can be stored" testid="unstored"
+                        <Notice tone={Tone::Still} title="Browser storage is unavailable" testid="unstored"
                             onclose={ctx.link().callback(|()| Msg::Unstored)}>
-                            <p>{ "The browser denies this page its storage. All works, but the theme and recent addresses are \
-                                forgotten when the page is closed." }</p>
+                            <p>{ "The theme and recent addresses will not be saved. Everything else works." }</p>
                         </Notice>
                     </div>
                 }

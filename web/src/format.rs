@@ -112,10 +112,10 @@ pub fn moment(at_us: u64, step_us: u64) -> String {
 }
 
 /// Formats a delay. Delays below a millisecond, common between nodes on one host, are shown in microseconds;
-/// zero is shown as "at once".
+/// zero is shown as "immediately".
 pub fn after(us: u64) -> String {
     match us {
-        0 => "at once".to_owned(),
+        0 => "immediately".to_owned(),
         1..1_000 => format!("after {us} µs"),
         _ => format!("after {}", seconds(us)),
     }
@@ -219,7 +219,7 @@ mod tests {
             assert_eq!(span(us), expected);
         }
         assert_eq!(seconds(6_410_200), "6.410 s");
-        assert_eq!([0, 312, 365_000].map(after), ["at once", "after 312 µs", "after 0.365 s"]);
+        assert_eq!([0, 312, 365_000].map(after), ["immediately", "after 312 µs", "after 0.365 s"]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The dashboard: an in-browser cluster simulator and a viewer for live nodes.
 
-#![allow(missing_docs, reason = "only the dashboard's own program uses this library")]
+#![allow(missing_docs, reason = "only the dashboard binary uses this library")]
 
 pub mod browser;
 pub mod route;

@@ -16,8 +16,8 @@ const RECORDING: &[u8] = include_bytes!("../../released/0.1.0/recording.jsonl.gz
 /// Asserts that `now` contains everything in `before`. Additions are allowed.
 #[track_caller]
 fn holds(now: impl Serialize, before: &Value) {
-    let now = serde_json::to_value(now).expect("it encodes");
-    assert!(has_all(&now, before), "{before} was there, and now there is {now}");
+    let now = serde_json::to_value(now).expect("failed to serialise");
+    assert!(has_all(&now, before), "expected {now} to contain {before}");
 }
 
 fn has_all(now: &Value, before: &Value) -> bool {
@@ -34,7 +34,7 @@ fn has_all(now: &Value, before: &Value) -> bool {
 
 #[test]
 fn released_link_restores_setup_actions_and_time() {
-    let query = link::in_file(SCENARIO).expect("the file holds a link");
+    let query = link::in_file(SCENARIO).expect("the file has no link");
     let Some(Ok(Opened { shared, lost })) = link::read(query) else { panic!("{query}") };
     assert_eq!((lost.as_str(), shared.at_us), ("", 3_000_000));
     let typed = json!({
@@ -83,16 +83,17 @@ fn released_link_restores_setup_actions_and_time() {
 #[test]
 fn released_recording_keeps_every_event() {
     let mut text = String::new();
-    GzDecoder::new(RECORDING).read_to_string(&mut text).expect("it unpacks");
-    let read = file::read(text.as_bytes()).expect("it is a recording");
+    GzDecoder::new(RECORDING).read_to_string(&mut text).expect("failed to decompress the recording");
+    let read = file::read(text.as_bytes()).expect("failed to parse the recording");
     assert_eq!((read.damaged, read.beyond, read.breaks_off), (0, 0, false), "{:?}", read.named);
-    let mut lines = text.lines().map(|line| serde_json::from_str::<Value>(line).expect("a line of JSON"));
-    holds(&read.header, &lines.next().expect("it has a header"));
+    let mut lines = text.lines().map(|line| serde_json::from_str::<Value>(line).expect("invalid JSON line"));
+    holds(&read.header, &lines.next().expect("missing header"));
     let lines: Vec<Value> = lines.collect();
     assert!(lines.len() > 500 && read.records.len() == lines.len());
     read.records.iter().zip(&lines).for_each(|(record, line)| holds(record, line));
 
-    let recording = Recording::open(1, "recording.jsonl".into(), text.as_bytes()).expect("it opens");
+    let recording =
+        Recording::open(1, "recording.jsonl".into(), text.as_bytes()).expect("failed to open the recording");
     let facts = recording.facts();
     assert_eq!((facts.names.len(), facts.records, &facts.gaps), (5, lines.len() as u64, &Vec::new()));
 }

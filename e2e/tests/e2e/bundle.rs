@@ -9,7 +9,7 @@ async fn bundle_loads_under_any_path() {
     for mount in ["/", "/some/folder/"] {
         let server = FileServer::start(&settings::dist(), mount);
         browser.open(&server.url()).await;
-        browser.text("[data-testid=status-chip]", |text| text == "Spreading 1 of 50").await;
+        browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 50").await;
         browser.assert_quiet_console().await;
     }
 }
@@ -17,11 +17,11 @@ async fn bundle_loads_under_any_path() {
 #[tokio::test]
 async fn load_failure_is_displayed() {
     let copy = BundleCopy::new();
-    fs::remove_file(copy.file("page-", ".wasm")).expect("it can be removed");
+    fs::remove_file(copy.file("page-", ".wasm")).expect("failed to remove the wasm file");
     let server = FileServer::start(copy.folder(), "/");
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
-    browser.text("body", |text| text.contains("could not be loaded. Load it again.")).await;
+    browser.text("body", |text| text.contains("Failed to load the dashboard. Reload the page.")).await;
 }
 
 /// Covers everything that is fetched before the first render.
@@ -30,14 +30,15 @@ async fn first_visit_fetches_each_file_once_and_compressed() {
     let cluster = Cluster::demo(1, &[]).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/lab", cluster.url(0))).await;
-    browser.text("[data-testid=status-chip]", |text| text == "Spreading 1 of 50").await;
+    browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 50").await;
     let fetched = browser
         .script(
             "return performance.getEntriesByType('resource').map((it) => [it.name, it.transferSize, it.encodedBodySize, it.decodedBodySize])",
             vec![],
         )
         .await;
-    let fetched: Vec<(String, u64, u64, u64)> = serde_json::from_value(fetched).expect("addresses and sizes");
+    let fetched: Vec<(String, u64, u64, u64)> =
+        serde_json::from_value(fetched).expect("invalid resource timings");
     // The browser counts 300 bytes for response headers. A transfer of no more than that came from the cache.
     let fetched: Vec<_> = fetched.into_iter().filter(|(_, sent, ..)| *sent > 300).collect();
     let sent: u64 = fetched.iter().map(|(_, sent, ..)| sent).sum();

@@ -1,7 +1,7 @@
 //! The Compare view, which simulates the Lab's cluster with each strategy.
 
 use crate::lab::page::{by_testid, click, lab, set};
-use crate::looks::{check, with_axe};
+use crate::looks::{check, check_wording, with_axe};
 use rumormill_e2e::until;
 use serde_json::json;
 use std::time::Duration;
@@ -15,13 +15,14 @@ async fn compare_runs_each_strategy_and_opens_a_result() {
     click(&browser, "to-compare").await;
     let is_done = "const { done, all } = document.querySelector('[data-testid=compare]').dataset;
         return document.getElementById('compare-nodes').value === '12' && +all > 0 && done === all";
-    until("all strategies to be tried", LIMIT, async || {
+    until("all runs to finish", LIMIT, async || {
         (browser.script(is_done, vec![]).await == json!(true)).then_some(())
     })
     .await;
-    browser.text(&by_testid("compare-answer"), |text| text.starts_with("Take ")).await;
+    browser.text(&by_testid("compare-answer"), |text| text.starts_with("Use ")).await;
     with_axe(&browser).await;
     check(&browser, "compare").await;
+    check_wording(&browser).await;
     click(&browser, "compare-plumtree-crashes").await;
     let here = |name: &str| format!("main > :not([hidden]) {}", by_testid(name));
     browser.text(&here("source-facts"), |text| text.contains("plumtree · 12 nodes")).await;

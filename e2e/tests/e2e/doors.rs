@@ -57,7 +57,7 @@ fn each(got: bool) -> Value {
 fn foreign_page() -> FileServer {
     let folder = new_folder("foreign");
     fs::write(folder.join("index.html"), "<!doctype html><title>Elsewhere</title><body>")
-        .expect("a file for the test");
+        .expect("failed to write the page");
     FileServer::start(&folder, "/")
 }
 
@@ -75,11 +75,11 @@ async fn node_rejects_foreign_origins() {
     // The browser sends a simple request without a preflight. The node must not act on it.
     let leave = "const [node, done] = arguments;
         fetch(node + 'api/v1/leave', { method: 'POST', mode: 'no-cors' }).then((answer) => done(answer.type))";
-    assert_eq!(run(&browser, leave, &node).await, "opaque", "it was sent");
+    assert_eq!(run(&browser, leave, &node).await, "opaque", "the request was not sent");
 
     browser.console().await;
     browser.script("document.body.innerHTML = `<iframe src=${arguments[0]}>`", vec![json!(node)]).await;
-    until("the browser to refuse the frame", Duration::from_secs(20), async || {
+    until("the browser to reject the frame", Duration::from_secs(20), async || {
         browser.console().await.iter().any(|said| said.text.contains("frame-ancestors")).then_some(())
     })
     .await;
@@ -89,16 +89,16 @@ async fn node_rejects_foreign_origins() {
     browser.open(&format!("{rebound}healthz")).await;
     assert_eq!(attempt(&browser, &rebound).await, each(false), "after DNS rebinding");
 
-    assert_eq!(cluster.get(0, "keys/secret").await.expect("it runs")["value"], "kept");
-    assert_eq!(cluster.get(0, "config").await.expect("it runs")["fanout"], 1);
-    assert_eq!(cluster.get(0, "status").await.expect("it runs")["status"], "alive");
+    assert_eq!(cluster.get(0, "keys/secret").await.expect("the node is not running")["value"], "kept");
+    assert_eq!(cluster.get(0, "config").await.expect("the node is not running")["fanout"], 1);
+    assert_eq!(cluster.get(0, "status").await.expect("the node is not running")["status"], "alive");
 
     // The same requests from allowed origins.
     browser.open(&format!("{}healthz", cluster.url(1))).await;
     assert_eq!(attempt(&browser, &node).await, each(true), "from another node on this machine");
     browser.open(&node).await;
     assert_eq!(attempt(&browser, &node).await, each(true), "from the node's own page");
-    assert_eq!(attempt_in_frame(&browser, &node, false).await, each(true), "from a frame of its own");
+    assert_eq!(attempt_in_frame(&browser, &node, false).await, each(true), "from a same-origin frame");
     assert_eq!(
         attempt_in_frame(&browser, &node, true).await,
         each(false),

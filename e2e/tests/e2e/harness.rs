@@ -22,7 +22,7 @@ async fn console_reports_every_kind_of_error() {
         ("fetch('missing.json')", "404"),
     ] {
         browser.script(script, vec![]).await;
-        let heard = until("the console to say it", Duration::from_secs(20), async || {
+        let heard = until("the console message", Duration::from_secs(20), async || {
             browser.console().await.into_iter().find(|message| message.text.contains(expected))
         })
         .await;
@@ -39,7 +39,7 @@ async fn emulation_applies_and_screenshots_are_png() {
     browser.look(Look { reduced_motion: true, ..Look::PHONE.dark() }).await;
     assert_eq!(browser.script(seen, vec![]).await, json!([390, 844, true, true, true]));
     let file = browser.screenshot("harness").await;
-    let bytes = fs::read(&file).expect("the picture can be read");
+    let bytes = fs::read(&file).expect("failed to read the screenshot");
     assert!(bytes.starts_with(b"\x89PNG"), "{}", file.display());
 }
 

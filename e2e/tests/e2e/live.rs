@@ -45,7 +45,7 @@ async fn edits_preserve_numbers_and_detect_concurrent_changes() {
     let exact = r#"{"id":123456789012345678901234,"near":0.10000000000000000001,"tiny":3e-400}"#;
     set_in_page(&browser, "k", exact).await;
     browser.text("[data-testid=live-value-k]", |text| text == exact).await;
-    let version = async || cluster.get(0, "keys/k").await.expect("it is there")["version"].clone();
+    let version = async || cluster.get(0, "keys/k").await.expect("missing key")["version"].clone();
     let first = version().await;
     browser.click("[data-testid=live-edit-k]").await;
     browser.click("[data-testid=live-write-send]").await;
@@ -67,7 +67,11 @@ async fn edits_preserve_numbers_and_detect_concurrent_changes() {
     browser.text("[data-testid=live-write-error]", |text| text.ends_with("theirs")).await;
     let second_click = "return document.querySelector('[data-testid=live-write-send]')
         .dispatchEvent(new MouseEvent('click', { bubbles: true, cancelable: true, detail: 2 }))";
-    assert_eq!(browser.script(second_click, vec![]).await, json!(false), "it sends nothing");
+    assert_eq!(
+        browser.script(second_click, vec![]).await,
+        json!(false),
+        "the second click must not send a request"
+    );
     browser.click("[data-testid=live-write-send]").await;
     browser.text("[data-testid=live-value-k]", |text| !text.contains("theirs")).await;
 }
@@ -104,7 +108,7 @@ async fn dashboard_writes_reach_all_nodes() {
     browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("256 bytes")).await;
     browser.click("[data-testid=live-delete-from-elsewhere]").await;
     browser.click("[data-testid=live-delete-sure]").await;
-    until("the key to be gone", LIMIT, async || {
+    until("the key to be deleted", LIMIT, async || {
         cluster.get(4, "keys/from-elsewhere").await.is_none().then_some(())
     })
     .await;
@@ -240,7 +244,7 @@ async fn dashboard_switches_to_another_node() {
     is_seen_by(&browser, "n5").await;
     see_through_says(&browser, "n5").await;
 
-    browser.client().back().await.expect("there is a page before");
+    browser.client().back().await.expect("failed to navigate back");
     is_seen_by(&browser, "n3").await;
     see_through_says(&browser, "n3").await;
     let recent = browser.script("return localStorage.getItem('rumormill.live.recent')", vec![]).await;

@@ -8,7 +8,7 @@ const LIMIT: Duration = Duration::from_secs(30);
 
 /// Waits until the service worker has cached the page's files and controls the page.
 async fn wait_until_cached(browser: &Browser) {
-    until("the page's files to be kept", LIMIT, async || {
+    until("the dashboard's files to be cached", LIMIT, async || {
         let kept = browser
             .client()
             .execute_async(
@@ -48,7 +48,7 @@ async fn dashboard_is_installable_and_works_offline_under_any_path() {
     browser.open(&format!("{url}#/lab?view=grid")).await;
     browser.reload().await;
     // The simulation runs, so the worker's script and module were cached too.
-    browser.text("[data-testid=status-chip]", |text| text == "No write yet").await;
+    browser.text("[data-testid=status-chip]", |text| text == "No writes yet").await;
     browser.click("[data-testid=play]").await;
     browser.text("[data-testid=status-chip]", |text| text == "Converged, 50 of 50").await;
     browser.screenshot("lab-offline").await;
@@ -69,7 +69,7 @@ async fn dashboard_contacts_only_its_server_and_the_selected_node() {
             ...performance.getEntriesByType('resource').map((entry) => new URL(entry.name).host),
             ...(window.sockets ?? [])])]";
         let hosts = browser.script(hosts, vec![]).await;
-        serde_json::from_value::<Vec<String>>(hosts).expect("hosts are texts")
+        serde_json::from_value::<Vec<String>>(hosts).expect("invalid list of hosts")
     };
     let own = server.url().trim_start_matches("http://").trim_end_matches('/').to_owned();
     browser.open(&format!("{}#/lab", server.url())).await;

@@ -69,8 +69,8 @@ impl Background {
         let options = WorkerOptions::new();
         options.set_type(WorkerType::Module);
         let refused = |error| SpawnError(format!("{error:?}"));
-        let script =
-            page::link(SCRIPT_ID).ok_or_else(|| SpawnError("the page names no worker".to_owned()))?;
+        let script = page::link(SCRIPT_ID)
+            .ok_or_else(|| SpawnError("the worker script is missing from the page".to_owned()))?;
         let worker = Worker::new_with_options(&script, &options).map_err(refused)?;
         let outbox = Rc::new(RefCell::new(Outbox::Waiting(vec![Uint8Array::from(&job.message()[..])])));
         let on_message = {
@@ -88,7 +88,7 @@ impl Background {
         // A script load failure produces an event without a message.
         let on_error = Closure::new(move |event: Event| {
             let message = event.dyn_ref::<ErrorEvent>().map(ErrorEvent::message);
-            on_error(message.unwrap_or_else(|| format!("{script} could not be loaded")));
+            on_error(message.unwrap_or_else(|| format!("failed to load {script}")));
         });
         worker.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
         worker.set_onerror(Some(on_error.as_ref().unchecked_ref()));
@@ -117,5 +117,5 @@ impl Drop for Background {
 fn transfer(worker: &Worker, bytes: &Uint8Array) {
     worker
         .post_message_with_transfer(bytes, &Array::of1(&bytes.buffer()))
-        .expect("a fresh buffer can always be transferred");
+        .expect("a new buffer is transferable");
 }

@@ -143,8 +143,8 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
     let number = READS.with(Reads::begin);
     if file.size() > bytes_max as f64 {
         let bytes = Err(format!(
-            "It has {:.0} MB, and {} MB are the most that is read. Cut it to the part that matters: each line stands for \
-             itself.",
+            "The file is {:.0} MB and the limit is {} MB. Remove the lines that you do not need; each \
+             line is a separate record.",
             file.size() / 1e6,
             bytes_max / 1_000_000
         ));
@@ -157,7 +157,7 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
                 // Pass non-text files through; the parser reports the error.
                 Ok(read_text(&bytes).map_or(bytes, String::into_bytes))
             }
-            Err(_) => Err("The browser cannot read it: it may have been moved, or be a folder.".to_owned()),
+            Err(_) => Err("Failed to read the file. It may have been moved, or be a directory.".to_owned()),
         };
         if READS.with(|reads| reads.is_latest(number)) {
             given(Given { name, bytes });

@@ -25,7 +25,7 @@ impl Listener {
                 function(&closure),
                 &options,
             )
-            .expect("adding a listener does not fail");
+            .expect("failed to add an event listener");
         Self { target: target.clone(), kind, closure }
     }
 }

@@ -13,7 +13,7 @@ pub const DARK: &str = "(prefers-color-scheme: dark)";
 pub const REDUCED_MOTION: &str = "(prefers-reduced-motion: reduce)";
 
 pub(super) fn window() -> Window {
-    web_sys::window().expect("the page's code runs in a window")
+    web_sys::window().expect("must be called on the main thread")
 }
 
 /// Returns the URL hash including `#`, or an empty string.

@@ -12,11 +12,11 @@ use web_sys::{DedicatedWorkerGlobalScope, MessageEvent};
 pub fn begin(start: impl FnOnce(Job) + 'static) {
     let mut start = Some(start);
     hear(move |bytes| {
-        let job = Job::from_message(&bytes).expect("the page says first what its worker does");
+        let job = Job::from_message(&bytes).expect("the first message specifies the worker's job");
         // The job installs its own listener, which replaces this one.
-        start.take().expect("only the first message comes here")(job);
+        start.take().expect("the start handler runs only once")(job);
     });
-    scope().post_message(&wasm_bindgen::JsValue::NULL).expect("null can always be cloned");
+    scope().post_message(&wasm_bindgen::JsValue::NULL).expect("null is cloneable");
 }
 
 /// Replies to each message with the result of `handle`.
@@ -47,9 +47,9 @@ pub fn post(bytes: &[u8]) {
     let bytes = Uint8Array::from(bytes);
     scope()
         .post_message_with_transfer(&bytes, &Array::of1(&bytes.buffer()))
-        .expect("a fresh buffer can always be transferred");
+        .expect("a new buffer is transferable");
 }
 
 fn scope() -> DedicatedWorkerGlobalScope {
-    js_sys::global().dyn_into().expect("only a dedicated worker calls this")
+    js_sys::global().dyn_into().expect("must be called in a dedicated worker")
 }

@@ -144,5 +144,5 @@ fn words(error: JsValue) -> String {
     let message = error.dyn_ref::<js_sys::Error>().map(|error| String::from(error.message()));
     // wasm-bindgen does not treat a `DOMException` as an `Error`, although it has a message.
     let message = message.or_else(|| js_sys::Reflect::get(&error, &"message".into()).ok()?.as_string());
-    message.unwrap_or_else(|| "no reason given".to_owned())
+    message.unwrap_or_else(|| "unknown error".to_owned())
 }

@@ -49,7 +49,7 @@ impl Timeout {
         let handler = closure.as_ref().unchecked_ref();
         let id = window()
             .set_timeout_with_callback_and_timeout_and_arguments_0(handler, millis as i32)
-            .expect("setting a timer does not fail");
+            .expect("failed to set a timer");
         Self { id, _closure: closure }
     }
 }
@@ -84,7 +84,7 @@ impl Interval {
         let handler = closure.as_ref().unchecked_ref();
         let id = window()
             .set_interval_with_callback_and_timeout_and_arguments_0(handler, millis as i32)
-            .expect("setting a timer does not fail");
+            .expect("failed to set a timer");
         Self { id, _closure: closure }
     }
 }
@@ -128,7 +128,8 @@ impl FrameState {
     fn request(&mut self) {
         if let Some(closure) = &self.closure {
             let handler = closure.as_ref().unchecked_ref();
-            self.id = window().request_animation_frame(handler).expect("a window has animation frames");
+            self.id =
+                window().request_animation_frame(handler).expect("failed to request an animation frame");
         }
     }
 }

@@ -73,37 +73,37 @@ pub fn answer(cells: &Cells) -> Option<String> {
         (Some((_, quick)), Some((cheap, row))) if span(calm_us(quick)) == span(calm_us(row)) => {
             let (took, cost) = (span(calm_us(row)), bytes(row[0].bytes));
             format!(
-                "Take {}: of those that repair, it sends the least ({cost}) and none is quicker ({took}) when nothing goes wrong.",
+                "Use {}: without faults, no strategy with anti-entropy sends less ({cost}) or is faster ({took}).",
                 called(cheap)
             )
         }
         (Some((quick, row)), Some((cheap, other))) => format!(
-            "Take {} to send little, {} a write, or {} to be quick, {}.",
+            "Use {} for the least traffic ({} per write), or {} for the lowest latency ({}).",
             called(cheap),
             bytes(other[0].bytes),
             called(quick),
             span(calm_us(row))
         ),
-        _ => "None of them reached all nodes every time.".to_owned(),
+        _ => "No strategy with anti-entropy reached all nodes in every run.".to_owned(),
     };
     for (strategy, row) in rows().filter(|(_, row)| !is_sure(row)) {
         let part = |cell: &Cell| cell.missed * 1_000 / u64::from(cell.up.max(1));
         if let Some((cell, case)) = row.iter().zip(Case::ALL).max_by_key(|(cell, _)| part(cell)) {
             let when = match case {
-                Case::Calm => "though nothing goes wrong",
-                Case::Loss => "when messages get lost",
-                Case::Crashes => "when others crash",
-                Case::Cut => "when the network is cut",
+                Case::Calm => "without faults",
+                Case::Loss => "under packet loss",
+                Case::Crashes => "when nodes crash",
+                Case::Cut => "after a partition",
             };
             let name = title(strategy.as_str());
-            said += &format!(" {name} can leave out {} of {} nodes {when}.", cell.missed, cell.up);
+            said += &format!(" {name} missed up to {} of {} nodes {when}.", cell.missed, cell.up);
         }
     }
     if let Some((_, row)) = rows().find(|(strategy, row)| *strategy == Strategy::Tree && is_sure(row)) {
         let lossy = row.iter().zip(Case::ALL).find(|(_, case)| *case == Case::Loss);
         if let Some([.., longest_us]) = lossy.and_then(|(cell, _)| cell.band.took_us) {
             said += &format!(
-                " The bare tree reached all too, but repairs only by chance: with lost messages a bad run took {}.",
+                " Tree also reached all nodes, but has no anti-entropy: under packet loss, a slow run took {}.",
                 span(longest_us)
             );
         }
@@ -144,19 +144,23 @@ mod tests {
 
     #[test]
     fn answer_names_strengths_of_reliable_strategies() {
-        let tree = "Tree can leave out 14 of 45 nodes when messages get lost.";
+        let tree = "Tree missed up to 14 of 45 nodes under packet loss.";
         check(
             5_000,
-            &format!("Take hybrid to send little, 5.0 kB a write, or plumtree to be quick, 300 ms. {tree}"),
+            &format!(
+                "Use hybrid for the least traffic (5.0 kB per write), or plumtree for the lowest latency \
+                (300 ms). {tree}"
+            ),
         );
         check(
             9_900,
             &format!(
-                "Take random push-pull to send little, 8.0 kB a write, or plumtree to be quick, 300 ms. {tree}"
+                "Use random push-pull for the least traffic (8.0 kB per write), or plumtree for the \
+                 lowest latency (300 ms). {tree}"
             ),
         );
         let tied = [9_000, 1, 8_000, 500].map(|bytes| row([0; 4].map(|_| outcome(Some(200_000), 0, bytes))));
-        assert!(answer(&tied.concat()).is_some_and(|said| said.starts_with("Take plumtree: ")));
+        assert!(answer(&tied.concat()).is_some_and(|said| said.starts_with("Use plumtree: ")));
         assert_eq!(answer(&vec![None; 16]), None);
         assert_eq!(answer(&Vec::new()), None);
     }
@@ -167,28 +171,28 @@ mod tests {
         let mut queue = Queue::default();
         queue.aim_at(plans.into_iter().step_by(Case::ALL.len()).collect(), 3);
         crate::runs::queue::tests::work(&mut queue, 1);
-        let [hybrid, plumtree] = [0, 3].map(|plan| cell(queue.outcomes(plan)).expect("there are runs"));
+        let [hybrid, plumtree] = [0, 3].map(|plan| cell(queue.outcomes(plan)).expect("at least one run"));
         assert!(hybrid.took_us < plumtree.took_us && hybrid.bytes < plumtree.bytes);
-        assert!(plumtree.bytes < 3 * hybrid.bytes, "its first write takes five messages for each node");
+        assert!(plumtree.bytes < 3 * hybrid.bytes, "the warm-up must exclude Plumtree's initial flood");
     }
 
     #[test]
     fn cell_reports_medians_and_typical_seed() {
         let outcomes = [5, 9, 7].map(|ms| Outcome { seed: ms, ..outcome(Some(ms * 1_000), 0, ms) });
-        let mut cell = cell(&outcomes).expect("there are runs");
+        let mut cell = cell(&outcomes).expect("at least one run");
         assert_eq!((cell.took_us, cell.bytes, cell.seed), (Some(7_000), 7, 7));
         assert_eq!((cell.runs, cell.complete, cell.missed), (3, 3, 0));
         let half = [(Some(1), 0), (Some(2), 0), (Some(43), 0), (None, 1), (None, 1), (None, 2)];
-        cell =
-            super::cell(&half.map(|(took_us, missed)| outcome(took_us, missed, 1))).expect("there are runs");
-        assert_eq!((cell.took_us, cell.missed), (Some(43), 2), "runs that never end count too");
+        cell = super::cell(&half.map(|(took_us, missed)| outcome(took_us, missed, 1)))
+            .expect("at least one run");
+        assert_eq!((cell.took_us, cell.missed), (Some(43), 2), "incomplete runs count towards the median");
         let out = [(Some(9), 0), (None, 4), (None, 2), (None, 4)];
         let out = out.map(|(took_us, missed)| Outcome { seed: missed.into(), ..outcome(took_us, missed, 1) });
-        cell = super::cell(&out).expect("there are runs");
+        cell = super::cell(&out).expect("at least one run");
         assert_eq!(
             (cell.took_us, cell.complete, cell.missed, cell.seed),
             (None, 1, 4, 2),
-            "most leave somebody out"
+            "most runs are incomplete"
         );
     }
 }

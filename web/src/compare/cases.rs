@@ -62,10 +62,10 @@ impl Case {
     /// Returns the case's title for `setup`.
     pub fn title(self, setup: &Setup) -> String {
         match self {
-            Self::Calm => "Nothing goes wrong".to_owned(),
-            Self::Loss => format!("{} % get lost", self.setup(setup, Strategy::Tree).text(Field::Loss)),
-            Self::Crashes => "A tenth crashes".to_owned(),
-            Self::Cut => "Cut in halves for 4 s".to_owned(),
+            Self::Calm => "Baseline".to_owned(),
+            Self::Loss => format!("{}% loss", self.setup(setup, Strategy::Tree).text(Field::Loss)),
+            Self::Crashes => "10% of nodes crash".to_owned(),
+            Self::Cut => "Partition (4 s)".to_owned(),
         }
     }
 
@@ -157,7 +157,7 @@ mod tests {
         let lossy = Setup::default().with(Field::Loss, "20");
         assert_eq!(
             [Setup::default(), lossy.clone()].map(|it| Case::Loss.title(&it)),
-            ["10 % get lost", "20 % get lost"]
+            ["10% loss", "20% loss"]
         );
         assert_eq!(Case::Calm.setup(&lossy, Strategy::Tree).text(Field::Loss), "0");
     }
@@ -167,10 +167,11 @@ mod tests {
         let mut queue = Queue::default();
         queue.aim_at(plans(&Setup::default()).expect("a valid setup"), 10);
         work(&mut queue, 1);
-        let cells: Vec<_> = cells(&queue).into_iter().map(|cell| cell.expect("it has run")).collect();
+        let cells: Vec<_> =
+            cells(&queue).into_iter().map(|cell| cell.expect("every cell has a result")).collect();
         for (strategy, row) in STRATEGIES.into_iter().zip(cells.chunks(Case::ALL.len())) {
             for ((case, hybrid), other) in Case::ALL.into_iter().zip(&cells).zip(row) {
-                let took_us = hybrid.took_us.expect("hybrid reaches all");
+                let took_us = hybrid.took_us.expect("hybrid reaches all nodes");
                 assert!(
                     other.took_us.is_none_or(|other| took_us * 10 <= other * 11),
                     "{case:?}: {strategy} is faster"
@@ -190,7 +191,7 @@ mod tests {
         assert_eq!(read(""), (Setup::default(), false));
         assert_eq!(read(&write(&setup)[..40]), (Setup::default(), true));
         assert_eq!(plans(&setup).map(|plans| plans.len()), Ok(16));
-        let errors = plans(&setup.with(Field::Nodes, "many")).expect_err("no number");
+        let errors = plans(&setup.with(Field::Nodes, "many")).expect_err("the node count is not a number");
         assert_eq!(errors.keys().collect::<Vec<_>>(), [&Field::Nodes]);
     }
 }

@@ -23,14 +23,14 @@ pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
 }
 
 pub(super) fn took(cell: &Cell) -> String {
-    cell.took_us.map_or_else(|| "not all".to_owned(), span)
+    cell.took_us.map_or_else(|| "incomplete".to_owned(), span)
 }
 
 /// Renders the result of the cell's worst run.
 pub(super) fn worst(cell: &Cell) -> Html {
     let words = match (cell.band.unluckiest.1, cell.runs - cell.complete) {
-        (Some(us), _) => format!("at worst {}", span(us)),
-        (None, all) if all == cell.runs => format!("Misses up to {} of {}", cell.missed, nodes(cell.up)),
+        (Some(us), _) => format!("worst {}", span(us)),
+        (None, all) if all == cell.runs => format!("Missed up to {} of {}", cell.missed, nodes(cell.up)),
         (None, some) => format!("{some} of {} runs missed up to {}", cell.runs, nodes(cell.missed as u32)),
     };
     html! { <span class={classes!("compare-worst", "num", (cell.complete < cell.runs).then_some("compare-missed"))}>{ words }</span> }

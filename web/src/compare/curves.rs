@@ -10,8 +10,8 @@ use rumormill_core::Strategy;
 use yew::prelude::*;
 
 const SHOWN: [(Strategy, &str); 3] = [
-    (Strategy::Random, "Comparing (random)"),
-    (Strategy::Tree, "Telling (tree)"),
+    (Strategy::Random, "Anti-entropy (random)"),
+    (Strategy::Tree, "Broadcast (tree)"),
     (Strategy::Hybrid, "Both (hybrid)"),
 ];
 
@@ -45,10 +45,11 @@ impl Component for Curves {
         let cells = [0, 1, 2].map(|plan| queue.is_done().then(|| cell(queue.outcomes(plan)))?);
         let end_us = end_us(cells.iter().flatten());
         let about = match &self.failed {
-            Some(why) => format!("The comparison stopped: {why}"),
+            Some(why) => format!("Comparison failed: {why}"),
             None => format!(
-                "Who has the news over time, when one message in ten gets lost. The line is the median of {SEEDS} runs; the \
-                 pale area reaches to the best and the worst. The worst ends at the dashed line."
+                "Nodes with the write over time, at 10% packet loss. The line is the median of \
+                 {SEEDS} runs, and the band spans the best to the worst. The dashed line marks the \
+                 end of the worst run."
             ),
         };
         html! {
@@ -61,7 +62,7 @@ impl Component for Curves {
                             <b class="num">{ took(cell) }</b>
                             { worst(cell) }
                         } else if self.failed.is_none() {
-                            <span>{ "Trying it…" }</span>
+                            <span>{ "Running…" }</span>
                         }
                     </div>
                 }) }

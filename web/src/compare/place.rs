@@ -123,44 +123,45 @@ impl Component for Compare {
     fn view(&self, ctx: &Context<Self>) -> Html {
         let (done, all) = self.workers.queue().progress();
         let answer = answer(&self.cells);
-        let so_far = if done < all { "So far: " } else { "" };
+        let so_far = if done < all { "Preliminary: " } else { "" };
         let said = answer.clone().filter(|_| done == all).unwrap_or_default();
-        let varies = if self.setup.variation == Variation::Fixed { "is fixed" } else { "varies" };
+        let varies = if self.setup.variation == Variation::Fixed { "fixed" } else { "variable" };
         let on = ctx.link();
         let field =
             |field| number("compare-", &self.setup, field, on.callback(move |text| Msg::Type(field, text)));
         html! {
             <div class="compare" data-testid="compare" data-done={done.to_string()} data-all={all.to_string()}>
                 <header class="compare-head">
-                    <h2>{ "Which strategy suits this cluster?" }</h2>
+                    <h2>{ "Strategy comparison" }</h2>
                     <p class="compare-answer" data-testid="compare-answer">
-                        { answer.map_or_else(|| "Trying each of them…".to_owned(), |answer| [so_far, &answer].concat()) }
+                        { answer.map_or_else(|| "Running simulations…".to_owned(), |answer| [so_far, &answer].concat()) }
                     </p>
                     <div class="compare-setup">
                         { field(Field::Nodes) }
                         { field(Field::Latency) }
                         <p class="field-hint" data-testid="compare-progress">
-                            { format!("One zone, a latency that {varies}, and one node writes; how long until all have it? The worst run ends at the dashed line. Medians of {SEEDS} runs each") }
+                            { format!("Time until one write reaches all nodes, in one zone with {varies} \
+                                latency. The dashed line marks the worst run. Medians of {SEEDS} runs") }
                             if done < all { { format!(", {done} of {all} done") } }
                             { "." }
                         </p>
                     </div>
                 </header>
                 if self.is_damaged {
-                    <Notice tone={Tone::Warn} title="This link was damaged on the way" testid="compare-damaged">
-                        { "The Lab's usual cluster stands in its place. Ask for the link again and copy all of it." }
+                    <Notice tone={Tone::Warn} title="Invalid link" testid="compare-damaged">
+                        { "The default cluster is shown instead. Check that you copied the whole link." }
                     </Notice>
                 }
                 if !self.errors.is_empty() {
-                    <Notice tone={Tone::Bad} title="This cluster cannot run" testid="compare-refused">
+                    <Notice tone={Tone::Bad} title="Invalid settings" testid="compare-refused">
                         { for self.errors.values().map(|why| html! { <p>{ why }</p> }) }
-                        <p>{ "Mend it here or among the Lab's settings." }</p>
+                        <p>{ "Correct them here or in the Lab's settings." }</p>
                     </Notice>
                 }
                 if let Some(why) = &self.failed {
-                    <Notice tone={Tone::Bad} title="The comparison stopped" testid="compare-failed">
+                    <Notice tone={Tone::Bad} title="Comparison failed" testid="compare-failed">
                         <p>{ why }</p>
-                        <Button label="Start it again" testid="compare-again" onclick={on.callback(|()| Msg::Again)} />
+                        <Button label="Retry" testid="compare-again" onclick={on.callback(|()| Msg::Again)} />
                     </Notice>
                 }
                 { self.table(ctx) }
@@ -213,14 +214,14 @@ impl Compare {
         };
         html! {
             <table class="compare-table">
-                <caption class="sr-only">{ "How long a write takes to reach all nodes, and what is sent for it" }</caption>
+                <caption class="sr-only">{ "Propagation time and traffic of one write, by strategy and fault" }</caption>
                 <thead>
                     <tr>
                         <td></td>
                         { for Case::ALL.iter().enumerate().map(|(column, case)| html! {
                             <th scope="col" key={case.as_str()}>
                                 { case.title(&self.setup) }
-                                <span class="compare-span">{ self.end_us(column).map(|us| format!("0 to {}", span(us))) }</span>
+                                <span class="compare-span">{ self.end_us(column).map(|us| format!("x-axis: 0 to {}", span(us))) }</span>
                             </th>
                         }) }
                     </tr>
@@ -249,7 +250,7 @@ fn shown(
     let onclick = ctx.link().callback(move |_: MouseEvent| Msg::Play(strategy, case, seed));
     let heading = format!("{}, {}: ", title(strategy.as_str()), case.title(setup));
     html! {
-        <button type="button" class="compare-cell" title="Play it in the Lab" {onclick}
+        <button type="button" class="compare-cell" title="Open in the Lab" {onclick}
             data-testid={format!("compare-{}-{}", strategy.as_str(), case.as_str())}>
             <span class="sr-only">{ heading }</span>
             { curve(cell, end_us) }

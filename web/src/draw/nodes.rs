@@ -41,9 +41,9 @@ impl From<bool> for News {
 impl News {
     pub fn words(self) -> &'static str {
         match self {
-            Self::Has => "has it",
-            Self::Lacks => "lacks it",
-            Self::Unknown => "not known",
+            Self::Has => "has the write",
+            Self::Lacks => "not received",
+            Self::Unknown => "unknown",
         }
     }
 }

@@ -105,7 +105,7 @@ fn path(layer: &Layer) -> Html {
 fn outline(shapes: &Shapes) -> String {
     let mut path = String::new();
     let mut add =
-        |part: std::fmt::Arguments<'_>| path.write_fmt(part).expect("a text takes all that is written");
+        |part: std::fmt::Arguments<'_>| path.write_fmt(part).expect("writing to a string cannot fail");
     match shapes {
         Shapes::Circles(r, at) => {
             for Point { x, y } in at {

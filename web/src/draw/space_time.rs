@@ -414,20 +414,24 @@ mod tests {
     fn message_slants_only_if_both_times_are_known() {
         let diagram = diagram(Vec::new());
         let way = |sent_us, came_us| diagram.way(diagram.scale(), &message(1, sent_us, came_us, false));
-        let (from, to, is_there) = way(Some(12 * S), Some(13 * S)).expect("it is in sight");
+        let (from, to, is_there) = way(Some(12 * S), Some(13 * S)).expect("the message is visible");
         assert!(is_there && (to.x - from.x - diagram.scale().wide / 10.0).abs() < 0.1);
         assert_eq!((from.y, to.y), (diagram.y(0), diagram.y(2)));
-        let (from, to, _) = way(None, Some(15 * S)).expect("it is in sight");
-        assert!((from.x - to.x).abs() < 0.01, "when it was sent is not known");
-        let (from, to, _) = way(Some(16 * S), Some(16 * S - 9)).expect("it is in sight");
-        assert!((from.x - to.x).abs() < 0.01, "it does not arrive before it was sent");
-        assert_eq!(way(Some(2 * S), None), None, "it was before");
+        let (from, to, _) = way(None, Some(15 * S)).expect("the message is visible");
+        assert!((from.x - to.x).abs() < 0.01, "the send time is unknown");
+        let (from, to, _) = way(Some(16 * S), Some(16 * S - 9)).expect("the message is visible");
+        assert!((from.x - to.x).abs() < 0.01, "a message cannot arrive before it is sent");
+        assert_eq!(way(Some(2 * S), None), None, "the message is before the window");
         for (sent_us, came_us) in [(Some(20 * S), None), (None, Some(20 * S))] {
-            let (from, to, _) = way(sent_us, came_us).expect("it is in sight");
-            assert_eq!((from.y, to.y), (diagram.y(0), diagram.y(2)), "of a moment just now all is drawn");
+            let (from, to, _) = way(sent_us, came_us).expect("the message is visible");
+            assert_eq!(
+                (from.y, to.y),
+                (diagram.y(0), diagram.y(2)),
+                "a message at the right edge is drawn in full"
+            );
         }
-        let (from, _, _) = way(Some(9 * S), Some(11 * S)).expect("its end is in sight");
-        assert!((from.x - diagram.scale().left).abs() < 0.1, "it comes in from the left");
+        let (from, _, _) = way(Some(9 * S), Some(11 * S)).expect("the arrival is visible");
+        assert!((from.x - diagram.scale().left).abs() < 0.1, "the message is clipped at the left edge");
     }
 
     #[test]
@@ -436,9 +440,9 @@ mod tests {
         let way = |came_us, is_lost| {
             diagram.way(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
         };
-        let (_, to, is_there) = way(21 * S, false).expect("it is in sight");
+        let (_, to, is_there) = way(21 * S, false).expect("the message is visible");
         assert!(!is_there && (to.x - diagram.scale().x(20 * S)).abs() < 0.1 && to.y < diagram.y(2));
-        let (_, to, is_there) = way(20 * S, true).expect("it is in sight");
+        let (_, to, is_there) = way(20 * S, true).expect("the message is visible");
         assert!(!is_there && to.y > diagram.y(0) && to.y < diagram.y(2));
     }
 
@@ -464,7 +468,8 @@ mod tests {
     #[test]
     fn click_hits_message_or_lane() {
         let diagram = diagram(vec![message(7, Some(12 * S), Some(13 * S), false)]);
-        let (from, to, _) = diagram.way(diagram.scale(), &diagram.messages[0]).expect("it is in sight");
+        let (from, to, _) =
+            diagram.way(diagram.scale(), &diagram.messages[0]).expect("the message is visible");
         assert_eq!(diagram.hit(from.toward(to, 0.3)), Some(Hit::Message(7)));
         assert_eq!(diagram.hit(Point::new(5.0, diagram.y(1))), Some(Hit::Node(1)));
         assert_eq!(diagram.hit(Point::new(5.0, 299.0)), None);

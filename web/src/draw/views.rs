@@ -46,13 +46,13 @@ struct Entry {
 /// Ordered like [`ViewKind`], which is also the order of the shortcut keys, starting at `1`.
 const VIEWS: &[Entry] = &[
     Entry { kind: ViewKind::Ring, word: "ring", title: "Ring", form: Form::Places(figure::ring) },
-    Entry { kind: ViewKind::Tree, word: "tree", title: "Tree", form: Form::Places(figure::tree) },
-    Entry { kind: ViewKind::Way, word: "way", title: "Way of the write", form: Form::Places(figure::way) },
+    Entry { kind: ViewKind::Tree, word: "tree", title: "Broadcast tree", form: Form::Places(figure::tree) },
+    Entry { kind: ViewKind::Way, word: "way", title: "Propagation tree", form: Form::Places(figure::way) },
     Entry { kind: ViewKind::Grid, word: "grid", title: "Grid", form: Form::Places(figure::grid) },
-    Entry { kind: ViewKind::Matrix, word: "matrix", title: "Who knows whom", form: Form::Matrix },
-    Entry { kind: ViewKind::SpaceTime, word: "space-time", title: "Space-time", form: Form::Lanes },
+    Entry { kind: ViewKind::Matrix, word: "matrix", title: "Membership matrix", form: Form::Matrix },
+    Entry { kind: ViewKind::SpaceTime, word: "space-time", title: "Sequence diagram", form: Form::Lanes },
     Entry { kind: ViewKind::Table, word: "table", title: "Table", form: Form::Table },
-    Entry { kind: ViewKind::Writes, word: "writes", title: "Who has what", form: Form::Matrix },
+    Entry { kind: ViewKind::Writes, word: "writes", title: "Write matrix", form: Form::Matrix },
     Entry { kind: ViewKind::Zones, word: "zones", title: "Zones", form: Form::Places(figure::zones) },
 ];
 

@@ -45,7 +45,7 @@ impl Lab {
                 data-playing={view.playing.to_string()} data-run={view.run.to_string()}>
                 <SourceBar badge={if recorded { "REPLAY" } else { "SIM" }} facts={facts(&view)} status={words.clone()} {tone}>
                     <Button label={if recorded { "Export" } else { "Share" }} icon={IconName::Share} testid="share-open"
-                        title={if recorded { "What is in sight as a picture or tables" } else { "A link to this run, files, and the command that repeats it" }}
+                        title={if recorded { "Export the view as PNG or CSV" } else { "Share a link to this run, or export it" }}
                         onclick={&on_share} />
                     <Button label="Help" icon={IconName::Help} icon_only=true
                         kind={ButtonKind::Quiet} shortcut="?" testid="help-open"
@@ -53,7 +53,7 @@ impl Lab {
                 </SourceBar>
                 if let Some(words) = &view.model_of {
                     <p class="lab-model" data-testid="lab-model">
-                        <b>{ "A model, not a prediction. " }</b>{ words }
+                        <b>{ "This is a model, not a prediction. " }</b>{ words }
                     </p>
                 }
                 { view.story_caption().map(|caption| story(caption, on, on_share)) }
@@ -79,7 +79,7 @@ impl Lab {
     fn render_empty(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         html! {
             <div class="lab" data-testid="replay">
-                <SourceBar badge="REPLAY" facts="No recording is open" status="Nothing to play" tone={Tone::Still} />
+                <SourceBar badge="REPLAY" facts="No recording is open" status="Idle" tone={Tone::Still} />
                 <div class="replay-none">
                     { self.notices(ctx, view, on) }
                     { no_recording(&on_file(on)) }
@@ -143,24 +143,24 @@ impl Lab {
         html! {
             <div class="toasts">
                 if let Some(why) = &self.failed {
-                    <Notice tone={Tone::Bad} title={if ctx.props().is_replay { "Replay stopped" } else { "The simulation stopped" }} testid="failed">
+                    <Notice tone={Tone::Bad} title={if ctx.props().is_replay { "Replay failed" } else { "Simulation failed" }} testid="failed">
                         <p>{ why }</p>
                         if ctx.props().is_replay {
-                            <p>{ "Start it again, and open the file once more." }</p>
+                            <p>{ "Restart, then open the file again." }</p>
                         }
-                        <Button label="Start it again" testid="failed-again"
+                        <Button label="Restart" testid="failed-again"
                             onclick={ctx.link().callback(|()| Msg::Again)} />
                     </Notice>
                 }
                 if let Some((name, why)) = &view.not_opened {
-                    <Notice tone={Tone::Bad} title={format!("“{name}” could not be opened")} testid="not-opened"
+                    <Notice tone={Tone::Bad} title={format!("Failed to open “{name}”")} testid="not-opened"
                         onclose={on.reform(|()| Action::DismissFile)}>{ why }</Notice>
                 }
                 if let Some(note) = &view.link_note {
                     { link_note(note, view.on_way, on) }
                 }
                 if let Some(why) = &view.refused {
-                    <Notice tone={Tone::Warn} title="That was not possible" testid="refused"
+                    <Notice tone={Tone::Warn} title="Action failed" testid="refused"
                         onclose={on.reform(|()| Action::Dismiss)}>{ why }</Notice>
                 }
             </div>
@@ -194,7 +194,7 @@ fn source(view: &View, on: &Callback<Action>) -> Html {
     }
     let own = view.preset.is_empty().then(|| ("".into(), view.own_name.clone().into()));
     let presets = presets::all().iter().map(|preset| {
-        let changed = if view.changed && preset.name == view.preset { " (changed)" } else { "" };
+        let changed = if view.changed && preset.name == view.preset { " (modified)" } else { "" };
         (AttrValue::from(preset.name), AttrValue::from(format!("{}{changed}", preset.title)))
     });
     html! {
@@ -202,8 +202,8 @@ fn source(view: &View, on: &Callback<Action>) -> Html {
             <label class="sr-only" for="preset">{ "Preset" }</label>
             <Select testid="preset" id="preset" value={view.preset} options={own.into_iter().chain(presets).collect::<Vec<_>>()}
                 onchange={on.reform(Action::Preset)} />
-            <Button label="Start over" icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet} testid="start-over"
-                title="Start over without what you did. The acts of the preset, link or story play again"
+            <Button label="Restart run" icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet} testid="start-over"
+                title="Restart the run and discard your actions. Those of the preset, link or story are replayed"
                 onclick={on.reform(|()| Action::StartOver)} />
         </div>
     }
@@ -212,22 +212,22 @@ fn source(view: &View, on: &Callback<Action>) -> Html {
 fn link_note(note: &LinkNote, is_on_way: bool, on: &Callback<Action>) -> Html {
     let (tone, title, words) = match note {
         LinkNote::Opened(_) if is_on_way => {
-            (Tone::Still, "A shared run", "It is played up to the moment that was shared…".to_owned())
+            (Tone::Still, "Shared run", "Seeking to the shared time…".to_owned())
         }
         LinkNote::Opened(acts) => {
             let acts = match acts {
-                0 => "nothing done in it".to_owned(),
-                1 => "one thing done in it".to_owned(),
-                more => format!("{} things done in it", group(*more as u64)),
+                0 => "no actions".to_owned(),
+                1 => "1 action".to_owned(),
+                more => format!("{} actions", group(*more as u64)),
             };
             let words = format!(
-                "The run and its moment are as they were shared, with {acts}. Play goes on from here; to see how it came to \
-                 this, go to the start (g)."
+                "Restored the run at the shared time, with {acts}. Press Play to continue, or g to go \
+                 to the start."
             );
-            (Tone::Still, "A shared run", words)
+            (Tone::Still, "Shared run", words)
         }
-        LinkNote::Partly(lost) => (Tone::Warn, "A part of the link is lost", lost.clone()),
-        LinkNote::Refused(why) => (Tone::Bad, "This link could not be opened", why.clone()),
+        LinkNote::Partly(lost) => (Tone::Warn, "Incomplete link", lost.clone()),
+        LinkNote::Refused(why) => (Tone::Bad, "Failed to open the link", why.clone()),
     };
     let first = matches!(note, LinkNote::Refused(_)).then(|| &presets::all()[0]);
     html! {
@@ -266,10 +266,10 @@ fn status(view: &View) -> (Tone, String) {
             } else {
                 "known to have"
             };
-            format!("{parted}{} of {} {have} the latest", group(u64::from(informed)), group(u64::from(up)))
+            format!("{parted}{} of {} {have} the write", group(u64::from(informed)), group(u64::from(up)))
         }
     };
-    let words = if away > 0 { format!("{words}, {away} away") } else { words };
+    let words = if away > 0 { format!("{words}, {away} not running") } else { words };
     match paths_cut {
         0 => (tone, words),
         count => (tone, format!("{words}, {}", paths_cut_words(count))),
@@ -287,7 +287,7 @@ fn facts(view: &View) -> String {
     let Some(scenario) = &view.scenario else { return "No run".to_owned() };
     let tuning = &scenario.tuning;
     format!(
-        "{} · {} · loss {} % · seed {}",
+        "{} · {} · {}% loss · seed {}",
         tuning.strategy,
         nodes(scenario.nodes),
         f64::from(scenario.network.loss_ppm) / 10_000.0,
@@ -310,7 +310,7 @@ fn announced(view: &View, words: String) -> String {
 fn spoken(view: &View, words: String) -> String {
     let Spread { informed, up, complete_us, .. } = view.spread;
     let round = |us: u64| us / view.interval_us().max(1);
-    let counts = || format!("{} of {} informed", group(u64::from(informed)), group(u64::from(up)));
+    let counts = || format!("{} of {} have the write", group(u64::from(informed)), group(u64::from(up)));
     let stands = match view.standing() {
         _ if view.replay.is_some() => words,
         Standing::Spreading => format!("Round {}: {}", round(view.now_us), counts()),
@@ -336,10 +336,14 @@ fn hint(view: &View) -> Option<AttrValue> {
     }
     if let Some(recorded) = &view.replay {
         let is_opened = view.now_us == recorded.opens_us && !view.playing && view.goal_us.is_none();
-        let place = if recorded.opens_us > 0 { "Just before the last known write." } else { "At its start." };
-        is_opened.then(|| format!("{place} Press Play, or Space, or drag the time bar.").into())
+        let place = if recorded.opens_us > 0 {
+            "Paused just before the last known write."
+        } else {
+            "Paused at the start."
+        };
+        is_opened.then(|| format!("{place} Press Play or Space, or drag the timeline.").into())
     } else if view.is_fresh() && !view.playing && view.goal_us.is_none() {
-        Some("Paused at the start. Press Play, or Space.".into())
+        Some("Paused at the start. Press Play or Space.".into())
     } else {
         None
     }
@@ -352,7 +356,7 @@ fn selection(view: &View) -> String {
                 (None, _) => "",
                 (Some(_), Some(_)) => ", has the write",
                 (Some(_), None) if view.is_untold(detail.node) || detail.inside.is_none() => "",
-                (Some(_), None) => ", lacks the write",
+                (Some(_), None) => ", does not have the write",
             };
             let state = state_word(detail.state).to_ascii_lowercase();
             format!("Node {} selected: {state}{latest}", detail.id)
@@ -374,7 +378,7 @@ mod tests {
         let (mut view, _) = View::new();
         let said = |view: &View| spoken(view, status(view).1);
         (view.told_run, view.spread.up) = (view.run, 100);
-        assert_eq!(said(&view), "No write yet");
+        assert_eq!(said(&view), "No writes yet");
         view.now_us = 6_400_000;
         view.spread = Spread {
             since_us: Some(500_000),
@@ -384,12 +388,12 @@ mod tests {
             repairs: true,
             ..Spread::default()
         };
-        assert_eq!(said(&view), "Round 6: 74 of 100 informed");
+        assert_eq!(said(&view), "Round 6: 74 of 100 have the write");
         view.suspect = view.name(12).map(|id| (id, 3));
-        assert_eq!(said(&view), "Round 6: 74 of 100 informed; n12 suspected by 3");
+        assert_eq!(said(&view), "Round 6: 74 of 100 have the write; n12 suspected by 3");
         (view.spread.informed, view.spread.converged) = (100, true);
         (view.spread.complete_us, view.suspect) = (Some(7_100_000), None);
         view.now_us = 60_000_000;
-        assert_eq!(said(&view), "Round 7: 100 of 100 informed. Converged, 100 of 100");
+        assert_eq!(said(&view), "Round 7: 100 of 100 have the write. Converged, 100 of 100");
     }
 }

@@ -328,8 +328,8 @@ impl Lab {
                 }
                 Some(Err(Changed)) => {
                     given.bytes = Err(format!(
-                        "This scenario was changed since the Lab saved it, and the page opens a run only as it was. To play \
-                         it as it is now: rumormill sim run {}",
+                        "This scenario was edited after the Lab saved it, and the Lab opens only \
+                         unmodified files. To run it, use: rumormill sim run {}",
                         given.name
                     ));
                 }

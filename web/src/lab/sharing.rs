@@ -21,7 +21,8 @@ use std::rc::Rc;
 use yew::prelude::*;
 
 /// The advice shown if no link can be created.
-const SEND_A_FILE: &str = "Send the scenario file instead: dropped on this page it opens like the link, and the command line plays it.";
+const SEND_A_FILE: &str =
+    "Send the scenario file instead. Drop it on the dashboard to open it, or run it from the command line.";
 
 /// The state of the open dialog.
 #[derive(Debug, Default)]
@@ -40,14 +41,14 @@ pub(super) struct Sharing {
 
 impl Sharing {
     fn unready(&self) -> Option<&'static str> {
-        self.record.is_none().then_some("It is being collected")
+        self.record.is_none().then_some("Preparing the export")
     }
 
     /// Records a failed replay. An already computed hash stays valid.
     fn not_retraced(&mut self, why: impl Into<AttrValue>) {
         let why = why.into();
         if std::mem::take(&mut self.tracing) {
-            self.unsaved = Some(format!("The recording could not be made: {why}").into());
+            self.unsaved = Some(format!("Failed to create the recording: {why}").into());
         }
         if !matches!(self.hash, Some(Ok(_))) {
             self.hash = Some(Err(why));
@@ -159,7 +160,7 @@ impl Lab {
         let Some(sharing) = &mut self.sharing else { return };
         let retraced = match protocol::decode(bytes) {
             Ok(Report::Retraced(retraced)) => retraced,
-            Ok(_) => Err("the worker answered something else".to_owned()),
+            Ok(_) => Err("unexpected response from the worker".to_owned()),
             Err(why) => Err(why),
         };
         match retraced {
@@ -198,17 +199,20 @@ impl Lab {
             }
             Kept::Scenario => {
                 let hash = match &sharing.hash {
-                    Some(Ok(hash)) => format!("# Its trace hash: {hash:016x}\n"),
+                    Some(Ok(hash)) => format!("# Trace hash: {hash:016x}\n"),
                     _ => String::new(),
                 };
                 let opens = match sharing.link.split_once('#') {
                     Some((_, link)) => format!(
-                        "# To open it in the Lab, drop it on the page, which reads this line: #{link}\n"
+                        "# To open this file in the Lab, drop it on the dashboard, which reads this \
+                         line: #{link}\n"
                     ),
                     None => String::new(),
                 };
-                let comments =
-                    format!("# A run of Rumormill's Lab. To repeat it: {}\n{hash}{opens}", self.command());
+                let comments = format!(
+                    "# Saved by the Rumormill Lab. To reproduce the run: {}\n{hash}{opens}",
+                    self.command()
+                );
                 let text = saved::write(&comments, &record.scenario);
                 files::save(&self.file("yaml"), "application/yaml", &text)
             }
@@ -237,17 +241,17 @@ impl Lab {
         let view = self.view.borrow();
         let on = ctx.link().callback(|intent| Msg::Share(ShareMsg::Intent(intent)));
         let (is_run, unready) = (view.replay.is_none(), sharing.unready());
-        let no_picture = (view.view_kind == ViewKind::Table).then_some("The table is text: take the nodes");
-        let mut hint = "Picture: what is drawn, as PNG. Curve and nodes: tables as CSV.".to_owned();
+        let no_picture = (view.view_kind == ViewKind::Table).then_some("Use “Nodes” to export the table");
+        let mut hint = "Image: the current view as PNG. Chart and nodes: CSV.".to_owned();
         let mut files = vec![
-            (Kept::Picture, "Picture", "save-picture", no_picture.or(unready)),
-            (Kept::Curve, "Curve", "save-curve", unready),
+            (Kept::Picture, "Image", "save-picture", no_picture.or(unready)),
+            (Kept::Curve, "Chart", "save-curve", unready),
             (Kept::Nodes, "Nodes", "save-nodes", unready),
         ];
         if is_run {
-            hint += " Recording: everything that happened, a line of JSON each, to be replayed.";
+            hint += " Recording: all events as JSON Lines, for Replay.";
             files.push(match sharing.tracing {
-                true => (Kept::Trace, "Making it …", "save-trace", Some("The run is played again")),
+                true => (Kept::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
                 false => (Kept::Trace, "Recording", "save-trace", unready),
             });
         }
@@ -265,30 +269,32 @@ impl Lab {
 
 fn link_part(sharing: &Sharing, now_us: u64, on: &Callback<Intent>) -> Html {
     if let Some(why) = &sharing.linkless {
-        return html! { <Notice tone={Tone::Warn} title="No link holds this run" testid="linkless">{ format!("{why} {SEND_A_FILE}") }</Notice> };
+        return html! { <Notice tone={Tone::Warn} title="Cannot create a link" testid="linkless">{ format!("{why} {SEND_A_FILE}") }</Notice> };
     }
     let acts = sharing.record.as_ref().map_or(0, |record| record.log.len());
     let link = field(LINK_ID, "Link", &sharing.link, "copy-link", sharing.copied, on);
-    part("A link to this run", &what(acts, now_us), Html::from_iter([link, length(sharing)]))
+    part("Link to this run", &what(acts, now_us), Html::from_iter([link, length(sharing)]))
 }
 
 fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Html {
-    let hint = "The scenario file holds this run up to this moment. The program plays it, checks every property, and prints \
-        the hash of its trace: equal to the one here, event for event. Dropped on this page, the file opens like the link.";
+    let hint = "The scenario file contains the run up to this time. The command replays it, checks all \
+        properties, and prints the same trace hash as shown here. You can also drop the file on the \
+        dashboard to open it.";
     let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.copied, on);
     let file = offers(&[(Kept::Scenario, "Scenario file", "save-scenario", sharing.unready())], None, on);
     let file = html! { <div class="buttons">{ file }<p class="share-hash" role="status" data-testid="share-hash">{ hash(sharing) }</p></div> };
-    part("Repeat it on the command line", hint, Html::from_iter([command, file]))
+    part("Reproduce on the command line", hint, Html::from_iter([command, file]))
 }
 
 fn what(acts: usize, now_us: u64) -> String {
     let acts = match acts {
-        0 => "nothing done to it".to_owned(),
-        1 => "the one thing done in it".to_owned(),
-        more => format!("all {} things done in it", group(more as u64)),
+        0 => "no actions".to_owned(),
+        1 => "1 action".to_owned(),
+        more => format!("{} actions", group(more as u64)),
     };
     format!(
-        "Whoever opens it sees the same: the setup and seed, {acts}, this view, at {}. Other branches stay here.",
+        "The link contains the setup, the seed, {acts}, this view and the time ({}). Other branches \
+         are not included.",
         seconds(now_us)
     )
 }
@@ -300,17 +306,17 @@ fn length(sharing: &Sharing) -> Html {
         return html! { <p class="field-hint num" data-testid="link-length">{ words }</p> };
     }
     html! {
-        <Notice tone={Tone::Warn} title="Too long for most programs" testid="link-too-long">
-            { format!("{words}: mail and chat cut links of more than {}. {SEND_A_FILE}", group(LINK_CHARS_MAX as u64)) }
+        <Notice tone={Tone::Warn} title="Link too long" testid="link-too-long">
+            { format!("{words}: mail and chat clients may truncate links longer than {}. {SEND_A_FILE}", group(LINK_CHARS_MAX as u64)) }
         </Notice>
     }
 }
 
 fn hash(sharing: &Sharing) -> String {
     match &sharing.hash {
-        None => "Playing it again for its hash …".to_owned(),
+        None => "Computing the trace hash…".to_owned(),
         Some(Ok(hash)) => format!("Trace hash {hash:016x}"),
-        Some(Err(why)) => format!("No trace hash: {why}"),
+        Some(Err(why)) => format!("Failed to compute the trace hash: {why}"),
     }
 }
 

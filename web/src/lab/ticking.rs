@@ -95,7 +95,7 @@ impl Lab {
                 false
             }
             Err(why) => {
-                self.failed = Some(format!("its report could not be read: {why}"));
+                self.failed = Some(format!("failed to decode the worker's report: {why}"));
                 true
             }
         };

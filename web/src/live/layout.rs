@@ -114,7 +114,7 @@ impl Live {
         let open = around.remembered.troubles.iter().filter(|it| it.is_open()).count();
         html! {
             <nav class="ways live-ways" aria-label="More">
-                { way(marked("What happened", open, "ongoing"), "live-open-events", beside(Beside::Events)) }
+                { way(marked("Events", open, "ongoing"), "live-open-events", beside(Beside::Events)) }
                 { way("Members", "live-open-members", beside(Beside::Members)) }
                 { way(marked("Services", around.services_not_up(), "not up"), "live-open-services", beside(Beside::Services)) }
                 { way("How it spread", "live-open-spread", beside(Beside::Spread)) }

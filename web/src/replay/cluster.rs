@@ -508,7 +508,7 @@ impl Cluster {
         };
         self.presume(&mut write, node, at_us);
         self.writes.push_back(write);
-        self.writes.back_mut().expect("it was just added")
+        self.writes.back_mut().expect("a write was just pushed")
     }
 
     /// Handles a visible change of `key`: `node` now has the writes to it that the sender is known to have.

@@ -19,15 +19,15 @@ const FOREIGN_LINES: u64 = 100;
 const NAMED_MAX: usize = 3;
 
 /// Describes the accepted formats in error messages.
-pub const ACCEPTED: &str = "A recording is what “Recording” in the Lab's Share saves, what “rumormill sim run FILE --trace OUT” writes, \
-    or what a node serves at /api/v1/trace. A scenario file that the Lab saved opens in the Lab.";
+pub const ACCEPTED: &str = "Replay opens recordings from the Lab's Share dialog, from “rumormill sim run FILE --trace OUT” and \
+    from a node's /api/v1/trace. Scenario files saved by the Lab open in the Lab.";
 
 /// Serialises a header and records as JSON Lines.
 pub fn lines<'a>(header: &TraceHeader, records: impl IntoIterator<Item = &'a TraceRecord>) -> String {
-    let mut lines = serde_json::to_string(header).expect("headers encode");
+    let mut lines = serde_json::to_string(header).expect("headers are serialisable");
     for record in records {
         lines.push('\n');
-        lines.push_str(&serde_json::to_string(record).expect("records encode"));
+        lines.push_str(&serde_json::to_string(record).expect("records are serialisable"));
     }
     lines.push('\n');
     lines
@@ -55,18 +55,18 @@ pub fn read(bytes: &[u8]) -> Result<Read, String> {
     let start = bytes.iter().position(|byte| !byte.is_ascii_whitespace());
     let mut read = Read::default();
     match start.map(|start| bytes[start]) {
-        None => return Err(format!("It is empty. {ACCEPTED}")),
+        None => return Err(format!("The file is empty. {ACCEPTED}")),
         Some(b'[') => read.list(bytes),
         Some(b'{') => read.lines(bytes)?,
-        Some(_) => return Err(format!("It is not a recording: it does not begin like one. {ACCEPTED}")),
+        Some(_) => return Err(format!("The file is not a recording. {ACCEPTED}")),
     }
     if !read.records.is_empty() {
         return Ok(read);
     }
     Err(match (read.header, read.named.first()) {
-        (_, Some(named)) => format!("There is no record in it that can be read: {named}. {ACCEPTED}"),
-        (Some(_), None) => "It is a recording without a record: nothing happened in it.".to_owned(),
-        (None, None) => format!("It holds no record. {ACCEPTED}"),
+        (_, Some(named)) => format!("The file has no valid records: {named}. {ACCEPTED}"),
+        (Some(_), None) => "The recording has a header but no records.".to_owned(),
+        (None, None) => format!("The file has no records. {ACCEPTED}"),
     })
 }
 
@@ -84,14 +84,14 @@ impl Read {
             let whole = line.utf8_chunks().next().map_or("", |chunk| chunk.valid());
             let breaks_off = is_last && str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
             if whole.len() < line.len() && !breaks_off {
-                self.damage(format!("line {number}: not saved as UTF-8"));
+                self.damage(format!("line {number}: invalid UTF-8"));
             } else if number == 1
                 && let Ok(header) = serde_json::from_str::<TraceHeader>(whole)
             {
                 if header.rumormill_trace > TRACE_VERSION {
                     return Err(format!(
-                        "It is a recording of version {}, and this page reads version {TRACE_VERSION}. Load the page again in case \
-                         there is a newer one.",
+                        "The recording has format version {}, but this dashboard reads version \
+                         {TRACE_VERSION}. Reload the page to check for a newer dashboard.",
                         header.rumormill_trace
                     ));
                 }
@@ -112,7 +112,7 @@ impl Read {
             // The last line is incomplete, possibly because the file is still being written.
             Err(error) if is_last && error.is_eof() && !self.records.is_empty() => self.breaks_off = true,
             Err(error) if error.is_syntax() || error.is_eof() => {
-                self.damage(format!("line {number}: not JSON from column {} on", error.column()));
+                self.damage(format!("line {number}: invalid JSON at column {}", error.column()));
             }
             // Remove the parser's line number, which is always 1.
             Err(error) => {
@@ -190,10 +190,10 @@ mod tests {
 
     #[test]
     fn json_lines_and_arrays_are_parsed() {
-        let lines = read(format!("{HEADER}\n{CRASH}\r\n\n{HEAL}\n").as_bytes()).expect("a trace");
+        let lines = read(format!("{HEADER}\n{CRASH}\r\n\n{HEAL}\n").as_bytes()).expect("a valid trace");
         assert_eq!((lines.records.len(), lines.damaged, lines.breaks_off), (2, 0, false));
         assert!(lines.header.is_some_and(|header| header.known));
-        let list = read(format!("[{CRASH},\n {HEAL}]").as_bytes()).expect("a trace");
+        let list = read(format!("[{CRASH},\n {HEAL}]").as_bytes()).expect("a valid trace");
         assert_eq!((list.records, list.header), (lines.records, None));
     }
 
@@ -204,20 +204,20 @@ mod tests {
             .bytes()
             .map(|byte| if byte == b'?' { 0xFC } else { byte })
             .collect();
-        let read = read(&windows_1252).expect("a trace");
-        assert_eq!((read.records.len(), read.named), (1, vec!["line 2: not saved as UTF-8".to_owned()]));
+        let read = read(&windows_1252).expect("a valid trace");
+        assert_eq!((read.records.len(), read.named), (1, vec!["line 2: invalid UTF-8".to_owned()]));
     }
 
     #[test]
     fn damaged_lines_are_counted_and_reported() {
         let text = format!("{HEADER}\n{CRASH}\nnonsense\n{{\"at\":1}}\n{HEAL}\n\u{0}\n\u{1}\n{HEAL}");
-        let read = read(text.as_bytes()).expect("a trace");
+        let read = read(text.as_bytes()).expect("a valid trace");
         assert_eq!((read.records.len(), read.damaged, read.named.len()), (3, 4, 3));
         assert!(
-            read.named[0] == "line 3: not JSON from column 2 on"
+            read.named[0] == "line 3: invalid JSON at column 2"
                 && read.named[1].starts_with("line 4: missing field")
         );
-        let list = super::read(format!("[{CRASH}, {{\"at\":2}}, {HEAL}]").as_bytes()).expect("a trace");
+        let list = super::read(format!("[{CRASH}, {{\"at\":2}}, {HEAL}]").as_bytes()).expect("a valid trace");
         assert_eq!((list.records.len(), list.damaged), (2, 1));
         assert!(list.named[0].starts_with("record 2: "), "{:?}", list.named);
     }
@@ -225,22 +225,22 @@ mod tests {
     #[test]
     fn truncated_file_is_read_up_to_truncation() {
         for text in [format!("{CRASH}\n{}", &HEAL[..20]), format!("[{CRASH},{}", &HEAL[..20])] {
-            let read = read(text.as_bytes()).expect("a trace");
+            let read = read(text.as_bytes()).expect("a valid trace");
             assert_eq!((read.records.len(), read.damaged, read.breaks_off), (1, 0, true), "{text}");
         }
     }
 
     #[test]
     fn non_trace_error_lists_accepted_formats() {
-        refused("", "It is empty");
-        refused(" \n ", "It is empty");
-        refused("PK\u{3}\u{4} a zip", "does not begin like one");
-        refused("nodes: 3\nacts: []", "A recording is what");
-        refused("[]", "holds no record");
+        refused("", "The file is empty");
+        refused(" \n ", "The file is empty");
+        refused("PK\u{3}\u{4} a zip", "is not a recording");
+        refused("nodes: 3\nacts: []", "Replay opens recordings");
+        refused("[]", "has no records");
         refused("[1, 2]", "record 1");
         refused("{\"a\": 1}\n{\"b\": 2}", "line 1: ");
-        refused(HEADER, "without a record");
-        refused("{\"rumormill_trace\":2,\"of\":\"later\"}", "of version 2");
+        refused(HEADER, "a header but no records");
+        refused("{\"rumormill_trace\":2,\"of\":\"later\"}", "format version 2");
         refused(&"{}\n".repeat(100_000), "line 1: missing field");
     }
 }

@@ -4,7 +4,7 @@ use super::*;
 
 /// Returns a live-style recording without the records of node `untold`, with clocks offset by `ahead_us`.
 fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording, Sim) {
-    let mut sim = Sim::new(scenario.clone()).expect("it makes sense");
+    let mut sim = Sim::new(scenario.clone()).expect("a valid scenario");
     sim.keep_trace(u32::MAX);
     sim.run_to_end();
     let mut text = r#"{"rumormill_trace":1,"of":"a test","live":true}"#.to_owned();
@@ -15,7 +15,7 @@ fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording,
             let ahead_us = ahead_us.get(node as usize).copied().unwrap_or_default();
             record.at = Instant::from_micros(record.at.as_micros() + ahead_us);
             text.push('\n');
-            text.push_str(&serde_json::to_string(&record).expect("records encode"));
+            text.push_str(&serde_json::to_string(&record).expect("records are serialisable"));
         }
     }
     let mut recording = opened(&text);
@@ -69,13 +69,17 @@ fn crashed_writer_is_inferred_from_receivers() {
         frame.spread
     );
     assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.complete_us), (4, 4, None));
-    let writes = frame.text.expect("asked for").writes;
+    let writes = frame.text.expect("the data was requested").writes;
     assert_eq!((writes.len(), writes[0].node, writes[0].key.as_str()), (1, 4, "color"));
-    assert!(!writes[0].is_recorded, "it may only have passed the write on");
+    assert!(!writes[0].is_recorded, "the node may only have forwarded the write");
     let gaps = recording.facts().gaps.join(" ");
-    assert!(gaps.contains("came from where nothing was recorded"), "{gaps}");
+    assert!(gaps.contains("came from unrecorded nodes"), "{gaps}");
     recording.seek(1_000_000);
-    assert_eq!(recording.frame(&Look::default()).spread.since_us, None, "not before anyone told of it");
+    assert_eq!(
+        recording.frame(&Look::default()).spread.since_us,
+        None,
+        "the write is unknown before its first record"
+    );
 }
 
 #[test]
@@ -125,7 +129,7 @@ fn late_receipts_do_not_create_new_writes() {
     assert_eq!(late, 20);
     assert!(recording.cluster.writes.iter().all(|write| write.is_recorded));
     let gaps = recording.facts().gaps.join(" ");
-    assert!(gaps.contains("came from where nothing was recorded"), "they may be other writes: {gaps}");
+    assert!(gaps.contains("came from unrecorded nodes"), "they may be other writes: {gaps}");
     let (here, there) = have_latest(&mut recording, &sim);
     assert_eq!(here[1..4], there[1..4]);
     assert_eq!(recording.frame(&Look::default()).marks[0].news, News::Unknown, "node 4 may have written too");
@@ -226,7 +230,7 @@ fn inferred_coverage_matches_simulator() {
         let scenario =
             Scenario { nodes: 5, seed, acts, until_us: Duration::from_secs(14), ..Scenario::default() };
         let (mut recording, _) = remembered(&scenario, 4, &[]);
-        let mut sim = Sim::new(scenario).expect("it makes sense");
+        let mut sim = Sim::new(scenario).expect("a valid scenario");
         for at_us in (2_000_000..14_000_000).step_by(100_000) {
             sim.run_until(Instant::from_micros(at_us), u32::MAX);
             recording.seek(at_us);

@@ -128,7 +128,7 @@ mod tests {
     use rumormill_core::Instant;
 
     fn id(name: &str) -> NodeId {
-        name.parse().expect("a name")
+        name.parse().expect("a valid name")
     }
 
     fn record(at_us: u64, node: &str, event: Event) -> TraceRecord {
@@ -169,6 +169,6 @@ mod tests {
         let kind = MessageKind::Summary;
         let records =
             [sent(10, Some("b"), 1, kind), sent(9_000, Some("b"), 1, kind), received(9_010, "b", 1, kind)];
-        assert_eq!(paired(&records), [(1, 9_000, 9_010)], "the first one never came");
+        assert_eq!(paired(&records), [(1, 9_000, 9_010)], "the first message never arrived");
     }
 }

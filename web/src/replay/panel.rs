@@ -26,7 +26,7 @@ fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
     html! {
         <>
             <Button {label} icon={IconName::Open} {kind} testid="open-trace" onclick={Callback::from(|()| files::choose(FILE_ID))} />
-            <input type="file" id={FILE_ID} class="sr-only" tabindex="-1" aria-label="A recording" {onchange}
+            <input type="file" id={FILE_ID} class="sr-only" tabindex="-1" aria-label="Recording file" {onchange}
                 accept=".jsonl,.ndjson,.json,.txt,.yaml,.yml,application/json" data-testid="trace-file" />
         </>
     }
@@ -36,20 +36,20 @@ fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
 pub fn no_recording(on_file: &Callback<Given>) -> Html {
     html! {
         <section class="panel replay-empty" aria-label="No recording" data-testid="replay-empty">
-            <h2>{ "Play a recording" }</h2>
+            <h2>{ "Replay a recording" }</h2>
             <p>
-                { "A recording holds everything that happened in a cluster, event by event. Here you play it, forward and back, \
-                   and look at it in every view of the Lab. The file stays in this tab: nothing is sent anywhere." }
+                { "A recording contains the events of a cluster. Replay plays it forwards and backwards \
+                    in all views of the Lab. The file is not uploaded." }
             </p>
             <div class="replay-open">
                 { open_trace(true, on_file) }
                 <span class="muted">{ "or drop the file anywhere on the page" }</span>
             </div>
-            <h3>{ "Where a recording comes from" }</h3>
+            <h3>{ "Sources of recordings" }</h3>
             <dl class="replay-sources">
-                <dt>{ "The Lab" }</dt><dd>{ "Share, then Recording" }</dd>
-                <dt>{ "A scenario" }</dt><dd><code>{ "rumormill sim run FILE --trace OUT" }</code></dd>
-                <dt>{ "A live node" }</dt><dd>{ "what it serves at " }<code>{ "/api/v1/trace" }</code></dd>
+                <dt>{ "Lab" }</dt><dd>{ "Share, then Recording" }</dd>
+                <dt>{ "Scenario" }</dt><dd><code>{ "rumormill sim run FILE --trace OUT" }</code></dd>
+                <dt>{ "Live node" }</dt><dd>{ "GET " }<code>{ "/api/v1/trace" }</code></dd>
             </dl>
         </section>
     }
@@ -63,21 +63,24 @@ pub fn recording(recorded: &Recorded, on_file: &Callback<Given>, ways: Html) -> 
                 { fact_list("recording-facts", facts(recorded)) }
                 <div class="buttons">{ open_trace(false, on_file) }</div>
                 if !recorded.gaps.is_empty() {
-                    <section aria-label="What is missing" data-testid="recording-gaps">
-                        <h3>{ "What is missing" }</h3>
+                    <section aria-label="Missing data" data-testid="recording-gaps">
+                        <h3>{ "Missing data" }</h3>
                         <ul class="gaps">{ for recorded.gaps.iter().map(|gap| html! { <li>{ gap }</li> }) }</ul>
                     </section>
                 }
                 <nav class="ways" aria-label="More">{ ways }</nav>
-                <section aria-label="What a recording does not tell">
-                    <h3>{ "What a recording does not tell" }</h3>
+                <section aria-label="Limitations">
+                    <h3>{ "Limitations" }</h3>
                     <ul class="gaps">
-                        <li>{ "Values: a recording names only keys. A node counts as having a write once that key has changed at the node." }</li>
-                        <li>{ "Tokens, what a node still owes to others, and whom it would ask next: why a node lacks a write is said from what was sent, lost, put off or cut." }</li>
+                        <li>{ "Values are not recorded. A node counts as having a write once the key has \
+                            changed on that node." }</li>
+                        <li>{ "Rate limit tokens, send queues and peer selection are not recorded. The \
+                            cause of a missing write is inferred from sent, lost and throttled messages \
+                            and from partitions." }</li>
                         if recorded.is_live {
-                            <li>{ "Exact times between nodes: each has its own clock." }</li>
+                            <li>{ "Times between nodes are approximate, because each node has its own clock." }</li>
                         }
-                        <li>{ "What would have happened otherwise: a recording can be looked at, not changed." }</li>
+                        <li>{ "Recordings are read-only." }</li>
                     </ul>
                 </section>
             </div>
@@ -88,13 +91,13 @@ pub fn recording(recorded: &Recorded, on_file: &Callback<Given>, ways: Html) -> 
 fn facts(recorded: &Recorded) -> Vec<Fact> {
     let mut facts: Vec<Fact> = vec![("File", recorded.name.clone())];
     if !recorded.of.is_empty() {
-        facts.push(("Of", recorded.of.clone()));
+        facts.push(("Source", recorded.of.clone()));
     }
     facts.push(("Nodes", group(recorded.names.len() as u64)));
     facts.push(("Events", group(recorded.records)));
-    facts.push(("Length", seconds(recorded.span_us)));
+    facts.push(("Duration", seconds(recorded.span_us)));
     if let Some(time) = time_of_day(recorded, 0) {
-        facts.push(("Times", format!("count from its first event, at {time} {}", zone())));
+        facts.push(("Start", format!("{time} {}", zone())));
     }
     facts
 }

@@ -42,7 +42,7 @@ const BEFORE_WRITE_US: u64 = 200_000;
 
 /// Explains when live nodes record messages.
 const TRACED_WHILE: &str =
-    "a node traces them while somebody observes, or at log level debug. It forgets them first.";
+    "nodes trace messages only while observed or at log level debug, and evict them first.";
 
 /// A summary of a recording for the UI.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,7 +121,7 @@ impl Recording {
         let cast = cast(&records, read.header.as_ref());
         if cast.names.len() > NODES_MAX {
             let nodes = cast.names.len();
-            return Err(format!("It names {nodes} nodes, and {NODES_MAX} are the most that are shown."));
+            return Err(format!("The recording has {nodes} nodes, and the limit is {NODES_MAX}."));
         }
         let cast = Rc::new(cast);
         let ways = ways(&records, |id| cast.index(id));
@@ -169,13 +169,13 @@ impl Recording {
         let unkept = recording.cluster.cuts_unkept();
         if unkept > 0 {
             recording.facts.gaps.push(format!(
-                "{unkept} cuts between two nodes beyond {CUTS_MAX} at a time are left out: the network may show as healed \
-                 before it was."
+                "{unkept} blocked paths beyond the limit of {CUTS_MAX} are omitted, so the network \
+                 may appear to heal early."
             ));
         }
         if recording.cluster.may_miss_writes {
-            let gap = "Some changes came from where nothing was recorded, for example from a node that is down by now. A \
-                       write made there may be missing, or be shown later and from a node that only passed it on.";
+            let gap = "Some changes came from unrecorded nodes, such as nodes that are now down. Their writes \
+                may be missing, or be shown late and attributed to a forwarding node.";
             recording.facts.gaps.push(gap.to_owned());
         }
         recording.seek(0);
@@ -387,49 +387,49 @@ fn gaps(
     if too_late > 0 {
         let events = if too_late == 1 { "1 event was".to_owned() } else { format!("{too_late} events were") };
         gaps.push(format!(
-            "{events} more than {} days after its start, which no run lasts: left out.",
+            "{events} skipped for being more than {} days after the start.",
             RUN_US_MAX / 86_400_000_000
         ));
     }
     if read.damaged > 0 {
         let lines = if read.damaged == 1 { "1 line".to_owned() } else { format!("{} lines", read.damaged) };
         let named = read.named.join("; ");
-        gaps.push(format!("{lines} could not be read and are left out. First: {named}."));
+        gaps.push(format!("Skipped {lines} that could not be parsed. First: {named}."));
     }
     if read.breaks_off {
-        gaps.push("The file breaks off within a record: it ends with the last whole one.".to_owned());
+        gaps.push("The file is truncated. Playback ends at the last complete record.".to_owned());
     }
     if read.beyond > 0 {
         gaps.push(format!(
-            "{} records beyond the first {} are left out: cut the file to the part that matters.",
+            "Skipped {} records beyond the first {}. Trim the file to the part that you need.",
             read.beyond,
             super::file::RECORDS_MAX
         ));
     }
     if !in_order {
-        gaps.push("Its records were not in the order of time: they are now.".to_owned());
+        gaps.push("The records were out of order and have been sorted by time.".to_owned());
     }
     let skipped: u64 = records
         .iter()
         .map(|record| if let TraceEvent::Skipped(count) = record.event { count } else { 0 })
         .sum();
     if skipped > 0 {
-        gaps.push(format!("{skipped} early events were not kept, and do not count."));
+        gaps.push(format!("{skipped} early events were not retained and are not counted."));
     }
     let own = cast.recorded();
     if own < cast.names.len() {
         gaps.push(format!(
-            "It was recorded at {own} of {} nodes: of the others it tells what those heard and believed.",
+            "{own} of {} nodes were recorded. The state of the others is inferred from their events.",
             cast.names.len()
         ));
     }
     if ways.ways.is_empty() && ways.halves > 0 {
         gaps.push(
-            "It tells one end of each message only: messages are in the events, and none is drawn under way."
+            "Only one end of each message was recorded, so messages appear in the event list but not in flight."
                 .to_owned(),
         );
     } else if ways.ways.is_empty() {
-        gaps.push(format!("It holds no messages: {TRACED_WHILE}"));
+        gaps.push(format!("No messages were recorded: {TRACED_WHILE}"));
     } else if !cast.tells_lives {
         let spans = without_messages(records);
         let mut said: Vec<String> =
@@ -438,7 +438,7 @@ fn gaps(
             said.push(format!("and {} more", spans.len() - said.len()));
         }
         if !said.is_empty() {
-            gaps.push(format!("It holds no messages {}: {TRACED_WHILE}", said.join(", ")));
+            gaps.push(format!("No messages were recorded {}: {TRACED_WHILE}", said.join(", ")));
         }
     }
     gaps

@@ -12,13 +12,13 @@ mod inference;
 
 /// Runs a scenario and returns its trace file and the final simulator.
 fn traced(scenario: &Scenario) -> (String, Sim) {
-    let mut sim = Sim::new(scenario.clone()).expect("it makes sense");
+    let mut sim = Sim::new(scenario.clone()).expect("a valid scenario");
     sim.keep_trace(u32::MAX);
     sim.run_to_end();
     let known = scenario.start == Start::Known;
     let mut text = format!("{{\"rumormill_trace\":1,\"of\":\"a test\",\"known\":{known}}}\n");
     for record in sim.take_trace() {
-        text.push_str(&serde_json::to_string(&record).expect("records encode"));
+        text.push_str(&serde_json::to_string(&record).expect("records are serialisable"));
         text.push('\n');
     }
     (text, sim)
@@ -38,7 +38,7 @@ fn eventful() -> Scenario {
 }
 
 fn opened(text: &str) -> Recording {
-    Recording::open(1, "test.jsonl".into(), text.as_bytes()).expect("it is a trace")
+    Recording::open(1, "test.jsonl".into(), text.as_bytes()).expect("a valid trace")
 }
 
 fn look(view: Asked) -> Look {
@@ -54,14 +54,14 @@ fn write_path_stops_at_node_that_received_it_again() {
         let mut recording = opened(&traced(scenario).0);
         recording.seek(11_000_000);
         let text = recording.frame(&Look { node: Some(node), ..look(Asked::Nothing) }).text;
-        text.and_then(|text| text.node).expect("it is there").path
+        text.and_then(|text| text.node).expect("the item exists").path
     };
     let far = traced(&scenario)
         .1
         .latest()
         .and_then(|watch| watch.iter().position(|it| it.is_some_and(|it| it.hops == 2)));
-    let far = far.expect("not all have it from the writer") as u32;
-    let last = way_to(&scenario, far).pop().expect("it came on some way");
+    let far = far.expect("some node is more than one hop from the writer") as u32;
+    let last = way_to(&scenario, far).pop().expect("the path is not empty");
     let restart = Act::Restart { node: last.from, data: false, moved: false };
     scenario.acts.extend([at(2_000, Act::Crash { node: last.from }), at(3_000, restart)]);
     assert_eq!(way_to(&scenario, far), [last]);
@@ -83,14 +83,14 @@ fn missing_write_is_explained_from_records() {
         frame.text.and_then(|text| text.node).and_then(|detail| detail.why)
     };
     recording.seek(11_000_000);
-    let cut = why(&mut recording, 8).expect("it lacks the write");
-    assert!(cut.because.contains("other side of the cut"), "{cut:?}");
-    assert!(cut.next.contains("end of the recording"), "{cut:?}");
+    let cut = why(&mut recording, 8).expect("the node is missing the write");
+    assert!(cut.because.contains("is partitioned from"), "{cut:?}");
+    assert!(cut.next.contains("before the recording ends"), "{cut:?}");
     assert!(why(&mut recording, 7).is_some_and(|why| why.because.contains("not running")));
-    assert_eq!(why(&mut recording, 2), None, "it has it");
+    assert_eq!(why(&mut recording, 2), None, "the node has the write");
     // Before the write has spread, the records show when it will arrive.
     recording.seek(2_500_000);
-    let waits = (2..5).find_map(|node| why(&mut recording, node)).expect("it has only just been written");
+    let waits = (2..5).find_map(|node| why(&mut recording, node)).expect("the write is still propagating");
     assert!(waits.next.contains("changes at"), "{waits:?}");
 }
 
@@ -101,17 +101,22 @@ fn lost_and_throttled_sends_are_distinguished() {
         r#"{"at":10,"node":"n1","event":{"node":{"changed":{"key":"k","kind":"register","from":null}}}}"#;
     let other = r#"{"at":1,"node":"n2","event":{"node":{"round":{"number":1}}}}"#;
     let throttled = r#"{"at":30,"node":"n1","event":{"node":{"throttled":{"to":"n2","purpose":"PURPOSE"}}}}"#;
-    let purpose =
-        serde_json::to_value(rumormill_core::transport::limiter::Purpose::Eager).expect("it encodes");
+    let purpose = serde_json::to_value(rumormill_core::transport::limiter::Purpose::Eager)
+        .expect("the value is serialisable");
     let throttled = throttled.replace("\"PURPOSE\"", &purpose.to_string());
     let why = |records: &[&str]| {
         let mut recording = opened(&[&[header][..], records].concat().join("\n"));
         recording.seek(u64::MAX);
         let frame = recording.frame(&look(Asked::Nothing));
-        frame.text.and_then(|text| text.node).and_then(|detail| detail.why).expect("n2 lacks it").because
+        frame
+            .text
+            .and_then(|text| text.node)
+            .and_then(|detail| detail.why)
+            .expect("n2 is missing the write")
+            .because
     };
     assert!(why(&[other, wrote]).contains("known to have reached"));
-    assert!(why(&[other, wrote, &throttled]).contains("no token"));
+    assert!(why(&[other, wrote, &throttled]).contains("rate limited"));
 }
 
 #[test]
@@ -133,11 +138,11 @@ fn final_state_matches_simulator() {
     assert_eq!(frame.marks[7].state, NodeState::Down);
     assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.cut), (5, 9, true));
     assert_eq!(frame.groups, [0, 0, 0, 0, 0, 1, 1, 1, 1, 1]);
-    let text = frame.text.expect("asked for");
+    let text = frame.text.expect("the data was requested");
     let totals = sim.totals();
     assert_eq!((text.totals.messages, text.totals.bytes), (totals.messages, totals.bytes));
     assert_eq!((text.totals.payload, text.totals.throttled), (totals.payload_messages, totals.throttled));
-    let Shown::Beliefs(matrix) = text.shown else { panic!("beliefs were asked for") };
+    let Shown::Beliefs(matrix) = text.shown else { panic!("expected the membership matrix") };
     for view in sim.iter() {
         for of in sim.iter() {
             let cell = matrix.cells[view.index as usize * 10 + of.index as usize];
@@ -157,7 +162,7 @@ fn link_and_member_counts_match_engines_after_heal_and_restart() {
     let mut recording = opened(&text);
     recording.seek(u64::MAX);
     for (view, row) in sim.iter().zip(recording.record().rows) {
-        let engine = view.engine.expect("it runs");
+        let engine = view.engine.expect("the node is running");
         let linked = engine.linked_peers().len() as u32;
         assert_eq!((row.links, row.active), (linked, engine.members().active_count()), "{}", view.id);
     }
@@ -181,7 +186,7 @@ fn cut_paths_and_node_faults_match_lab() {
     let frame = recording.frame(&look);
     assert_eq!(frame.paths, [Path { from: 0, to: 3, state: PathState::CutOneWay }]);
     assert_eq!((frame.spread.cut, frame.spread.paths_cut), (false, 1));
-    let facts = frame.text.expect("asked for").node.expect("node 3 is there").trouble.facts();
+    let facts = frame.text.expect("the data was requested").node.expect("node 3 exists").trouble.facts();
     let [(_, slow), (_, clock), (_, cut)] = facts.as_slice() else { panic!("{facts:?}") };
     assert_eq!([slow, clock, cut], ["0.500 s", "60.000 s, ahead", "from n0"]);
     recording.seek(2_500_000);
@@ -193,7 +198,7 @@ fn in_flight_messages_match_simulator() {
     let scenario = eventful();
     let (text, _) = traced(&scenario);
     let mut recording = opened(&text);
-    let mut sim = Sim::new(scenario).expect("it makes sense");
+    let mut sim = Sim::new(scenario).expect("a valid scenario");
     let mut seen = 0;
     for ms in (400..3_000).step_by(7) {
         sim.run_until(Instant::from_micros(ms * 1_000), u32::MAX);
@@ -242,7 +247,7 @@ fn partition_and_heal_produce_no_phantom_messages() {
         let scenario = cut_and_healed(seed);
         let (text, _) = traced(&scenario);
         let recording = opened(&text);
-        let mut sim = Sim::new(scenario).expect("it makes sense");
+        let mut sim = Sim::new(scenario).expect("a valid scenario");
         for ms in (0..100).chain(900..1_200).chain(1_990..2_100).chain(4_990..7_900) {
             let now_us = ms * 1_000;
             sim.run_until(Instant::from_micros(now_us), u32::MAX);
@@ -295,8 +300,9 @@ fn state_is_independent_of_seek_order() {
         let (mut one, mut other) = (straight.frame(&view()), around.frame(&view()));
         (one.turned_us, other.turned_us) = (None, None);
         // The lines sent along the way differ, so compare only the last.
-        let lines = [&mut one, &mut other]
-            .map(|frame| std::mem::take(&mut frame.text.as_mut().expect("asked for").lines).last().cloned());
+        let lines = [&mut one, &mut other].map(|frame| {
+            std::mem::take(&mut frame.text.as_mut().expect("the data was requested").lines).last().cloned()
+        });
         assert_eq!(lines[0], lines[1]);
         assert_eq!(one, other, "at {to_us}");
     }
@@ -308,7 +314,7 @@ fn seeking_back_discards_and_resends_events() {
     let mut recording = opened(&text);
     let told = |recording: &mut Recording| {
         let frame = recording.frame(&look(Asked::Nothing));
-        let lines = frame.text.expect("asked for").lines;
+        let lines = frame.text.expect("the data was requested").lines;
         (frame.turned_us, lines.len(), lines.last().map(|line| line.at_us))
     };
     recording.seek(1_600_000);
@@ -337,7 +343,7 @@ fn single_node_trace_shows_its_view_and_reports_gaps() {
     let facts = recording.facts();
     assert!(facts.first_us.is_some() && facts.span_us == 400_000 && facts.own == 1);
     let gaps = facts.gaps.join(" ");
-    for part in ["12 early events", "recorded at 1 of 2 nodes", "holds no messages"] {
+    for part in ["12 early events", "1 of 2 nodes were recorded", "No messages were recorded"] {
         assert!(gaps.contains(part), "{part}: {gaps}");
     }
     recording.seek(350_000);
@@ -345,8 +351,10 @@ fn single_node_trace_shows_its_view_and_reports_gaps() {
     assert_eq!((frame.spread.informed, frame.spread.up), (1, 2));
     recording.seek(400_000);
     let frame = recording.frame(&look(Asked::Beliefs(0)));
-    assert_eq!(frame.marks[0].state, NodeState::Down, "as the one that tells believes");
-    let Shown::Beliefs(matrix) = frame.text.expect("asked for").shown else { panic!("asked for") };
+    assert_eq!(frame.marks[0].state, NodeState::Down, "the state comes from the recorded node's view");
+    let Shown::Beliefs(matrix) = frame.text.expect("the data was requested").shown else {
+        panic!("the data was requested")
+    };
     assert_eq!(
         matrix.cells,
         [Known::Nobody, Known::Nobody, Known::Status(Status::Down), Known::Status(Status::Alive)]
@@ -406,7 +414,7 @@ fn state_before_restart_is_unknown() {
         assert!(marks.iter().all(|mark| mark.state.is_up()));
         marks.iter().map(|mark| mark.news).collect::<Vec<_>>()
     };
-    assert_eq!(news(10_000_000), [News::Has, News::Has, News::Unknown], "it is there, as the others say");
+    assert_eq!(news(10_000_000), [News::Has, News::Has, News::Unknown], "other nodes report it as running");
     assert_eq!(news(21_000_000), [News::Has; 3]);
 }
 
@@ -427,10 +435,10 @@ fn intervals_without_messages_are_reported() {
             [changed.clone()].into_iter().chain(at.iter().flat_map(|at| message(*at))).collect();
         opened(&format!("[{}]", lines.join(","))).facts().gaps.join(" ")
     };
-    assert!(!gaps(&[1_000_000, 2_000_000]).contains("no messages"));
+    assert!(!gaps(&[1_000_000, 2_000_000]).contains("No messages"));
     let gaps = gaps(&[42_000_000, 43_000_000, 60_000_000]);
     assert!(
-        gaps.contains("no messages from 0.000 s to 42.000 s, from 43.001 s to 60.000 s: a node"),
+        gaps.contains("No messages were recorded from 0.000 s to 42.000 s, from 43.001 s to 60.000 s: nodes"),
         "{gaps}"
     );
 }
@@ -446,13 +454,17 @@ fn out_of_range_times_are_skipped_and_reported() {
     let recording = opened(&[late(0), late(5), late(u64::MAX)].concat());
     assert_eq!((recording.facts().records, recording.facts().span_us), (2, 5));
     assert!(
-        recording.facts().gaps[0].starts_with("1 event was more than 30 days"),
+        recording.facts().gaps[0].starts_with("1 event was skipped for being more than 30 days"),
         "{:?}",
         recording.facts().gaps
     );
     let mut recording = opened(&[late(RUN_US_MAX), late(3)].concat());
     recording.seek(u64::MAX);
-    assert_eq!((recording.now_us, recording.facts().records), (RUN_US_MAX, 2), "a long run is one");
+    assert_eq!(
+        (recording.now_us, recording.facts().records),
+        (RUN_US_MAX, 2),
+        "a run of the maximum length is kept"
+    );
 }
 
 #[test]
@@ -465,7 +477,7 @@ fn cuts_beyond_limit_are_dropped_and_reported() {
     let mut recording = opened(&text);
     recording.seek(u64::MAX);
     assert!(recording.cluster.paths_cut() > 0 && recording.cluster.weight() < CUTS_MAX + 30_000);
-    let gap = recording.facts().gaps.iter().find(|gap| gap.contains("beyond 1000000 at a time"));
+    let gap = recording.facts().gaps.iter().find(|gap| gap.contains("beyond the limit of 1000000"));
     assert!(gap.is_some(), "{:?}", recording.facts().gaps);
 }
 
@@ -479,8 +491,8 @@ fn large_snapshots_are_thinned_without_breaking_seek() {
             "{{\"at\":{at},\"node\":\"n{node:05}\",\"event\":{{\"node\":{{\"member\":{{\"id\":\"n{of:05}\",\"incarnation\":1,\"status\":\"alive\",\"was\":null}}}}}}}}\n"
         ));
     }
-    let read = crate::replay::file::read(text.as_bytes()).expect("it is a trace");
-    let mut recording = Recording::new(1, String::new(), read).expect("it opens");
+    let read = crate::replay::file::read(text.as_bytes()).expect("a valid trace");
+    let mut recording = Recording::new(1, String::new(), read).expect("the input is valid");
     let all = recording.copies.len();
     recording.copies_weight_max = 200_000;
     recording.seek(99_999);
@@ -491,7 +503,7 @@ fn large_snapshots_are_thinned_without_breaking_seek() {
         "{} of {all}, {weight}",
         recording.copies.len()
     );
-    assert_eq!(recording.copies[0].0, 0, "the start stays");
+    assert_eq!(recording.copies[0].0, 0, "the initial snapshot is kept");
     for to_us in [99_999, 54_321, 10_000, 0] {
         recording.seek(to_us);
         let held: u32 = (0..200).map(|node| recording.cluster.active(node) - 1).sum();

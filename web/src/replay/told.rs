@@ -9,20 +9,20 @@ use yew::prelude::*;
 pub fn told(inside: &Inside, members: Html) -> Html {
     html! {
         <>
-            <section aria-label="What changed here">
-                <h3>{ "What changed here" }</h3>
+            <section aria-label="Changed keys">
+                <h3>{ "Changed keys" }</h3>
                 if inside.entries.is_empty() {
-                    <p class="field-hint">{ "No key has changed here so far, as far as the recording tells." }</p>
+                    <p class="field-hint">{ "No key changes are recorded on this node yet." }</p>
                 } else {
-                    <Table caption="Keys that changed at this node" testid="told-keys"
+                    <Table caption="Keys that changed on this node" testid="told-keys"
                         columns={vec![Column::text("Key"), Column::text("Last changed"), Column::text("From")]}>
                         { for inside.entries.iter().map(key_row) }
                     </Table>
                 }
             </section>
             { members }
-            <section aria-label="Counts">
-                <h3>{ "Recorded so far" }</h3>
+            <section aria-label="Recorded totals">
+                <h3>{ "Recorded totals" }</h3>
                 { fact_list("node-facts", facts(inside)) }
             </section>
         </>
@@ -30,7 +30,7 @@ pub fn told(inside: &Inside, members: Html) -> Html {
 }
 
 fn key_row(entry: &EntryLine) -> Html {
-    let from = entry.author.as_ref().map_or("itself", |author| author.as_str());
+    let from = entry.author.as_ref().map_or("this node", |author| author.as_str());
     html! {
         <tr key={format!("{}{}", entry.key, entry.is_counter)}>
             <td class="mono">{ &entry.key }</td><td class="num">{ &entry.value }</td><td class="muted">{ from }</td>
@@ -40,8 +40,8 @@ fn key_row(entry: &EntryLine) -> Html {
 
 fn facts(inside: &Inside) -> Vec<Fact> {
     vec![
-        ("Delayed sends", group(inside.throttled)),
-        ("Linked with", crate::format::nodes(inside.linked.len() as u32)),
+        ("Throttled", group(inside.throttled)),
+        ("Links", crate::format::nodes(inside.linked.len() as u32)),
         ("Rounds", group(inside.rounds)),
         ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),
         ("Received", format!("{} messages, {}", group(inside.messages[1]), bytes(inside.bytes[1]))),

@@ -31,13 +31,16 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
     let it = name(node);
     match cluster.nodes[node as usize].state {
         NodeState::Paused => {
-            return (Reason::Paused, format!("The process of {it} is paused: what reaches it waits."));
+            return (
+                Reason::Paused,
+                format!("The process of {it} is paused, so its incoming messages are queued."),
+            );
         }
         state if !state.is_up() && recording.cast.tells_lives => {
             return (Reason::Down, format!("{it} is not running."));
         }
         state if !state.is_up() => {
-            return (Reason::Down, format!("Others hold {it} for down, and it has told nothing since."));
+            return (Reason::Down, format!("{it} was marked down and has recorded no events since."));
         }
         _ => {}
     }
@@ -45,7 +48,7 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
     if holders().next().is_none() {
         return (
             Reason::Forgotten,
-            "Nobody who is running has it: it went with the nodes that stopped.".into(),
+            "No running node has the write: all nodes that had it have stopped.".into(),
         );
     }
     // Real nodes cannot observe a partition, only unresponsive peers.
@@ -53,13 +56,13 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
     if !recording.cast.tells_lives && holders().all(|holder| doubts(node, holder)) {
         return (
             Reason::Cut,
-            format!("{it} holds everyone who has it to be suspect or down: the network may be cut."),
+            format!("{it} sees all nodes with the write as suspect or down. The network may be partitioned."),
         );
     }
     if !recording.cast.tells_lives && holders().all(|holder| doubts(holder, node)) {
         return (
             Reason::Cut,
-            format!("Everyone who has it holds {it} to be suspect or down: it may be frozen or cut off."),
+            format!("All nodes with the write see {it} as suspect or down. It may be paused or partitioned."),
         );
     }
     let had_it =
@@ -74,11 +77,11 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
         let (kind, from) = (way.kind.as_str(), name(way.from));
         return (
             Reason::UnderWay,
-            format!("A {kind} with writes from {from}, which has it, is on its way to {it}."),
+            format!("A {kind} message with writes is in flight to {it} from {from}, which has this write."),
         );
     }
     if holders().all(|holder| cluster.blocks(holder, node)) {
-        return (Reason::Cut, format!("Everyone who has it is on the other side of the cut from {it}."));
+        return (Reason::Cut, format!("{it} is partitioned from all nodes that have the write."));
     }
     let denied = |holder: u32| {
         let at_us = cluster.nodes[holder as usize].denied.get(&node).copied();
@@ -91,21 +94,21 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
         let from = name(from);
         return (
             Reason::Denied,
-            format!("{from}, which has it, had no token to send to {it} at {}.", seconds(at_us)),
+            format!("{from} has the write, but its message to {it} was rate limited at {}.", seconds(at_us)),
         );
     }
     if let Some((way, fate)) = lost {
         let how = lost_how(fate);
         let (kind, from, at) = (way.kind.as_str(), name(way.from), seconds(way.ends_us));
-        return (Reason::Lost, format!("The {kind} that {from} sent to {it} {how} at {at}."));
+        return (Reason::Lost, format!("The {kind} message from {from} to {it} {how} at {at}."));
     }
-    (Reason::NotChosen, format!("No message with it is known to have reached {it}."))
+    (Reason::NotChosen, format!("No message with the write is known to have reached {it}."))
 }
 
 /// Describes what happens next according to the later records.
 fn next(recording: &Recording, write: &Written, node: u32, reason: Reason) -> String {
     if reason == Reason::Forgotten {
-        return "Nothing: it was lost.".into();
+        return "None. The write was lost.".into();
     }
     let ahead = recording.ahead();
     let it = &recording.cast.names[node as usize];
@@ -119,16 +122,20 @@ fn next(recording: &Recording, write: &Written, node: u32, reason: Reason) -> St
     });
     match arrival {
         Some((at_us, Some(from))) => {
-            format!("The key “{}” changes at {}: {from} sends it.", write.key.as_str(), seconds(at_us))
-        }
-        Some((at_us, None)) => {
             format!(
-                "The key “{}” changes at {}: written there, or expired.",
+                "The key “{}” changes at {}, with an update from {from}.",
                 write.key.as_str(),
                 seconds(at_us)
             )
         }
-        None if ahead.len() > AHEAD_MAX => format!("Nothing in the next {AHEAD_MAX} events."),
-        None => "Nothing up to the end of the recording.".into(),
+        Some((at_us, None)) => {
+            format!(
+                "The key “{}” changes at {}, by a local write or expiry.",
+                write.key.as_str(),
+                seconds(at_us)
+            )
+        }
+        None if ahead.len() > AHEAD_MAX => format!("None in the next {AHEAD_MAX} events."),
+        None => "None before the recording ends.".into(),
     }
 }

@@ -101,12 +101,12 @@ mod tests {
     #[test]
     fn band_contains_ninety_percent_of_runs() {
         let outcomes: Vec<Outcome> = (1..=100).map(|n| outcome(n, n)).collect();
-        let band = band(&outcomes).expect("there are runs");
+        let band = band(&outcomes).expect("at least one run");
         assert_eq!((band.runs, band.reached, band.took_us), (100, 100, Some([5_000, 50_000, 95_000])));
         assert_eq!(band.unluckiest, (100, Some(100_000)));
         assert_eq!((band.points[0], band.points.last()), ((0, [0.1; 3]), Some(&(100_000, [1.0; 3]))));
         let half = band.points.iter().find(|(at_us, _)| *at_us >= 51_000).expect("a point");
-        assert_eq!(half.1, [0.1, 1.0, 1.0], "half of the runs are through");
+        assert_eq!(half.1, [0.1, 1.0, 1.0], "half of the runs are complete");
         for (_, [low, middle, high]) in &band.points {
             assert!(low <= middle && middle <= high);
         }
@@ -117,7 +117,7 @@ mod tests {
         let lost =
             |seed, covered| Outcome { seed, steps: vec![(0, 0.1), (9_000, covered)], ..Outcome::default() };
         let band =
-            band(&[outcome(1, 80), lost(2, 0.7), lost(3, 0.4), outcome(4, 10)]).expect("there are runs");
+            band(&[outcome(1, 80), lost(2, 0.7), lost(3, 0.4), outcome(4, 10)]).expect("at least one run");
         assert_eq!((band.unluckiest, band.reached), ((3, None), 2));
         assert_eq!(super::band(&[]), None);
     }

@@ -115,7 +115,7 @@ mod tests {
         let expected = Outcome { seed: 7, steps, took_us: Some(300), missed: 0, up: 10, bytes: 150 };
         assert_eq!(run.outcome(7), expected);
         run.take(frame(vec![], Spread { informed: 10, up: 11, ..spread }), 0);
-        assert_eq!(run.outcome(7), expected, "who starts later does not count");
+        assert_eq!(run.outcome(7), expected, "nodes that start later are ignored");
     }
 
     #[test]

@@ -169,12 +169,12 @@ pub(crate) mod tests {
         queue.aim_at(vec![Plan::new(&scenario, &[(5_000_000, write)])], 20);
         work(&mut queue, 2);
         for outcome in queue.outcomes(0) {
-            let took_us = outcome.took_us.expect("all have it");
+            let took_us = outcome.took_us.expect("the run is complete");
             assert!((50..1_000).contains(&took_us), "{outcome:?}");
             assert_eq!(outcome.steps.last(), Some(&(took_us, 1.0)));
             assert!(outcome.steps.is_sorted());
         }
-        let band = band(queue.outcomes(0)).expect("there are runs");
+        let band = band(queue.outcomes(0)).expect("at least one run");
         assert_eq!(band.points.last().map(|(_, parts)| *parts), Some([1.0; 3]));
     }
 
@@ -185,11 +185,11 @@ pub(crate) mod tests {
             assert!(queue.aim_at(vec![plan(Strategy::Random, 0)], 100));
             work(&mut queue, workers);
             assert!(queue.is_done() && queue.progress() == (100, 100));
-            band(queue.outcomes(0)).expect("there are runs")
+            band(queue.outcomes(0)).expect("at least one run")
         });
         assert_eq!(bands[0], bands[1]);
         assert_eq!(bands[0].reached, 100);
-        let [low, _, high] = bands[0].took_us.expect("all reached everyone");
+        let [low, _, high] = bands[0].took_us.expect("all runs are complete");
         assert!(low < high, "seeds differ: {low} {high}");
         let (seed, took_us) = bands[0].unluckiest;
         assert!(took_us >= Some(high) && (1..=100).contains(&seed));
@@ -215,7 +215,7 @@ pub(crate) mod tests {
         let mut queue = Queue::default();
         queue.aim_at(vec![plan(Strategy::Hybrid, 0)], 9);
         assert_eq!(queue.next(2).len(), 2);
-        assert_eq!(queue.next(2).len(), 0, "they are busy");
+        assert_eq!(queue.next(2).len(), 0, "both workers are busy");
         queue.lose_workers();
         work(&mut queue, 2);
         assert_eq!(queue.outcomes(0).len(), 9);

@@ -93,14 +93,14 @@ impl Component for Sweep {
         let label = match (sweeping, done) {
             (true, _) => "Pause sweep",
             (false, 0) => "Sweep seeds",
-            _ => "Go on",
+            _ => "Resume sweep",
         };
         let is_done = done >= all;
         html! {
             <div class="sweep num" data-testid="sweep" data-done={done.to_string()} data-all={all.to_string()}>
                 if !is_done {
                 <Button {label} kind={ButtonKind::Quiet} testid="sweep-toggle" disabled={ctx.props().plan.is_none()}
-                    title="Runs this setup with a hundred other seeds behind what is in sight: 90 of 100 runs lie in the band"
+                    title="Run this setup with 100 seeds in the background. The band contains 90% of the runs"
                     onclick={link.callback(|()| Msg::Toggle)} />
                 }
                 { self.words(ctx, done, all, sweeping) }
@@ -136,10 +136,10 @@ impl Sweep {
 
     fn words(&self, ctx: &Context<Self>, done: u64, all: u64, sweeping: bool) -> Html {
         if let Some(why) = &self.failed {
-            return html! { <span class="field-error" role="alert">{ format!("The sweep stopped: {why}") }</span> };
+            return html! { <span class="field-error" role="alert">{ format!("Sweep failed: {why}") }</span> };
         }
         let waits = sweeping && ctx.props().playing && self.cores <= 2;
-        let rest = if waits { ", waits while the run plays" } else { "" };
+        let rest = if waits { ", paused during playback" } else { "" };
         let Some(band) = self.band.as_ref() else {
             return match sweeping {
                 true => html! { <span class="muted">{ format!("{done} of {all} seeds{rest}") }</span> },
@@ -151,8 +151,8 @@ impl Sweep {
         html! {
             <>
                 <span data-testid="sweep-words"><i class="key key-band"></i>{ in_words(band) }{ rest }</span>
-                <Button label="Unluckiest" kind={ButtonKind::Quiet} testid="sweep-unluckiest" {onclick}
-                    title={format!("Opens the unluckiest run, seed {seed}: {}", band.unluckiest.1.map_or("it never reached all".to_owned(), span))} />
+                <Button label="Worst run" kind={ButtonKind::Quiet} testid="sweep-unluckiest" {onclick}
+                    title={format!("Open the worst run, seed {seed}: {}", band.unluckiest.1.map_or("incomplete".to_owned(), span))} />
             </>
         }
     }
@@ -160,12 +160,12 @@ impl Sweep {
 
 fn in_words(band: &Band) -> String {
     let reached = match band.reached == band.runs {
-        true => "90 %".to_owned(),
-        false => format!("{} reached all, 90 % of those", band.reached),
+        true => "90%".to_owned(),
+        false => format!("{} complete, 90% of those", band.reached),
     };
     match band.took_us.map(|[low, _, high]| (span(low), span(high))) {
         Some((low, high)) if low == high => format!("{} seeds, {reached} after {low}", band.runs),
         Some((low, high)) => format!("{} seeds, {reached} within {low} to {high}", band.runs),
-        None => format!("{} seeds, none reached all", band.runs),
+        None => format!("{} seeds, none complete", band.runs),
     }
 }

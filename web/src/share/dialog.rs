@@ -10,7 +10,8 @@ pub const LINK_ID: &str = "share-link";
 pub const COMMAND_ID: &str = "share-command";
 
 /// The error shown if the browser rejects a download.
-pub const REFUSED: &str = "The browser did not take the file. Look whether it blocks what pages save, or is out of memory or space.";
+pub const REFUSED: &str =
+    "The browser rejected the download. Check that it allows downloads and has enough memory and disk space.";
 
 /// A downloadable file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,12 +69,12 @@ pub fn field(
                     onclick={on.reform(move |()| Intent::Copy(id))} />
             </div>
             if NodeAddress::parse(text, PageOrigin::Plain).is_ok_and(|page| page.is_loopback()) {
-                <p class="field-hint">{ "It leads to this machine, so nobody can open it elsewhere." }</p>
+                <p class="field-hint">{ "This is a loopback link, so it works only on this machine." }</p>
             }
             if copied.is_some_and(|copied| !copied.done) {
                 <p class="field-hint" role="status" data-testid="copy-denied">
-                    { "This browser does not let the page copy here. The text is selected: copy it with Ctrl+C, or hold it \
-                       and choose Copy." }
+                    { "The browser denied clipboard access. The text is selected: press Ctrl+C, or \
+                        long-press it and choose Copy." }
                 </p>
             }
         </>
@@ -100,7 +101,7 @@ pub fn offers(offers: &[Offer], unsaved: Option<&AttrValue>, on: &Callback<Inten
         <>
             <div class="buttons">{ for buttons }</div>
             if let Some(why) = unsaved {
-                <Notice tone={Tone::Bad} title="Not saved" testid="unsaved">{ why }</Notice>
+                <Notice tone={Tone::Bad} title="Download failed" testid="unsaved">{ why }</Notice>
             }
         </>
     }

@@ -66,25 +66,23 @@ pub fn write(shared: &Shared) -> Result<String, String> {
     let Shared { recipe, acts, at_us } = shared;
     if *at_us > AT_US_MAX {
         return Err(format!(
-            "It stands at {}, and a link leads to {} at most: whoever opens it waits until it is played that far.",
+            "The run is at {}, but links are limited to {}, because opening one simulates the run up \
+             to that time.",
             seconds(*at_us),
             seconds(AT_US_MAX)
         ));
     }
     if acts.len() > ACTS_MAX {
         return Err(format!(
-            "{} things are done in it, and a link holds {} at most.",
+            "The run has {} actions, but links are limited to {}.",
             group(acts.len() as u64),
             group(ACTS_MAX as u64)
         ));
     }
     let run = pack(recipe, RECIPE_BYTES_MAX)
-        .ok_or("Its setup is longer than a link holds: shorten what is typed into its fields.")?;
+        .ok_or("The setup is too large for a link. Shorten the values in its fields.")?;
     let acts = pack(acts, ACTS_BYTES_MAX).ok_or_else(|| {
-        format!(
-            "What is done in it takes more than the {} bytes that a link holds.",
-            group(ACTS_BYTES_MAX as u64)
-        )
+        format!("The run's actions exceed the link limit of {} bytes.", group(ACTS_BYTES_MAX as u64))
     })?;
     Ok(format!("v={VERSION}&run={run}&acts={acts}&t={at_us}"))
 }
@@ -112,8 +110,7 @@ pub fn read(query: &str) -> Option<Result<Opened, String>> {
     let Some(run) = value("run") else {
         let is_rest = !part(query).is_empty();
         return is_rest.then(|| {
-            Err("The part that holds the cluster is missing: it was cut out on the way. Ask for the link again and copy \
-                 all of it. What was here is still here."
+            Err("The link has no setup. Check that you copied the whole link. The current run is unchanged."
                 .to_owned())
         });
     };
@@ -121,8 +118,8 @@ pub fn read(query: &str) -> Option<Result<Opened, String>> {
     if version != VERSION.to_string() {
         let version = if version.is_empty() { "no version" } else { &format!("version {version}") };
         return Some(Err(format!(
-            "It is of {version}, and this page reads version {VERSION}. Load the page again in case there is a newer one, \
-             or open the link where it was made. What was here is still here."
+            "The link has {version}, but this dashboard reads version {VERSION}. Reload the page, or \
+             use the dashboard that created the link. The current run is unchanged."
         )));
     }
     Some(opened(run, value("acts"), value("t")))
@@ -130,28 +127,26 @@ pub fn read(query: &str) -> Option<Result<Opened, String>> {
 
 fn opened(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, String> {
     let recipe: Recipe = unpack(run, RECIPE_BYTES_MAX).ok_or(
-        "The part that holds the setup is damaged: characters are missing or were changed on the way. Ask for the link \
-         again and copy all of it. What was here is still here.",
+        "The link's setup is corrupt or truncated. Check that you copied the whole link. The current \
+         run is unchanged.",
     )?;
     recipe.setup.scenario().map_err(|errors| {
         let errors: Vec<String> = errors.values().cloned().collect();
-        format!("Its setup cannot run: {} What was here is still here.", errors.join(" "))
+        format!("The link's setup is invalid: {} The current run is unchanged.", errors.join(" "))
     })?;
     let mut lost = Vec::new();
     let read: Option<Vec<(u64, Operation)>> = acts.and_then(|acts| unpack(acts, ACTS_BYTES_MAX));
     let read = read.filter(|acts| acts.len() <= ACTS_MAX);
     if read.is_none() {
-        lost.push(
-            "What was done in the run is damaged or cut off: this is its cluster, and nothing is done to it.",
-        );
+        lost.push("The link's actions are corrupt or truncated, so the cluster opens without them.");
     }
     let read_at_us: Option<u64> = at_us.and_then(|text| text.parse().ok());
     if read_at_us.is_none() {
-        lost.push("The moment is missing: it stands at its start.");
+        lost.push("The link has no time, so the run opens at the start.");
     }
     let read_at_us = read_at_us.filter(|at_us| *at_us <= AT_US_MAX);
     if read_at_us.is_none() && lost.is_empty() {
-        lost.push("Its moment is later than a link leads to, which is after an hour of the run: it stands at its start.");
+        lost.push("The link's time exceeds the limit of one hour, so the run opens at the start.");
     }
     // The time is meaningless without the actions.
     let at_us = if read.is_some() { read_at_us.unwrap_or(0) } else { 0 };
@@ -174,10 +169,11 @@ mod tests {
     use rumormill_sim::{Latency, Network};
 
     fn shared() -> Shared {
-        let preset = presets::find("partition").expect("it is there");
+        let preset = presets::find("partition").expect("the item exists");
         let recipe = Recipe { setup: preset.setup.clone(), preset: preset.name.into(), model_of: None };
         // Include every runtime setting, because old links must preserve them when defaults change.
-        let tuned = vec![(9_700_000, Operation::Tune(recipe.setup.scenario().expect("it is valid").tuning))];
+        let tuned =
+            vec![(9_700_000, Operation::Tune(recipe.setup.scenario().expect("a valid setup").tuning))];
         let network = vec![(9_700_000, Operation::Network(Network::default()))];
         let by_hand = vec![(9_500_000, Operation::Crash(3)), (9_600_000, Operation::Cut(vec![3, 7]))];
         let acts = [preset.script.clone(), by_hand, tuned, network].concat();
@@ -185,7 +181,7 @@ mod tests {
     }
 
     fn written(shared: &Shared) -> String {
-        write(shared).expect("a link holds it")
+        write(shared).expect("within the link limits")
     }
 
     fn lost(query: &str) -> String {
@@ -228,14 +224,15 @@ mod tests {
     fn link_without_run_reports_error() {
         let query = written(&shared());
         let rest: Vec<&str> = query.split('&').filter(|pair| !pair.starts_with("run=")).collect();
-        let why = read(&rest.join("&")).expect("something is left").expect_err("not enough");
-        assert!(why.contains("missing") && why.contains("Ask for the link again"), "{why}");
+        let why =
+            read(&rest.join("&")).expect("the query is still a link").expect_err("the setup is missing");
+        assert!(why.contains("no setup") && why.contains("Check that you copied the whole link"), "{why}");
     }
 
     #[test]
     fn old_link_still_opens() {
-        let opened = read(OLD).expect("it holds a run").expect("it opens");
-        assert_eq!(opened.lost, "", "if the bytes changed, VERSION must: {}", written(&shared()));
+        let opened = read(OLD).expect("the query contains a run").expect("the input is valid");
+        assert_eq!(opened.lost, "", "increment VERSION if the encoding changed: {}", written(&shared()));
         assert_eq!(opened.shared.recipe, shared().recipe);
         assert_eq!(opened.shared.acts[..8], shared().acts[..8]);
         // The values when the link was created, independent of the current defaults.
@@ -266,7 +263,7 @@ mod tests {
         };
         let tuned = [(9_700_000, Operation::Tune(tuning)), (9_700_000, Operation::Network(network))];
         assert_eq!(opened.shared.acts[8..], tuned);
-        assert_eq!(written(&opened.shared), OLD, "nothing of it is lost on the way");
+        assert_eq!(written(&opened.shared), OLD, "the link round-trips");
     }
 
     #[test]
@@ -276,12 +273,13 @@ mod tests {
         most.acts = vec![(9_500_000, Operation::Crash(3)); ACTS_MAX];
         let opened = Opened { shared: most.clone(), lost: String::new() };
         assert_eq!(read(&written(&most)), Some(Ok(opened)));
-        let refusal = |shared: &Shared| write(shared).expect_err("it is beyond");
+        let refusal = |shared: &Shared| write(shared).expect_err("the run exceeds a limit");
         assert!(
-            refusal(&Shared { at_us: AT_US_MAX + 1, ..most.clone() }).contains("waits until it is played")
+            refusal(&Shared { at_us: AT_US_MAX + 1, ..most.clone() })
+                .contains("simulates the run up to that time")
         );
         most.acts.push((9_500_000, Operation::Heal));
-        assert!(refusal(&most).starts_with("10,001 things"));
+        assert!(refusal(&most).starts_with("The run has 10,001 actions"));
         // A partition of half of 1,000 nodes takes about 900 bytes.
         let cuts = |count| vec![(9_500_000, Operation::Cut((500..1_000).collect())); count];
         most.acts = cuts(900);
@@ -293,24 +291,24 @@ mod tests {
         assert!(refusal(&most).contains("1,000,000 bytes"));
         most.acts.clear();
         most.recipe.model_of = Some("x".repeat(RECIPE_BYTES_MAX));
-        assert!(refusal(&most).contains("setup is longer"));
+        assert!(refusal(&most).contains("setup is too large"));
     }
 
     #[test]
     fn truncated_link_opens_cluster_and_reports_loss() {
         let query = written(&shared());
-        let cut = query.find("&t=").expect("it has a moment") - 5;
-        assert!(lost(&query[..cut]).contains("What was done"));
-        assert!(lost(&query[..cut]).contains("moment is missing"));
-        assert!(lost(&query.replace("&t=9700000", "")).starts_with("The moment is missing"));
-        assert!(lost(&query.replace("t=9700000", "t=soon")).starts_with("The moment is missing"));
-        assert!(lost(&query.replace("t=9700000", "t=99999999999999")).starts_with("Its moment is later"));
+        let cut = query.find("&t=").expect("the link has a time") - 5;
+        assert!(lost(&query[..cut]).contains("actions are corrupt"));
+        assert!(lost(&query[..cut]).contains("has no time"));
+        assert!(lost(&query.replace("&t=9700000", "")).starts_with("The link has no time"));
+        assert!(lost(&query.replace("t=9700000", "t=soon")).starts_with("The link has no time"));
+        assert!(lost(&query.replace("t=9700000", "t=99999999999999")).starts_with("The link's time exceeds"));
     }
 
     #[test]
     fn invalid_link_error_explains_cause() {
         let query = written(&shared());
-        assert!(refused(&query.replace("v=2", "v=9")).contains("of version 9"));
+        assert!(refused(&query.replace("v=2", "v=9")).contains("has version 9"));
         assert!(refused(&query.replace("v=2&", "")).contains("no version"));
         assert!(refused(&query.replace("&acts", "x&acts")).contains("damaged"));
         assert!(refused("v=2&run=").contains("damaged"));

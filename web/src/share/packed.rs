@@ -15,7 +15,7 @@ pub(super) fn checksum(bytes: &[u8]) -> u32 {
 
 /// Packs a value, or returns `None` if it exceeds `bytes_max`, the limit also passed to [`unpack`].
 pub fn pack(value: &impl Serialize, bytes_max: usize) -> Option<String> {
-    let bytes = postcard::to_allocvec(value).expect("encoding to memory does not fail");
+    let bytes = postcard::to_allocvec(value).expect("serialising to memory cannot fail");
     if bytes.len() > bytes_max {
         return None;
     }
@@ -49,7 +49,7 @@ mod tests {
     #[test]
     fn value_round_trips_and_is_compressed() {
         let value: Vec<(u64, String)> = (0..200).map(|at| (at * 1_000, "color".to_owned())).collect();
-        let text = pack(&value, 10_000).expect("it is small");
+        let text = pack(&value, 10_000).expect("within the size limit");
         assert!(text.len() < 1_500, "{} characters", text.len());
         assert!(text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)));
         assert_eq!(unpack(&text, 10_000), Some(value));
@@ -57,10 +57,11 @@ mod tests {
 
     #[test]
     fn corrupt_text_is_rejected() {
-        let text = pack(&vec!["some words".to_owned(), "and others".to_owned()], 1_000).expect("it is small");
+        let text = pack(&vec!["some words".to_owned(), "and others".to_owned()], 1_000)
+            .expect("within the size limit");
         for at in 0..text.len() {
             let cut: Option<Vec<String>> = unpack(&text[..at], 1_000);
-            assert_eq!(cut, None, "cut at {at}");
+            assert_eq!(cut, None, "truncated at {at}");
             let mut changed = text.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
             let changed: Option<Vec<String>> = unpack(std::str::from_utf8(&changed).unwrap(), 1_000);
@@ -73,8 +74,8 @@ mod tests {
     #[test]
     fn oversized_value_is_rejected() {
         let value = vec![7u8; 100_000];
-        assert_eq!(pack(&value, 100_000), None, "with its length it has more");
-        let text = pack(&value, 200_000).expect("it fits");
+        assert_eq!(pack(&value, 100_000), None, "the length prefix exceeds the limit");
+        let text = pack(&value, 200_000).expect("within the size limit");
         assert!(text.len() < 1_000);
         assert_eq!(unpack::<Vec<u8>>(&text, 10_000), None);
         assert!(unpack::<Vec<u8>>(&text, 200_000).is_some());

@@ -40,7 +40,7 @@ fn has_parts(text: &str, query: &str) -> bool {
     // Errors in the link itself are reported when it is opened.
     let Some(Ok(Opened { shared, .. })) = link::read(query) else { return true };
     let Ok(scenario) = shared.recipe.setup.scenario() else { return true };
-    let scenario = serde_json::to_value(scenario).expect("scenarios encode");
+    let scenario = serde_json::to_value(scenario).expect("scenarios are serialisable");
     PARTS.iter().all(|name| {
         let part = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
         part.and_then(|part| serde_json::from_str::<Value>(part).ok()).as_ref() == scenario.get(name)
@@ -55,11 +55,12 @@ mod tests {
 
     #[test]
     fn saved_scenario_opens_unless_edited() {
-        let (comments, scenario) = RELEASED.split_at(RELEASED.find("acts:").expect("it has some"));
+        let (comments, scenario) =
+            RELEASED.split_at(RELEASED.find("acts:").expect("the scenario has actions"));
         for file in [RELEASED.to_owned(), write(comments, scenario)] {
             let is_same = |file: &str| run_in(file.as_bytes()).map(|run| run.is_ok());
             assert_eq!(is_same(&file), Some(true));
-            assert_eq!(is_same(&file.replace('\n', "\r\n")), Some(true), "an editor saved it");
+            assert_eq!(is_same(&file.replace('\n', "\r\n")), Some(true), "line endings are ignored");
             assert_eq!(is_same(&file.replace("nodes: 5", "nodes: 10")), Some(false));
         }
         let later = write(comments, scenario).replace("\"at_us\":900000", "\"at_us\":950000");

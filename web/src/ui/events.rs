@@ -37,12 +37,12 @@ impl EventList<'_> {
             switch(word.into(), None, id("group-") + word, self.filter.shows(topic), onclick)
         });
         let (title, hint) =
-            self.empty.unwrap_or(("No recent event matches", "Search for less, or switch on more kinds."));
+            self.empty.unwrap_or(("No matching events", "Shorten the search, or enable more event types."));
         html! {
-            <Panel key="events" title="What happened" testid={id("events")} class="events" actions={self.actions}>
+            <Panel key="events" title="Events" testid={id("events")} class="events" actions={self.actions}>
                 <input class="input" type="search" id={id("event-words")} data-testid={id("event-words")} placeholder="Search"
                     aria-label="Search events" value={self.filter.words.clone()} {oninput} autocomplete="off" spellcheck="false" />
-                <div class="switches" role="group" aria-label="Kinds of events">{ for switches }{ self.scope }</div>
+                <div class="switches" role="group" aria-label="Event types">{ for switches }{ self.scope }</div>
                 { self.notes }
                 <div class="event-scroll" tabindex="0" role="log" aria-live="off" aria-label="Events, newest first"
                     data-testid={id("event-list")}>

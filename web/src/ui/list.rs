@@ -61,8 +61,8 @@ impl List {
 
     fn framed(&self, caption: &'static str, columns: Vec<Column>, rows: Vec<Html>, left: usize) -> Html {
         if rows.is_empty() {
-            let title = format!("Nothing has “{}” in it", self.state.0);
-            return html! { <Empty {title}><p>{ "Search for less to see more." }</p></Empty> };
+            let title = format!("No results for “{}”", self.state.0);
+            return html! { <Empty {title}><p>{ "Try a shorter search." }</p></Empty> };
         }
         let state = self.state.clone();
         let onclick = Callback::from(move |()| state.set((state.0.clone(), state.1 + ROWS)));
@@ -70,7 +70,7 @@ impl List {
             <>
                 <Table {caption} {columns} testid={self.testid}>{ for rows }</Table>
                 if left > 0 {
-                    <Button label={format!("Show more: {} left", group(left as u64))} kind={ButtonKind::Quiet}
+                    <Button label={format!("Show more ({} remaining)", group(left as u64))} kind={ButtonKind::Quiet}
                         testid={format!("{}-more", self.testid)} {onclick} />
                 }
             </>

@@ -10,7 +10,7 @@ pub fn message_ends(prefix: &str, [from, to]: [Option<(String, Callback<()>)>; 2
         Some((label, onclick)) => {
             html! { <Button {label} testid={[prefix, name].concat()} {title} {onclick} /> }
         }
-        None => "a new link".into(),
+        None => "unidentified peer".into(),
     };
     html! {
         <div class="buttons message-ends">

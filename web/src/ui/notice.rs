@@ -30,7 +30,7 @@ pub fn Notice(props: &NoticeProps) -> Html {
                 <div class="notice-body">{ props.children.clone() }</div>
             </div>
             if let Some(onclose) = &props.onclose {
-                { close("Put away", format!("{}-close", props.testid).into(), onclose.clone()) }
+                { close("Dismiss", format!("{}-close", props.testid).into(), onclose.clone()) }
             }
         </div>
     }

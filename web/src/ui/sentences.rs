@@ -112,7 +112,7 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     let words = |(line, others): (&Line, u32)| match others {
         0 => line.clone(),
         // The count is a lower bound, because not all lines are retained.
-        _ => Line { text: format!("{} · at least {others} more like it", line.text), ..line.clone() },
+        _ => Line { text: format!("{} · at least {others} similar", line.text), ..line.clone() },
     };
     kept.into_iter().rev().take(count).map(words).collect()
 }
@@ -202,28 +202,30 @@ pub fn line(record: &TraceRecord) -> Line {
     let text = match &record.event {
         TraceEvent::Node(event) => node_event(who, event),
         TraceEvent::Started { generation } if (2..=LIVES_MAX).contains(&generation.0) => {
-            format!("{who} started again")
+            format!("{who} restarted")
         }
         TraceEvent::Started { .. } => format!("{who} started"),
         TraceEvent::Crashed => format!("{who} crashed"),
         TraceEvent::Lost { to, kind, fate, .. } => {
             let why = match fate {
-                Fate::Loss => "by chance",
-                Fate::Cut => "at the cut",
-                Fate::Gone => "its link had closed",
-                Fate::Dropped => "dropped by hand",
+                Fate::Loss => "packet loss",
+                Fate::Cut => "partition",
+                Fate::Gone => "link closed",
+                Fate::Dropped => "dropped manually",
             };
-            format!("{who} → {to}: {kind} lost, {why}")
+            format!("{who} → {to}: {kind} lost ({why})")
         }
-        TraceEvent::Cut(nodes) => format!("The network was cut around {}", few(nodes)),
-        TraceEvent::Healed => "All cuts were healed".to_owned(),
-        TraceEvent::Wrote { key, what } => format!("{who} was asked: {what} on “{key}”"),
-        TraceEvent::Skipped(count) => format!("{count} early events were not kept"),
-        TraceEvent::Recovered { .. } => format!("{who} started again with its data"),
+        TraceEvent::Cut(nodes) => format!("Network partitioned: {}", few(nodes)),
+        TraceEvent::Healed => "Network healed".to_owned(),
+        TraceEvent::Wrote { key, what } => format!("{who} write request: {what} “{key}”"),
+        TraceEvent::Skipped(count) => format!("{count} early events were not retained"),
+        TraceEvent::Recovered { .. } => format!("{who} restarted with its data"),
         TraceEvent::Paused => format!("{who} was paused"),
         TraceEvent::Resumed => format!("{who} was resumed"),
-        TraceEvent::Slowed { delay_us } if delay_us.is_zero() => format!("{who} is not slow any more"),
-        TraceEvent::Slowed { delay_us } => format!("{who} handles everything {delay_us} late"),
+        TraceEvent::Slowed { delay_us } if delay_us.is_zero() => {
+            format!("{who} no longer has a processing delay")
+        }
+        TraceEvent::Slowed { delay_us } => format!("{who} has a processing delay of {delay_us}"),
         TraceEvent::ClockSet { ahead_us, drift_ppm } => {
             let way = if *ahead_us < 0 { "behind" } else { "ahead" };
             format!(
@@ -232,8 +234,8 @@ pub fn line(record: &TraceRecord) -> Line {
             )
         }
         TraceEvent::Duplicated { to, kind, .. } => format!("{who} → {to}: {kind} arrived twice"),
-        TraceEvent::CutOneWay(to) => format!("{who} → {to} was cut, one way"),
-        TraceEvent::Mended(to) => format!("The link between {who} and {to} was mended"),
+        TraceEvent::CutOneWay(to) => format!("{who} → {to} blocked, one way"),
+        TraceEvent::Mended(to) => format!("Path between {who} and {to} restored"),
     };
     Line {
         number: 0,
@@ -248,9 +250,9 @@ pub fn line(record: &TraceRecord) -> Line {
 
 fn node_event(who: &str, event: &Event) -> String {
     match event {
-        Event::Round { number } => format!("{who} began round {number}"),
+        Event::Round { number } => format!("{who} started round {number}"),
         Event::Sent { to, kind, bytes, writes, cause, .. } => {
-            let to = to.as_ref().map_or("a new link", NodeId::as_str);
+            let to = to.as_ref().map_or("unidentified peer", NodeId::as_str);
             let load = match writes {
                 0 => String::new(),
                 1 => ", 1 write".to_owned(),
@@ -259,51 +261,51 @@ fn node_event(who: &str, event: &Event) -> String {
             format!("{who} → {to}: {kind}{load}, {bytes} B, because {}", cause.as_str())
         }
         Event::Received { from, kind, bytes, news, .. } => {
-            let news = if *news { ", which was news" } else { "" };
+            let news = if *news { ", new data" } else { "" };
             format!("{who} ← {from}: {kind}, {bytes} B{news}")
         }
         Event::Throttled { to, .. } => {
-            format!("{who} delayed a message to {to}: its limiter has no token")
+            format!("{who} throttled a message to {to}")
         }
         Event::LinkUp { peer, dialed } => {
-            let how = if *dialed { "opened a link to" } else { "took a link from" };
+            let how = if *dialed { "connected to" } else { "accepted a connection from" };
             format!("{who} {how} {peer}")
         }
         Event::LinkDown { peer: Some(peer), code, reason } => {
             // Two nodes can have two links, so one closing does not mean that they are disconnected.
-            let how = if code.is_some() { "was closed" } else { "failed" };
-            format!("A link of {who} with {peer} {how}: {reason}")
+            let how = if code.is_some() { "closed" } else { "failed" };
+            format!("{who}: connection with {peer} {how}: {reason}")
         }
         // For an unidentified seed, the engine appends its address to the reason.
         Event::LinkDown { reason, .. } => match reason.rsplit_once(", at ") {
             Some((why, seed)) if !seed.contains(' ') => {
-                format!("{who} has no link with the seed {seed}: {why}")
+                format!("{who} failed to connect to seed {seed}: {why}")
             }
-            _ => format!("{who} lost a link before the other end said its name: {reason}"),
+            _ => format!("{who} lost a connection before the handshake: {reason}"),
         },
         Event::Member { id, status, was, incarnation } if *was == Some(*status) => {
             format!("{}, incarnation {}", member(who, id, *status, *was), incarnation.0)
         }
         Event::Member { id, status, was, .. } => member(who, id, *status, *was),
         Event::Changed { key, from: Some(from), .. } => {
-            format!("{who} learned of a change to “{key}” from {from}")
+            format!("{who} received an update to “{key}” from {from}")
         }
-        Event::Changed { key, from: None, .. } => format!("{who} changed “{key}”, or let it expire"),
+        Event::Changed { key, from: None, .. } => format!("{who} changed “{key}” (local write or expiry)"),
         Event::NameTaken { kept: true, .. } => {
-            format!("{who} found its name in use by a later node, and keeps it")
+            format!("{who} has a name conflict with a newer node and keeps its name")
         }
         Event::NameTaken { kept: false, .. } => {
-            format!("{who} found its name in use by an earlier node, and stops")
+            format!("{who} has a name conflict with an older node and stops")
         }
         Event::Service { node, name, health, reason } => {
-            let how = health.map_or("no longer published", rumormill_core::Health::as_str);
+            let how = health.map_or("deregistered", rumormill_core::Health::as_str);
             let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-            format!("{who} holds service {name} of {node} to be {how}{why}")
+            format!("{who} sees service {name} on {node} as {how}{why}")
         }
         Event::ClockAhead { from, .. } => {
-            format!("{who} got writes stamped in the future from {from}: someone's clock is wrong")
+            format!("{who} received future timestamps from {from}: check the clocks")
         }
-        Event::Stopped => format!("{who} has left and stopped"),
+        Event::Stopped => format!("{who} left and stopped"),
     }
 }
 
@@ -313,12 +315,12 @@ fn member(who: &str, id: &NodeId, status: Status, was: Option<Status>) -> String
         return format!("{who} {is} {status}");
     }
     match (status, was) {
-        (Status::Alive, Some(Status::Down)) => format!("{who} believes that {id} is back"),
-        (Status::Alive, Some(Status::Suspect)) => format!("{who} suspects {id} no longer"),
+        (Status::Alive, Some(Status::Down)) => format!("{who} marked {id} as alive again"),
+        (Status::Alive, Some(Status::Suspect)) => format!("{who} no longer suspects {id}"),
         (Status::Suspect, _) => format!("{who} suspects {id}"),
-        (Status::Alive, Some(_)) => format!("{who} believes that {id} is alive"),
-        (Status::Alive | Status::Joining, None) => format!("{who} learned of {id}"),
-        (status, _) => format!("{who} believes that {id} {is} {status}"),
+        (Status::Alive, Some(_)) => format!("{who} marked {id} as alive"),
+        (Status::Alive | Status::Joining, None) => format!("{who} discovered {id}"),
+        (status, _) => format!("{who} marked {id} as {status}"),
     }
 }
 
@@ -394,19 +396,19 @@ mod tests {
         let text = "n1 → n2: rumor, 1 write, 48 B, because this node forwards updates to the peer";
         check(TraceEvent::Node(sent), Topic::Message, text);
         let lost = TraceEvent::Lost { to: id("n2"), number: 1, kind: MessageKind::Delta, fate: Fate::Cut };
-        assert_eq!(check(lost, Topic::Loss, "n1 → n2: delta lost, at the cut").other, Some(id("n2")));
+        assert_eq!(check(lost, Topic::Loss, "n1 → n2: delta lost (partition)").other, Some(id("n2")));
         let key = Key::new("color").expect("a valid key");
         let learned = Event::Changed { key, kind: Kind::Register, from: Some(id("n2")) };
-        check(TraceEvent::Node(learned), Topic::Change, "n1 learned of a change to “color” from n2");
+        check(TraceEvent::Node(learned), Topic::Change, "n1 received an update to “color” from n2");
         let down = Event::Member {
             id: id("n9"),
             incarnation: Default::default(),
             status: Status::Down,
             was: Some(Status::Alive),
         };
-        check(TraceEvent::Node(down), Topic::Member, "n1 believes that n9 is down");
+        check(TraceEvent::Node(down), Topic::Member, "n1 marked n9 as down");
         let cut = TraceEvent::Cut((0..6).map(|n| id(&format!("n{n}"))).collect());
-        check(cut, Topic::Fault, "The network was cut around n0, n1, n2, n3 and 2 more");
+        check(cut, Topic::Fault, "Network partitioned: n0, n1, n2, n3 and 2 more");
     }
 
     #[test]
@@ -418,14 +420,14 @@ mod tests {
                 text,
             )
         };
-        down("no answer, at ws://h:1", "n1 has no link with the seed ws://h:1: no answer");
-        down("full, at most 9", "n1 lost a link before the other end said its name: full, at most 9");
+        down("no answer, at ws://h:1", "n1 failed to connect to seed ws://h:1: no answer");
+        down("full, at most 9", "n1 lost a connection before the handshake: full, at most 9");
     }
 
     #[test]
     fn filter_selects_matching_lines() {
         let crashed = check(TraceEvent::Crashed, Topic::Fault, "n1 crashed");
-        let round = check(TraceEvent::Node(Event::Round { number: 2 }), Topic::Round, "n1 began round 2");
+        let round = check(TraceEvent::Node(Event::Round { number: 2 }), Topic::Round, "n1 started round 2");
         let filter = |words: &str, node| Filter {
             words: words.into(),
             node: Some(id(node)),
@@ -452,7 +454,7 @@ mod tests {
             message: None,
             text: format!("n1 {did}"),
         };
-        let (wrote, learned) = ("was asked: set on “k”", "learned of a change to “k” from n2");
+        let (wrote, learned) = ("write request: set “k”", "received an update to “k” from n2");
         let lines: Vec<_> = (0..).zip([wrote, learned, learned, wrote, learned]).map(line).collect();
         let told: Vec<_> = gathered(lines.iter(), 9).into_iter().map(|line| line.at_us).collect();
         assert_eq!(told, [4, 3, 1, 0]);
@@ -477,6 +479,6 @@ mod tests {
             line(20, "n1", "misses n4"),
         ];
         let told: Vec<String> = gathered(lines.iter(), 9).into_iter().map(|line| line.text).collect();
-        assert_eq!(told, ["n1 misses n4", "n3 crashed", "n1 misses n4 · at least 2 more like it"]);
+        assert_eq!(told, ["n1 misses n4", "n3 crashed", "n1 misses n4 · at least 2 similar"]);
     }
 }

@@ -29,12 +29,12 @@ impl Form<'_> {
         let Setup { strategy, mode, limiter, .. } = *self.setup;
         let limiters = [("bucket", "token bucket"), ("window", "fixed window"), ("unlimited", "unlimited")];
         let mode = (strategy == Strategy::Random).then(|| html! {
-            <Segmented label="Exchange" name={self.id("mode")} wide=true shows_label=true value={mode.as_str()}
+            <Segmented label="Mode" name={self.id("mode")} wide=true shows_label=true value={mode.as_str()}
                 choices={["push", "pull", "push-pull"].map(|word| Choice::new(word, title(word))).to_vec()}
                 onchange={self.on.reform(|word: AttrValue| Edit::Mode(word.parse().unwrap_or_default()))} />
         });
         let kind = html! {
-            <SelectField label="What a node may send" id={self.id("limiter")} value={limiter.as_str()}
+            <SelectField label="Algorithm" id={self.id("limiter")} value={limiter.as_str()}
                 options={limiters.map(|(word, label)| (word.into(), label.into())).to_vec()}
                 onchange={self.on.reform(|word: String| Edit::Limiter(LimiterKind::parse(&word)))} />
         };
@@ -44,7 +44,7 @@ impl Form<'_> {
                 "Gossip",
                 [mode.unwrap_or_default(), self.row(&[Field::Fanout, Field::Arity, Field::Interval])],
             ),
-            fieldset("Limiter", [kind, tokens.unwrap_or_default()]),
+            fieldset("Rate limit", [kind, tokens.unwrap_or_default()]),
         ])
     }
 
@@ -90,15 +90,15 @@ pub fn title(word: &str) -> &'static str {
 
 pub fn explained(strategy: Strategy) -> &'static str {
     match strategy {
-        Strategy::Random => "Each interval, every node compares its state with others, chosen at random.",
+        Strategy::Random => "Anti-entropy only: in each round, every node synchronises with random peers.",
         Strategy::Tree => {
-            "News goes at once to one's children in the tree. Its rounds compare no states, so what is lost may come late, or never."
+            "Broadcast along a fixed tree. There is no anti-entropy, so a lost write may arrive late or never."
         }
         Strategy::Hybrid => {
-            "The writer tells a few nodes, and they share out the rest. Random comparisons repair what was lost."
+            "Broadcast to a few peers, which forward to the rest. Anti-entropy repairs any loss."
         }
         Strategy::Plumtree => {
-            "News floods the first time; links that bring it twice fall silent, until only a tree is left."
+            "Floods the first write, then prunes links that deliver duplicates until a tree remains."
         }
     }
 }

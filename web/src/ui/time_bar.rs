@@ -19,11 +19,11 @@ pub enum Step {
 pub type StepButton = (&'static str, IconName, &'static str, &'static str);
 
 const STEPS: [(Step, StepButton); 5] = [
-    (Step::Start, ("To the start", IconName::First, "g", "to-start")),
-    (Step::BackRound, ("Back one round", IconName::RoundBack, "[", "back-round")),
-    (Step::BackEvent, ("Back one event", IconName::StepBack, ",", "back-event")),
-    (Step::Event, ("One event further", IconName::Step, ".", "step-event")),
-    (Step::Round, ("One round further", IconName::Round, "]", "step-round")),
+    (Step::Start, ("Go to the start", IconName::First, "g", "to-start")),
+    (Step::BackRound, ("Previous round", IconName::RoundBack, "[", "back-round")),
+    (Step::BackEvent, ("Previous event", IconName::StepBack, ",", "back-event")),
+    (Step::Event, ("Next event", IconName::Step, ".", "step-event")),
+    (Step::Round, ("Next round", IconName::Round, "]", "step-round")),
 ];
 
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl TimeBar {
         });
         let (label, icon, kind) = self.play;
         html! {
-            <section class="timebar" aria-label="Time" data-testid={id("time")} data-time={self.state}>
+            <section class="timebar" aria-label="Timeline" data-testid={id("time")} data-time={self.state}>
                 { self.scale }
                 <Button {label} {icon} {kind} shortcut="Space" testid={id("play")} onclick={self.on_play} />
                 <p class="clock num" data-testid={id("clock")}>{ self.clock }</p>
@@ -70,7 +70,7 @@ impl TimeBar {
                     <div class="transport">{ for steps }</div>
                 }
                 { self.controls }
-                <Button label="Single steps" icon={IconName::More} icon_only=true kind={ButtonKind::Quiet} testid={id("steps")}
+                <Button label="Step controls" icon={IconName::More} icon_only=true kind={ButtonKind::Quiet} testid={id("steps")}
                     pressed={self.shows_steps} onclick={self.on_show_steps} />
             </section>
         }
@@ -94,7 +94,7 @@ pub fn slider(
     let oninput = on.reform(move |event: InputEvent| element::number(&event).map_or(value, |to| to as u64));
     html! {
         <input type="range" min="0" max={max.to_string()} step={step.to_string()} value={value.to_string()} {oninput}
-            aria-label="Moment" aria-valuetext={spoken} data-testid={testid} />
+            aria-label="Time" aria-valuetext={spoken} data-testid={testid} />
     }
 }
 

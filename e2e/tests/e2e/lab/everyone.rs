@@ -4,7 +4,7 @@ use super::page::{
     self, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click, focus, focused,
     lab, lab_as, moment, number, open_acts, press, rounds, select, status, tab_to, text,
 };
-use crate::looks::{check, with_axe};
+use crate::looks::{check, check_wording, with_axe};
 use rumormill_e2e::{Browser, Look, until};
 use serde_json::json;
 
@@ -32,12 +32,13 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
     for view in ["ring", "tree", "way", "grid", "matrix", "writes", "space-time", "table"] {
         page::view(&browser, view).await;
         if view != "table" {
-            until(&format!("something to see in {view}"), LIMIT, async || {
+            until(&format!("{view} to be painted"), LIMIT, async || {
                 (number(&browser, PAINTED).await > 3.0).then_some(())
             })
             .await;
         }
         check(&browser, &format!("lab-{view}")).await;
+        check_wording(&browser).await;
         browser.look(Look { height: 600, ..Look::DESKTOP }).await;
         until(&format!("{view} to end above the timeline in a short window"), LIMIT, async || {
             (number(&browser, TIMELINE_OVERLAP).await < 0.0).then_some(())
@@ -48,8 +49,9 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
     browser.client().back().await.expect("failed to navigate back");
     is_chosen(&browser, "space-time").await;
     click(&browser, "help-open").await;
-    browser.text(&by_testid("help"), |text| text.contains("Keys")).await;
+    browser.text(&by_testid("help"), |text| text.contains("Keyboard shortcuts")).await;
     check(&browser, "lab-help").await;
+    check_wording(&browser).await;
 
     browser.open(&format!("{}#/lab?view=grid&sel=12", server.url())).await;
     browser.reload().await;
@@ -63,7 +65,7 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
     click(&browser, "theme-toggle").await;
     click(&browser, "theme-toggle").await;
     browser.reload().await;
-    browser.text(STATUS, |text| text == "No write yet").await;
+    browser.text(STATUS, |text| text == "No writes yet").await;
     assert_ne!(browser.script(ground, vec![]).await, light, "the dark theme is kept");
     browser.assert_quiet_console().await;
 }
@@ -78,14 +80,14 @@ async fn lab_is_usable_by_keyboard_alone() {
     browser.text(&by_testid("share-hash"), |text| text.starts_with("Trace hash")).await;
     tab_to(&browser, "copy-link").await;
     press(&browser, ENTER).await;
-    until("an answer", LIMIT, async || {
+    until("the result of copying", LIMIT, async || {
         let denied = text(&browser, "copy-denied").await;
         (text(&browser, "copy-link").await == "Copied" || denied.contains("The text is selected"))
             .then_some(())
     })
     .await;
     press(&browser, ESCAPE).await;
-    until("the focus to be back", LIMIT, async || (focused(&browser).await == "share-open").then_some(()))
+    until("the focus to return", LIMIT, async || (focused(&browser).await == "share-open").then_some(()))
         .await;
     tab_to(&browser, "preset").await;
     press(&browser, "Mass").await;
@@ -94,7 +96,7 @@ async fn lab_is_usable_by_keyboard_alone() {
     browser.text(&by_testid("source-facts"), |text| text.contains("50 nodes")).await;
     tab_to(&browser, "ring").await;
     press(&browser, RIGHT).await;
-    browser.text(&by_testid("selection"), |text| text.contains("Node n00 selected: up")).await;
+    browser.text(&by_testid("selection"), |text| text.contains("Node n00 selected: alive")).await;
     press(&browser, "w").await;
     browser.text(&by_testid("store"), |text| text.contains("\"red\"")).await;
     press(&browser, " ").await;
@@ -108,12 +110,16 @@ async fn lab_is_usable_by_keyboard_alone() {
     press(&browser, "h").await;
     browser.text(STATUS, |text| !text.starts_with("Partitioned")).await;
     press(&browser, "?").await;
-    browser.text(&by_testid("help"), |text| text.contains("Single keys work")).await;
+    browser.text(&by_testid("help"), |text| text.contains("Enable single-key shortcuts")).await;
     press(&browser, ESCAPE).await;
     press(&browser, "/").await;
     press(&browser, "w").await;
     let typed = "return [document.activeElement.id, document.activeElement.value]";
-    assert_eq!(browser.script(typed, vec![]).await, json!(["event-words", "w"]), "a field keeps its keys");
+    assert_eq!(
+        browser.script(typed, vec![]).await,
+        json!(["event-words", "w"]),
+        "typing in a field must not trigger shortcuts"
+    );
     focus(&browser, "ring").await;
     press(&browser, "7").await;
     browser.text(&by_testid("node-table"), |text| text.contains("n49")).await;

@@ -28,7 +28,7 @@ async fn lab_is_usable_by_touch_on_a_phone() {
         const bar = document.querySelector('.timebar').getBoundingClientRect();
         const ring = document.querySelector('#ring').getBoundingClientRect();
         return crash.bottom < bar.top && ring.bottom > 200";
-    until("the acts to come in sight", LIMIT, async || {
+    until("the actions to scroll into view", LIMIT, async || {
         (browser.script(in_sight, vec![]).await == json!(true)).then_some(())
     })
     .await;
@@ -40,7 +40,7 @@ async fn lab_is_usable_by_touch_on_a_phone() {
     click(&browser, "node-close").await;
     for panel in ["settings", "events", "figures"] {
         click(&browser, &format!("open-{panel}")).await;
-        until(&format!("{panel} in sight"), LIMIT, async || {
+        until(&format!("{panel} to be visible"), LIMIT, async || {
             let element = browser.client().find(Locator::Css(&by_testid(panel))).await.ok()?;
             element.is_displayed().await.ok()?.then_some(())
         })

@@ -24,7 +24,7 @@ const IN_SIGHT: &str = "const [words, kinds] = arguments;
 /// Clicks the control whose text starts with `words`.
 async fn press(browser: &Browser, words: &str) {
     let values = vec![json!(words), json!("button, nav a, label, summary")];
-    let place = until(&format!("“{words}” to press"), LIMIT, async || {
+    let place = until(&format!("a control labelled “{words}”"), LIMIT, async || {
         let place = browser.script(IN_SIGHT, values.clone()).await;
         Some((place.get(0)?.as_f64()?, place.get(1)?.as_f64()?))
     })
@@ -42,7 +42,7 @@ async fn tap(browser: &Browser, (x, y): (f64, f64)) {
 /// Waits until the page's text contains `words`.
 async fn read(browser: &Browser, words: &str) {
     let page = "return document.body.innerText";
-    until(&format!("“{words}” to read"), LIMIT, async || {
+    until(&format!("the text “{words}”"), LIMIT, async || {
         browser.script(page, vec![]).await.as_str()?.contains(words).then_some(())
     })
     .await;
@@ -55,23 +55,23 @@ async fn new_user_can_navigate_by_visible_text() {
         let browser = Browser::start().await;
         browser.look(look).await;
         browser.open(&server.url()).await;
-        read(&browser, "hollow does not yet").await;
+        read(&browser, "hollow nodes do not yet").await;
         browser.screenshot(&format!("{name}-1-arrived")).await;
-        press(&browser, "Tell the others").await;
+        press(&browser, "Spread the write").await;
         read(&browser, "All 50 have it after 2 hops").await;
         browser.screenshot(&format!("{name}-2-played")).await;
 
         press(&browser, "Crash").await;
-        read(&browser, "Nobody knows that yet").await;
+        read(&browser, "No other node knows yet").await;
         read(&browser, "49 of 49").await;
         browser.screenshot(&format!("{name}-3-crashed")).await;
         press(&browser, "Close the story").await;
-        press(&browser, "Cut the network").await;
+        press(&browser, "Partition network").await;
         read(&browser, "Partitioned").await;
         browser.screenshot(&format!("{name}-4-cut")).await;
 
         press(&browser, "Share").await;
-        read(&browser, "A link to this run").await;
+        read(&browser, "Link to this run").await;
         browser.screenshot(&format!("{name}-5-shared")).await;
         let link = "return [...document.querySelectorAll('input')].map(input => input.value)
             .find(value => /^http.*#.*lab/.test(value)) ?? null";
@@ -85,7 +85,7 @@ async fn new_user_can_navigate_by_visible_text() {
         if look.mobile {
             // Another test covers the Compare view on a desktop.
             press(&browser, "Compare strategies").await;
-            read(&browser, "Take ").await;
+            read(&browser, "Use ").await;
             browser.screenshot(&format!("{name}-6-compared")).await;
         }
         browser.assert_quiet_console().await;

@@ -34,7 +34,7 @@ async fn partition_heal_and_crash_are_simulated() {
     click(&browser, "node-close").await;
     click(&browser, "try-cut").await;
     rounds(&browser, 2).await;
-    status(&browser, "Partitioned, 25 of 50 have it").await;
+    status(&browser, "Partitioned, 25 of 50 have the write").await;
     click(&browser, "try-heal").await;
     rounds(&browser, 2).await;
     status(&browser, "Converged, 50 of 50").await;
@@ -60,11 +60,14 @@ async fn slider_seeks_and_acting_in_the_past_creates_a_branch() {
     rounds(&browser, 4).await;
     moment(&browser, 0.7).await;
     let then = text(&browser, "covered").await;
-    assert!(then.ends_with("of 50") && then != "50 of 50", "on its way: {then}");
+    assert!(then.ends_with("of 50") && then != "50 of 50", "the write should still be propagating: {then}");
     moment(&browser, 0.2).await;
-    status(&browser, "No write yet").await;
+    status(&browser, "No writes yet").await;
     moment(&browser, 0.7).await;
-    until("the same again", LIMIT, async || (text(&browser, "covered").await == then).then_some(())).await;
+    until("the same state after seeking", LIMIT, async || {
+        (text(&browser, "covered").await == then).then_some(())
+    })
+    .await;
 
     moment(&browser, 3.0).await;
     click(&browser, "node-crash-12").await;
@@ -73,7 +76,7 @@ async fn slider_seeks_and_acting_in_the_past_creates_a_branch() {
     rounds(&browser, 1).await;
     click(&browser, "branch-0").await;
     browser.text(&by_testid("row-12"), |text| text.contains("alive")).await;
-    assert_eq!(clock(&browser).await, 4.0, "the same time on the other branch");
+    assert_eq!(clock(&browser).await, 4.0, "switching branches keeps the time");
     click(&browser, "branch-1").await;
     browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
     assert_eq!(number(&browser, "return document.querySelectorAll('.mark-fork').length").await, 1.0);
@@ -89,11 +92,11 @@ async fn seed_sweep_shows_a_band_and_opens_the_worst_seed() {
     click(&browser, "open-figures").await;
     click(&browser, "sweep-toggle").await;
     let words = browser.text(&by_testid("sweep-words"), |text| text.starts_with("100 seeds")).await;
-    assert!(words.contains("90 % within"), "{words}");
+    assert!(words.contains("90% within"), "{words}");
     click(&browser, "sweep-unluckiest").await;
     browser.text(&by_testid("source-facts"), |text| !text.contains("seed 42")).await;
     let words = text(&browser, "sweep-words").await;
-    assert!(words.starts_with("100 seeds"), "the band is of the setup, not of the seed: {words}");
+    assert!(words.starts_with("100 seeds"), "changing the seed keeps the band: {words}");
     browser.assert_quiet_console().await;
 }
 
@@ -102,18 +105,16 @@ async fn worker_load_failure_is_displayed_and_can_be_retried() {
     let copy = BundleCopy::new();
     let script = copy.file("worker-", ".js");
     let away = copy.folder().join("away");
-    fs::rename(&script, &away).expect("it can be moved");
+    fs::rename(&script, &away).expect("failed to move the worker script");
     let server = FileServer::start(copy.folder(), "/");
     let browser = Browser::start().await;
     browser.open(&format!("{}#/lab?view=ring", server.url())).await;
     browser
-        .text(&by_testid("failed"), |text| {
-            text.contains("The simulation stopped") && text.contains("worker-")
-        })
+        .text(&by_testid("failed"), |text| text.contains("Simulation failed") && text.contains("worker-"))
         .await;
-    fs::rename(&away, &script).expect("it can be moved back");
+    fs::rename(&away, &script).expect("failed to restore the worker script");
     click(&browser, "failed-again").await;
-    status(&browser, "No write yet").await;
+    status(&browser, "No writes yet").await;
     rounds(&browser, 2).await;
     status(&browser, "Converged, 50 of 50").await;
 }

@@ -29,7 +29,7 @@ pub(super) async fn lab_as(look: Look) -> (Browser, FileServer) {
     let browser = Browser::start().await;
     browser.look(look).await;
     browser.open(&format!("{}#/lab?view=grid", server.url())).await;
-    browser.text(STATUS, |text| text == "No write yet").await;
+    browser.text(STATUS, |text| text == "No writes yet").await;
     view(&browser, "ring").await;
     (browser, server)
 }
@@ -80,8 +80,8 @@ pub(crate) async fn set(browser: &Browser, name: &str, value: &str) {
 
 /// Sends a key to the focused element.
 pub(crate) async fn press(browser: &Browser, key: &str) {
-    let focus = browser.client().active_element().await.expect("something has the focus");
-    focus.send_keys(key).await.expect("it takes keys");
+    let focus = browser.client().active_element().await.expect("no element has the focus");
+    focus.send_keys(key).await.expect("failed to send the key");
 }
 
 /// Returns the test ID or ID of the focused element.
@@ -148,7 +148,7 @@ pub(super) async fn rounds(browser: &Browser, count: u32) {
 /// Moves the slider to a time that has already been simulated.
 pub(super) async fn moment(browser: &Browser, seconds: f64) {
     set(browser, "scrubber", &format!("{:.0}", seconds * 1e6)).await;
-    until(&format!("{seconds} s in sight"), LIMIT, async || {
+    until(&format!("the clock to show {seconds} s"), LIMIT, async || {
         ((clock(browser).await - seconds).abs() < 0.002).then_some(())
     })
     .await;
@@ -172,7 +172,7 @@ pub(super) async fn open_acts(browser: &Browser) {
 /// Returns the left, top, width and height of the ring's canvas.
 pub(super) async fn ring(browser: &Browser) -> [f64; 4] {
     let script = "const r = document.querySelector('#ring').getBoundingClientRect(); return [r.x, r.y, r.width, r.height]";
-    serde_json::from_value(browser.script(script, vec![]).await).expect("four numbers")
+    serde_json::from_value(browser.script(script, vec![]).await).expect("invalid bounding box")
 }
 
 /// Drags the mouse from one point to another.
@@ -185,7 +185,7 @@ pub(crate) async fn drag(browser: &Browser, from: (f64, f64), to: (f64, f64)) {
         .then(PointerAction::Down { button })
         .then(at(to))
         .then(PointerAction::Up { button });
-    browser.client().perform_actions(mouse).await.expect("the browser has a mouse");
+    browser.client().perform_actions(mouse).await.expect("failed to drag");
 }
 
 /// A download directory that is deleted on drop.

@@ -4,7 +4,7 @@ use super::page::{
     LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, press, ring, set, step, text,
     until_clock, view,
 };
-use crate::looks::{check, with_axe};
+use crate::looks::{check, check_wording, with_axe};
 use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
@@ -17,7 +17,7 @@ struct Trace(PathBuf);
 impl Trace {
     fn new(name: &str, bytes: &[u8]) -> Self {
         let path = env::temp_dir().join(format!("rumormill-e2e-{}-{name}", std::process::id()));
-        fs::write(&path, bytes).expect("the folder for temporary files can be written");
+        fs::write(&path, bytes).expect("failed to write a temporary file");
         Self(path)
     }
 
@@ -38,7 +38,7 @@ impl Trace {
             .args(["sim", "run", "--trace"])
             .args([&trace.0, &scenario.0])
             .output()
-            .expect("the program runs")
+            .expect("failed to run the binary")
             .status;
         assert!(status.success());
         trace
@@ -55,14 +55,15 @@ async fn replay() -> (Browser, FileServer) {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.open(&format!("{}#/replay", server.url())).await;
-    browser.text(&by_testid("replay-empty"), |text| text.contains("Play a recording")).await;
+    browser.text(&by_testid("replay-empty"), |text| text.contains("Replay a recording")).await;
     (browser, server)
 }
 
 /// Opens a file through the file input.
 async fn open(browser: &Browser, trace: &Trace) {
-    let input = browser.client().find(Locator::Css(&by_testid("trace-file"))).await.expect("it is there");
-    input.send_keys(&trace.0.display().to_string()).await.expect("it takes a path");
+    let input =
+        browser.client().find(Locator::Css(&by_testid("trace-file"))).await.expect("missing file input");
+    input.send_keys(&trace.0.display().to_string()).await.expect("failed to select the file");
     browser.text(&by_testid("recording-facts"), |text| text.contains("Events")).await;
 }
 
@@ -86,31 +87,33 @@ async fn simulator_trace_plays_in_every_view() {
     let (browser, _server) = replay().await;
     with_axe(&browser).await;
     check(&browser, "replay-empty").await;
+    check_wording(&browser).await;
     let trace = Trace::by_the_program("views.jsonl");
     open(&browser, &trace).await;
     browser.text(&by_testid("recording-facts"), |text| text.contains("“eventful”, 12 nodes, seed 5")).await;
-    assert_eq!(text(&browser, "recording-gaps").await, "", "nothing is missing");
+    assert_eq!(text(&browser, "recording-gaps").await, "", "the recording has no gaps");
     click(&browser, "play").await;
     until_clock(&browser, 0.7).await;
     click(&browser, "play").await;
-    browser.text(STATUS, |text| text == "12 of 12 have the latest").await;
+    browser.text(STATUS, |text| text == "12 of 12 have the write").await;
     moment(&browser, 7.0).await;
-    browser.text(STATUS, |text| text == "Partitioned, 6 of 11 have the latest, 1 away").await;
+    browser.text(STATUS, |text| text == "Partitioned, 6 of 11 have the write, 1 not running").await;
     click(&browser, "open-events").await;
     browser.text(&by_testid("event-list"), |text| text.contains("n07 crashed")).await;
     moment(&browser, 1.0).await;
     browser.text(&by_testid("event-list"), |text| !text.contains("n07 crashed")).await;
     moment(&browser, 11.0).await;
-    browser.text(STATUS, |text| text == "11 of 11 have the latest, 1 away").await;
+    browser.text(STATUS, |text| text == "11 of 11 have the write, 1 not running").await;
     focus(&browser, "ring").await;
     press(&browser, RIGHT).await;
     browser.text(&by_testid("told-keys"), |text| text.contains("color")).await;
     press(&browser, "k").await;
-    browser.text(&by_testid("refused"), |text| text.contains("looked at, not changed")).await;
+    browser.text(&by_testid("refused"), |text| text.contains("Recordings are read-only")).await;
     click(&browser, "refused-close").await;
     for name in ["ring", "way", "grid", "matrix", "space-time", "table"] {
         view(&browser, name).await;
         check(&browser, &format!("replay-{name}")).await;
+        check_wording(&browser).await;
     }
     browser.text(&by_testid("row-7"), |text| text.contains("down")).await;
     browser.assert_quiet_console().await;
@@ -134,7 +137,8 @@ async fn dot_label_matches_the_node_that_it_selects() {
     drop_file(&browser, "five.jsonl", &started.join("\n")).await;
     browser.text(&by_testid("source-facts"), |text| text.contains("5 nodes")).await;
     let drawn = async || -> Vec<(String, f64, f64)> {
-        serde_json::from_value(browser.script("return window.drawn", vec![]).await).expect("words and places")
+        serde_json::from_value(browser.script("return window.drawn", vec![]).await)
+            .expect("invalid list of labels")
     };
     for name in names {
         let (_, x, y) = until(&format!("{name} on the ring"), LIMIT, async || {
@@ -160,7 +164,7 @@ async fn dot_label_matches_the_node_that_it_selects() {
         })
         .await;
         let numbers = drawn().await.into_iter().filter(|(text, ..)| text.parse::<u32>().is_ok());
-        assert_eq!(numbers.count(), 0, "numbers for names in {name}");
+        assert_eq!(numbers.count(), 0, "{name} shows indices instead of names");
     }
     browser.assert_quiet_console().await;
 }
@@ -181,10 +185,10 @@ async fn invalid_file_is_rejected_and_current_recording_is_kept() {
         .collect();
     drop_file(&browser, "damaged.jsonl", &damaged.join("\n")).await;
     browser.text(&in_replay("source-facts"), |text| text.contains("damaged.jsonl")).await;
-    let gaps = browser.text(&in_replay("recording-gaps"), |text| text.contains("could not be read")).await;
+    let gaps = browser.text(&in_replay("recording-gaps"), |text| text.contains("could not be parsed")).await;
     assert!(gaps.contains("First: line 10: "), "{gaps}");
     for (name, text, part) in [
-        ("empty.jsonl", "", "It is empty"),
+        ("empty.jsonl", "", "The file is empty"),
         ("scenario.json", "{\"nodes\": 3}", "line 1"),
         ("later.jsonl", "{\"rumormill_trace\":9,\"of\":\"later\"}", "version 9"),
     ] {
@@ -201,7 +205,7 @@ async fn invalid_file_is_rejected_and_current_recording_is_kept() {
 #[tokio::test]
 async fn live_node_trace_opens_and_reports_its_gaps() {
     let cluster = Cluster::demo(3, &["--processes"]).await;
-    until("all to be in the trace", LIMIT, async || {
+    until("all members to appear in the trace", LIMIT, async || {
         (cluster.get(0, "status").await?["members"]["alive"] == 3).then_some(())
     })
     .await;
@@ -215,10 +219,10 @@ async fn live_node_trace_opens_and_reports_its_gaps() {
     let (browser, _server) = replay().await;
     drop_file(&browser, "node.json", &recorded.to_string()).await;
     browser.text(&by_testid("source-facts"), |text| text.contains("node.json")).await;
-    browser.text(&by_testid("recording-facts"), |text| text.contains("count from its first event")).await;
-    browser.text(&by_testid("recording-gaps"), |text| text.contains("It was recorded at 1 of 3 nodes")).await;
+    browser.text(&by_testid("recording-facts"), |text| text.contains("Start") && text.contains("UTC")).await;
+    browser.text(&by_testid("recording-gaps"), |text| text.contains("1 of 3 nodes were recorded")).await;
     step(&browser, "to-end").await;
-    browser.text(STATUS, |text| text.ends_with("of 3 known to have the latest")).await;
+    browser.text(STATUS, |text| text.ends_with("of 3 known to have the write")).await;
     click(&browser, "open-events").await;
     browser.text(&by_testid("event-list"), |text| text.contains("color")).await;
     browser.assert_quiet_console().await;

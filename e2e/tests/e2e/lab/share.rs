@@ -3,7 +3,7 @@
 use super::page::{
     Downloads, LIMIT, RIGHT, STATUS, by_testid, click, clock, focus, lab, press, rounds, set, view,
 };
-use crate::looks::{check, with_axe};
+use crate::looks::{check, check_wording, with_axe};
 use fantoccini::Locator;
 use rumormill_e2e::{Browser, settings, until};
 use serde_json::{Value, json};
@@ -45,11 +45,11 @@ async fn run_with_acts(browser: &Browser) {
 
 /// Waits until the shared run is at time `at`, and checks its trace hash.
 async fn is_the_same(browser: &Browser, at: f64, trace_hash: &str) {
-    browser.text(&by_testid("link-note"), |text| text.contains("A shared run")).await;
-    until("the moment", LIMIT, async || (clock(browser).await == at).then_some(())).await;
+    browser.text(&by_testid("link-note"), |text| text.contains("Shared run")).await;
+    until("the shared time", LIMIT, async || (clock(browser).await == at).then_some(())).await;
     browser.text(STATUS, |text| text.starts_with("Partitioned")).await;
     link(browser).await;
-    assert_eq!(hash(browser).await, trace_hash, "event for event");
+    assert_eq!(hash(browser).await, trace_hash, "the trace hashes differ");
     click(browser, "share-close").await;
 }
 
@@ -62,19 +62,20 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let (at, hash) = (clock(&browser).await, hash(&browser).await);
     with_axe(&browser).await;
     check(&browser, "lab-share").await;
+    check_wording(&browser).await;
     let command = field(&browser, "share-command").await;
     for kept in ["scenario", "picture", "curve", "nodes", "trace"] {
         click(&browser, &format!("save-{kept}")).await;
     }
     let scenario = downloads.file(".yaml").await;
-    let name = scenario.file_name().expect("it has a name").to_string_lossy().into_owned();
+    let name = scenario.file_name().expect("the file has a name").to_string_lossy().into_owned();
     assert_eq!(command, format!("rumormill sim run {name}"));
     let traced = downloads.0.join("by-the-program.jsonl");
     let output = settings::node_program()
         .args(["sim", "run", "--json", "--trace"])
         .args([&traced, &scenario])
         .output()
-        .expect("the program runs");
+        .expect("failed to run the binary");
     let report: Value = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)));
     assert_eq!(report["trace_hash"], json!(hash), "{report}");
@@ -83,7 +84,7 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let here: Vec<String> = lines(downloads.file("recording.jsonl").await);
     let there: Vec<String> = lines(traced);
     assert!(here.len() > 1_000 && here == there, "{} and {} lines", here.len(), there.len());
-    let picture = fs::read(downloads.file(".png").await).expect("it can be read");
+    let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");
     assert!(picture.starts_with(b"\x89PNG") && picture.len() > 5_000);
     let curve = fs::read_to_string(downloads.file("curve.csv").await).expect("text");
     assert!(curve.starts_with("time_s,informed,up,") && curve.lines().count() > 20);
@@ -99,8 +100,8 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let other = other.pass_on().await;
     other.open(&format!("{}#/replay", server.url())).await;
     let input = Locator::Css("[data-testid=trace-file]");
-    let input = other.client().wait().at_most(LIMIT).for_element(input).await.expect("it is there");
-    input.send_keys(&scenario.display().to_string()).await.expect("it takes a path");
+    let input = other.client().wait().at_most(LIMIT).for_element(input).await.expect("missing file input");
+    input.send_keys(&scenario.display().to_string()).await.expect("failed to select the file");
     is_the_same(&other, at, &hash).await;
     other.assert_quiet_console().await;
 }
@@ -120,7 +121,7 @@ async fn released_link_with_zones_and_a_moved_node_opens_the_same_run() {
     let (browser, server) = lab().await;
     let downloads = Downloads::of(&browser, "released").await;
     browser.open(&format!("{}#/lab?{query}", server.url())).await;
-    browser.text(&by_testid("link-note"), |text| text.contains("A shared run")).await;
+    browser.text(&by_testid("link-note"), |text| text.contains("Shared run")).await;
     until("the shared time", LIMIT, async || (clock(&browser).await == 3.0).then_some(())).await;
     click(&browser, "share-open").await;
     click(&browser, "save-scenario").await;

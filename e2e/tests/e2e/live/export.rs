@@ -21,7 +21,7 @@ async fn link_picture_tables_and_recording_are_exported() {
     there_is(&browser, "[data-testid=save-picture]:disabled").await;
     let link = "return document.querySelector('[data-testid=share-link]').value";
     let link = browser.script(link, vec![]).await;
-    let link = link.as_str().expect("a field has text");
+    let link = link.as_str().expect("the field's value is a string");
     assert!(link.starts_with(&format!("{}#/live?node=", server.url())), "{link}");
     assert!(link.ends_with("&view=table&sel=n2"), "{link}");
     check(&browser, "live-export").await;
@@ -37,18 +37,19 @@ async fn link_picture_tables_and_recording_are_exported() {
     click(&browser, "save-recording").await;
     let recording = fs::read_to_string(downloads.file(".jsonl").await).expect("text");
     let mut lines = recording.lines();
-    let header: Value = serde_json::from_str(lines.next().expect("a header")).expect("JSON");
+    let header: Value = serde_json::from_str(lines.next().expect("missing header")).expect("JSON");
     assert!(header["of"].as_str().is_some_and(|of| of.contains("memory of 3 members")), "{header}");
-    let records: Vec<TraceRecord> = lines.map(|line| serde_json::from_str(line).expect("a record")).collect();
+    let records: Vec<TraceRecord> =
+        lines.map(|line| serde_json::from_str(line).expect("invalid record")).collect();
     let is_write = |record: &TraceRecord| matches!(&record.event, TraceEvent::Wrote { key, .. } if key.as_str() == "color");
-    assert!(records.iter().any(is_write), "the write is in it");
+    assert!(records.iter().any(is_write), "the recording contains the write");
     click(&browser, "live-export-close").await;
 
     view(&browser, "ring").await;
     there_is(&browser, "[data-testid=live-ring]").await;
     click(&browser, "live-share").await;
     click(&browser, "save-picture").await;
-    let picture = fs::read(downloads.file(".png").await).expect("a file");
+    let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");
     assert!(picture.starts_with(b"\x89PNG") && picture.len() > 2_000, "{} bytes", picture.len());
     browser.assert_quiet_console().await;
 }

@@ -82,12 +82,12 @@ pub(super) struct Fake {
 impl Fake {
     /// Starts a mock on a free port.
     pub(super) async fn start(behaviour: Behaviour) -> Self {
-        Self::start_at("127.0.0.1:0".parse().expect("an address"), behaviour).await
+        Self::start_at("127.0.0.1:0".parse().expect("a valid address"), behaviour).await
     }
 
     /// Starts a mock on the given address.
     pub(super) async fn start_at(address: SocketAddr, behaviour: Behaviour) -> Self {
-        let listener = TcpListener::bind(address).await.expect("the port is free");
+        let listener = TcpListener::bind(address).await.expect("failed to bind");
         let address = listener.local_addr().expect("a bound listener has an address");
         let updates_sent = Arc::new(AtomicU64::new(0));
         let count = Arc::clone(&updates_sent);
@@ -118,7 +118,7 @@ impl Drop for Fake {
 
 /// Serves one connection. Disconnects and plain HTTP requests are ignored.
 async fn serve(stream: TcpStream, behaviour: Behaviour, updates_sent: Arc<AtomicU64>) {
-    #[allow(clippy::result_large_err, reason = "the callback's error type is given")]
+    #[allow(clippy::result_large_err, reason = "the library defines the callback's error type")]
     let choose = |_: &Upgrade, mut response: Response| {
         let protocol = HeaderValue::from_static(OBSERVE_SUBPROTOCOL);
         response.headers_mut().insert("sec-websocket-protocol", protocol);
@@ -179,7 +179,7 @@ async fn send_updates(
 }
 
 fn text(notice: &ServerMessage) -> Message {
-    Message::text(serde_json::to_string(notice).expect("a notice is plain data"))
+    Message::text(serde_json::to_string(notice).expect("notices are serialisable"))
 }
 
 fn id(name: &str) -> NodeId {

@@ -16,7 +16,7 @@ async fn dashboard_link_for_secured_cluster_works_once() {
     browser.open(&link).await;
     is_seen_by(&browser, "n1").await;
     let address = browser.script("return location.href", vec![]).await;
-    assert!(!address.to_string().contains("code="), "the code stays in no address: {address}");
+    assert!(!address.to_string().contains("code="), "the URL must not keep the code: {address}");
     set_in_page(&browser, "config/color", "teal").await;
     browser.text("[data-testid='live-value-config/color']", |text| text == "teal").await;
     browser.screenshot("live-with-key").await;

@@ -7,7 +7,7 @@ use rumormill_e2e::{Browser, FileServer, settings, until};
 use serde_json::json;
 
 async fn is_gone(browser: &Browser, testid: &str) {
-    until(&format!("{testid} to be gone"), LIMIT, async || {
+    until(&format!("{testid} to disappear"), LIMIT, async || {
         (count(browser, &by_testid(testid)).await == 0).then_some(())
     })
     .await;
@@ -26,13 +26,12 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, ENTER).await;
     is_in_state(&browser, "live").await;
 
-    until("the focus to be on the picture", LIMIT, async || {
+    until("the diagram to have the focus", LIMIT, async || {
         (focused(&browser).await == "live-members").then_some(())
     })
     .await;
     press(&browser, "w").await;
-    until("the field for the key", LIMIT, async || (focused(&browser).await == "live-key").then_some(()))
-        .await;
+    until("the key field", LIMIT, async || (focused(&browser).await == "live-key").then_some(())).await;
     press(&browser, "color").await;
     press(&browser, TAB).await;
     press(&browser, "teal").await;
@@ -77,18 +76,16 @@ async fn live_is_usable_by_keyboard_alone() {
     there_is(&browser, "[data-beside=keys]").await;
 
     press(&browser, "/").await;
-    until("the field for the search", LIMIT, async || {
-        (focused(&browser).await == "live-event-words").then_some(())
-    })
-    .await;
+    until("the search field", LIMIT, async || (focused(&browser).await == "live-event-words").then_some(()))
+        .await;
     press(&browser, "2w").await;
     let typed = browser.script("return document.activeElement.value", vec![]).await;
-    assert_eq!(typed, json!("2w"), "a field keeps its keys");
+    assert_eq!(typed, json!("2w"), "typing in a field must not trigger shortcuts");
     there_is(&browser, &by_testid("live-ring")).await;
 
     press(&browser, TAB).await;
     press(&browser, "?").await;
-    browser.text(&by_testid("live-help"), |text| text.contains("Single keys work")).await;
+    browser.text(&by_testid("live-help"), |text| text.contains("Enable single-key shortcuts")).await;
     check(&browser, "live-help").await;
     tab_to(&browser, "live-keys-on").await;
     press(&browser, " ").await;
@@ -97,7 +94,11 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, "7").await;
     press(&browser, "?").await;
     there_is(&browser, &by_testid("live-help")).await;
-    assert_eq!(count(&browser, &by_testid("live-members-table")).await, 0, "single keys are off");
+    assert_eq!(
+        count(&browser, &by_testid("live-members-table")).await,
+        0,
+        "single-key shortcuts are disabled"
+    );
     press(&browser, ESCAPE).await;
 
     // The setting applies to all views, including those that are already open.
@@ -112,7 +113,7 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, " ").await;
     press(&browser, ESCAPE).await;
     is_gone(&browser, "help").await;
-    browser.client().back().await.expect("Live is behind it");
+    browser.client().back().await.expect("failed to navigate back");
     is_in_state(&browser, "live").await;
     press(&browser, "7").await;
     there_is(&browser, &by_testid("live-members-table")).await;

@@ -31,9 +31,9 @@ async fn wait_for_status(cluster: &Cluster, node: u16, name: &str, status: &str)
 fn rumormill(cluster: &Cluster, node: u16, words: &[&str]) -> String {
     let url = cluster.url(node);
     let output = settings::node_program().args(words).args(["--insecure", "--url", &url]).output();
-    let output = output.expect("the node's program can be started");
+    let output = output.expect("failed to run the binary");
     assert!(output.status.success(), "{words:?}: {output:?}");
-    String::from_utf8(output.stdout).expect("the program prints text")
+    String::from_utf8(output.stdout).expect("the output is UTF-8")
 }
 
 #[tokio::test]
@@ -54,8 +54,8 @@ async fn tab_joins_writes_and_leaves() {
     there_is(&browser, "[data-testid=live-fate][data-fate=done]").await;
     all_answer(&cluster, "keys/from%2Ftab", "value", json!("hello")).await;
     assert_eq!(rumormill(&cluster, 2, &["get", "from/tab"]).trim(), "hello");
-    let entry = cluster.get(2, "keys/from%2Ftab").await.expect("it is there");
-    assert_eq!(entry["author"], json!(name), "the tab itself wrote it");
+    let entry = cluster.get(2, "keys/from%2Ftab").await.expect("missing key");
+    assert_eq!(entry["author"], json!(name), "the tab is the writer");
     browser.text("[data-testid='live-value-from/tab']", |text| text == "hello").await;
 
     choose(&browser, "[data-testid=live-write-add]").await;
@@ -133,7 +133,7 @@ async fn tab_moves_to_another_node_when_its_host_crashes() {
     let (cluster, _server, browser) = cluster_page(4).await;
     let name = join(&browser).await;
     let place = browser.text("[data-testid=live-tab-place]", |text| text.starts_with("behind n")).await;
-    let host: u16 = place.trim_start_matches("behind n").parse().expect("nodes have numbers");
+    let host: u16 = place.trim_start_matches("behind n").parse().expect("node names end in a number");
     super::page::kill(&cluster, host - 1).await;
     browser.text("[data-testid=live-tab-place]", |text| text.starts_with("behind n") && text != place).await;
     let other = if host == 4 { 0 } else { 3 };

@@ -13,7 +13,7 @@ async fn earlier_incidents_and_all_keys_are_shown() {
         let value = json!({ "value": format!("line one\nline {at}") });
         cluster.send(0, Method::PUT, &format!("keys/{}-{at:03}", "long".repeat(20)), &value).await;
     }
-    until("all to have joined", LIMIT, async || {
+    until("all nodes to join", LIMIT, async || {
         (cluster.get(0, "status").await?["members"]["alive"] == 3).then_some(())
     })
     .await;

@@ -53,7 +53,7 @@ pub(super) async fn see_through_says(browser: &Browser, wanted: &str) {
     let shown =
         "return document.querySelector('[data-testid=live-through]')?.selectedOptions[0]?.textContent ?? ''";
     let mut said = json!(null);
-    until(&format!("“See through” to say {wanted}"), LIMIT, async || {
+    until(&format!("the node selector to show {wanted}"), LIMIT, async || {
         said = browser.script(shown, vec![]).await;
         (said == json!(wanted)).then_some(())
     })
@@ -129,8 +129,8 @@ pub(super) async fn choose(browser: &Browser, css: &str) {
 pub(super) async fn fill(browser: &Browser, css: &str, text: &str) {
     there_is(browser, css).await;
     browser.script("document.querySelector(arguments[0]).select()", vec![json!(css)]).await;
-    let field = browser.client().find(Locator::Css(css)).await.expect("the field is there");
-    field.send_keys(text).await.expect("a field takes keys");
+    let field = browser.client().find(Locator::Css(css)).await.expect("missing field");
+    field.send_keys(text).await.expect("failed to type");
 }
 
 pub(super) async fn connect_to(browser: &Browser, address: &str) {
@@ -150,7 +150,7 @@ pub(super) async fn set_in_page(browser: &Browser, key: &str, value: &str) {
 /// Waits until `field` in every node's response for `path` equals `wanted`.
 pub(super) async fn all_answer(cluster: &Cluster, path: &str, field: &str, wanted: Value) {
     for node in 0..cluster.nodes() {
-        until(&format!("node {node} to answer {path} with {wanted}"), LIMIT, async || {
+        until(&format!("node {node} to return {wanted} for {path}"), LIMIT, async || {
             (cluster.get(node, path).await?[field] == wanted).then_some(())
         })
         .await;
@@ -164,7 +164,7 @@ pub(super) async fn kill(cluster: &Cluster, node: u16) {
 
 /// Returns the process ID of a node, which must be responsive.
 pub(super) async fn pid(cluster: &Cluster, node: u16) -> String {
-    let status = cluster.get(node, "status").await.expect("the node answers");
+    let status = cluster.get(node, "status").await.expect("the status request failed");
     status["pid"].as_u64().expect("the status contains the process ID").to_string()
 }
 
@@ -187,7 +187,7 @@ impl Drop for Stopped {
 
 fn signal(pid: &str, signal: &str) {
     let sent = Command::new("kill").args([signal, pid]).status().expect("failed to run kill");
-    assert!(sent.success(), "cannot send {signal} to {pid}");
+    assert!(sent.success(), "failed to send {signal} to {pid}");
 }
 
 /// Asserts that the console has no warnings or errors, except for failed requests to the addresses in
@@ -218,7 +218,7 @@ impl Running {
             .args(["--join", &format!("ws://{join}/gossip"), "--log", "warn"])
             .stdin(Stdio::null())
             .spawn();
-        Self(child.expect("the node's program can be started"))
+        Self(child.expect("failed to run the binary"))
     }
 }
 
@@ -257,5 +257,5 @@ pub(super) async fn open_again(browser: &Browser) {
         windows.into_iter().find(|window| !before.contains(window))
     })
     .await;
-    browser.client().switch_to_window(opened).await.expect("the second tab is there");
+    browser.client().switch_to_window(opened).await.expect("failed to switch to the second tab");
 }

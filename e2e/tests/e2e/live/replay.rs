@@ -29,25 +29,25 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
     let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;
     assert!(facts.contains("from the memory of 3 members, seen through n1"), "{facts}");
-    browser.text(&in_replay("recording-gaps"), |text| text.contains("from where nothing was recorded")).await;
-    browser.text(&in_replay("status-chip"), |text| text == "No write is recorded so far").await;
+    browser.text(&in_replay("recording-gaps"), |text| text.contains("came from unrecorded nodes")).await;
+    browser.text(&in_replay("status-chip"), |text| text == "No writes recorded yet").await;
     view(&browser, "table").await;
     let dead = format!("{} .state-cell", in_replay("row-3"));
     browser.text(&dead, |text| text == "alive").await;
     step(&browser, "to-end").await;
     browser.text(&dead, |text| text == "down").await;
-    browser.text(&in_replay("status-chip"), |text| text == "3 of 3 have the latest, 1 away").await;
+    browser.text(&in_replay("status-chip"), |text| text == "3 of 3 have the write, 1 not running").await;
     click(&browser, "select-3").await;
-    browser.text(&in_replay("node-news"), |text| text.contains("first that is known to have had")).await;
+    browser.text(&in_replay("node-news"), |text| text.contains("First node known to have")).await;
     click(&browser, "select-1").await;
-    browser.text(&in_replay("node-news"), |text| text.contains("Has the write since")).await;
+    browser.text(&in_replay("node-news"), |text| text.contains("Received the write, or a later one")).await;
     browser.screenshot("live-rewound").await;
 
     for _ in 0..STEPS_MAX {
         if !is_at(&browser, "#/replay").await {
             break;
         }
-        browser.client().back().await.expect("there is a way back");
+        browser.client().back().await.expect("failed to navigate back");
     }
     assert!(is_at(&browser, "#/live").await);
     is_in_state(&browser, "live").await;

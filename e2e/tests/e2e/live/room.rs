@@ -27,7 +27,7 @@ async fn phone_receives_rumor_and_its_token_grants_nothing_else() {
         .await;
 
     let status = async |url: String| {
-        reqwest::Client::new().get(url).bearer_auth(token).send().await.expect("an answer").status()
+        reqwest::Client::new().get(url).bearer_auth(token).send().await.expect("the request failed").status()
     };
     for path in [
         "api/v1/keys",

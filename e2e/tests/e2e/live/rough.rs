@@ -239,8 +239,8 @@ async fn blocked_storage_is_reported_and_page_still_works() {
         get() { throw new DOMException('The request was denied.', 'SecurityError'); } });";
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": deny })).await;
     browser.open(&format!("{}#/lab?view=grid", server.url())).await;
-    browser.text("[data-testid=status-chip]", |text| text == "No write yet").await;
-    browser.text("[data-testid=unstored]", |text| text.contains("denies this page its storage")).await;
+    browser.text("[data-testid=status-chip]", |text| text == "No writes yet").await;
+    browser.text("[data-testid=unstored]", |text| text.contains("Browser storage is unavailable")).await;
     browser.screenshot("storage-denied").await;
     choose(&browser, "[data-testid=more]").await;
     choose(&browser, "[data-testid=theme-toggle]").await;
@@ -281,7 +281,7 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     let (first, last) = (&taken[0], &taken[taken.len() - 1]);
     println!("an hour at {} times real speed: from {first:?} to {last:?}", 1_000 / SECOND.as_millis());
     // Allows two WebAssembly pages for differences in heap layout.
-    assert!(last.wasm <= first.wasm + 2 * 65_536, "the page's own memory: {taken:?}");
+    assert!(last.wasm <= first.wasm + 2 * 65_536, "the dashboard's memory grew: {taken:?}");
     assert!(last.elements < first.elements + 500, "{taken:?}");
     assert!(last.listeners < first.listeners + 100, "{taken:?}");
     assert!(last.heap < first.heap + 4_000_000, "{taken:?}");
@@ -309,7 +309,7 @@ async fn at_rest(browser: &Browser) -> Figures {
             least = Some(now);
         }
     }
-    least.expect("it was read")
+    least.expect("no memory sample")
 }
 
 async fn figures(browser: &Browser) -> Figures {
@@ -326,6 +326,6 @@ async fn figures(browser: &Browser) -> Figures {
     let wasm = wasm
         .as_u64()
         .filter(|bytes| *bytes > 0)
-        .unwrap_or_else(|| panic!("no memory was seen: {}", Value::Null));
+        .unwrap_or_else(|| panic!("no memory was measured: {}", Value::Null));
     Figures { wasm, heap: metric(HEAP), elements: metric(ELEMENTS), listeners: metric(LISTENERS) }
 }

@@ -53,13 +53,13 @@ async fn every_view_shows_who_has_a_key_and_is_accessible() {
     for name in ["ring", "tree", "grid", "space-time"] {
         page::view(&browser, name).await;
         there_is(&browser, &by_testid(&format!("live-{name}"))).await;
-        until(&format!("something to see in {name}"), LIMIT, async || {
+        until(&format!("{name} to be painted"), LIMIT, async || {
             (browser.script(PAINTED, vec![]).await.as_u64()? > 300).then_some(())
         })
         .await;
         let mirrored = "return document.querySelector('.live-ring [role=option]').textContent";
         let mirrored = browser.script(mirrored, vec![]).await;
-        assert!(mirrored.as_str().is_some_and(|words| words.contains("has it")), "{name}: {mirrored}");
+        assert!(mirrored.as_str().is_some_and(|words| words.contains("has the write")), "{name}: {mirrored}");
         check(&browser, &format!("live-{name}")).await;
     }
     page::view(&browser, "matrix").await;
@@ -72,7 +72,7 @@ async fn every_view_shows_who_has_a_key_and_is_accessible() {
         check_size(&browser, narrow, what).await;
     }
     browser.look(Look::DESKTOP).await;
-    let shown = browser.client().current_url().await.expect("a page has an address").to_string();
+    let shown = browser.client().current_url().await.expect("failed to read the URL").to_string();
     browser.client().back().await.expect("failed to navigate back");
     there_is(&browser, &by_testid("live-space-time")).await;
     is_in_state(&browser, "live").await;

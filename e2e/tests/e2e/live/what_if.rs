@@ -31,7 +31,7 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
     .await;
     browser.click("[data-testid=live-what-if]").await;
     let words = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
-    assert!(words.starts_with("A model, not a prediction."), "{words}");
+    assert!(words.starts_with("This is a model, not a prediction."), "{words}");
     assert!(
         words.contains("4 members (1 of them down, and crashed here once it plays)")
             && words.contains("2 entries")
@@ -47,7 +47,11 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
     browser.screenshot("lab-what-if").await;
     click(&browser, "open-settings").await;
     let fanout = "return document.getElementById('fanout').value";
-    assert_eq!(browser.script(fanout, vec![]).await, json!("3"), "it is tuned as the observed node");
+    assert_eq!(
+        browser.script(fanout, vec![]).await,
+        json!("3"),
+        "the model uses the observed node's settings"
+    );
     click(&browser, "side-back").await;
 
     lab::view(&browser, "table").await;
@@ -74,7 +78,7 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
         if browser.script("return location.hash.startsWith('#/live')", vec![]).await == json!(true) {
             break;
         }
-        browser.client().back().await.expect("there is a way back");
+        browser.client().back().await.expect("failed to navigate back");
     }
     assert_eq!(browser.script("return location.hash.startsWith('#/live')", vec![]).await, json!(true));
     there_is(&browser, "[data-testid=live][data-state=live]").await;

@@ -102,7 +102,7 @@ mod tests {
         pair.play_to(100_000);
         let (discs, before) = pair.view.zones(None).lay_out(size);
         for (to, expected) in [(far, far), (discs.centers[1], before.nodes[30]), (far, far)] {
-            pair.act(Action::Do(pair.view.move_to(30, to, &discs).expect("there is such a node")));
+            pair.act(Action::Do(pair.view.move_to(30, to, &discs).expect("the node exists")));
             assert!(
                 pair.view.zones(None).lay_out(size).1.nodes[30].distance(expected) < 6.0,
                 "{:?}",

@@ -8,7 +8,7 @@ use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Command, Detail, Flight, Frame, MessageRef, NodeState, Operation};
 use rumormill_core::Strategy;
 
-const UNCHANGEABLE: &str = "A recording can be looked at, not changed. The Lab has clusters to break.";
+const UNCHANGEABLE: &str = "Recordings are read-only. Use the Lab to write or to inject faults.";
 
 impl View {
     pub(in crate::lab) fn perform(&mut self, operation: Operation) -> Vec<Command> {
@@ -38,7 +38,7 @@ impl View {
             (Trial::Cut, _) => self.cut_halves(),
             (Trial::Heal, _) => self.perform(Operation::Heal),
             (_, None) => {
-                self.refused = Some("No node is up. Start a new run, or restart one.".to_owned());
+                self.refused = Some("No node is running. Restart a node, or start a new run.".to_owned());
                 Vec::new()
             }
             (Trial::Crash, Some(node)) => self.perform(Operation::Crash(node)),
@@ -85,7 +85,7 @@ impl View {
 
     fn ask_for_node(&mut self) -> Vec<Command> {
         self.refused =
-            Some("Select a node first: click one, or use the arrow keys on the picture.".to_owned());
+            Some("Select a node first: click it, or use the arrow keys in the diagram.".to_owned());
         Vec::new()
     }
 
@@ -107,7 +107,7 @@ impl View {
         } else if is_up {
             (self.form.between, self.side, self.refused) = (Some(what), Side::Chosen, None);
         } else {
-            self.refused = Some("The selected node is not up. Restart it first.".to_owned());
+            self.refused = Some("The selected node is not running. Restart it first.".to_owned());
         }
         Vec::new()
     }
@@ -124,7 +124,7 @@ impl View {
             (Effect::Link(_), None) => {
                 let last = self.called(self.nodes().saturating_sub(1));
                 self.refused = Some(format!(
-                    "Name another node: {} to {last}, and not the selected one.",
+                    "Enter a node from {} to {last}, other than the selected one.",
                     self.called(0)
                 ));
                 Vec::new()
@@ -155,7 +155,7 @@ impl View {
         match frame.flights.iter().filter(of_it).min_by_key(arrives_us) {
             Some(flight) => self.perform(Operation::Drop(flight.id)),
             None => {
-                self.refused = Some("No message to or from this node is under way now.".to_owned());
+                self.refused = Some("No message to or from this node is in flight.".to_owned());
                 Vec::new()
             }
         }

@@ -35,7 +35,7 @@ pub const FAULTS: &[Fault] = &[
         "node-crash",
         "Crash",
         "k",
-        "It stops without a word",
+        "Stop the node without notifying its peers",
         Effect::Node(|node| vec![Operation::Crash(node)]),
     )
     .with(IconName::Crash),
@@ -43,7 +43,7 @@ pub const FAULTS: &[Fault] = &[
         "node-restart",
         "Restart",
         "k",
-        "It starts again with an empty store",
+        "Restart the node with an empty store",
         Effect::Node(|node| vec![Operation::Restart(node)]),
     )
     .with(IconName::Restart)
@@ -52,16 +52,16 @@ pub const FAULTS: &[Fault] = &[
         "node-restart-data",
         "Restart with data",
         "r",
-        "It starts again with the store that it had",
+        "Restart the node with its previous store",
         Effect::Node(|node| vec![Operation::RestartWithData(node)]),
     )
     .with(IconName::Save)
     .when(|state| !state.is_up()),
     fault(
         "node-cut-off",
-        "Cut off",
+        "Isolate",
         "p",
-        "Nothing passes between it and the others",
+        "Partition the node from all others",
         Effect::Node(|node| vec![Operation::Cut(vec![node])]),
     )
     .with(IconName::Cut),
@@ -69,14 +69,14 @@ pub const FAULTS: &[Fault] = &[
         "node-leave",
         "Leave",
         "q",
-        "It says goodbye and stops",
+        "Leave the cluster gracefully and stop",
         Effect::Node(|node| vec![Operation::Leave(node)]),
     ),
     fault(
         "node-pause",
         "Pause",
         "z",
-        "Its process stands still",
+        "Suspend the node's process",
         Effect::Node(|node| vec![Operation::Pause(node)]),
     )
     .when(|state| state.is_up() && state != NodeState::Paused),
@@ -84,7 +84,7 @@ pub const FAULTS: &[Fault] = &[
         "node-resume",
         "Resume",
         "z",
-        "It goes on, with all that has waited for it",
+        "Resume the process and deliver its queued messages",
         Effect::Node(|node| vec![Operation::Resume(node)]),
     )
     .when(|state| state == NodeState::Paused),
@@ -92,67 +92,67 @@ pub const FAULTS: &[Fault] = &[
         "node-slow",
         "Slow down",
         "s",
-        "It handles everything half a second late",
+        "Add a processing delay of 500 ms",
         Effect::Node(|node| vec![Operation::Slow { node, delay_us: 500_000 }]),
     ),
     fault(
         "node-skew",
-        "Clock ahead",
+        "Skew clock",
         "t",
-        "Its clock is set a minute ahead",
+        "Set the node's clock one minute ahead",
         Effect::Node(|node| vec![Operation::Skew { node, skew_us: 60_000_000 }]),
     ),
     fault(
         "node-well",
-        "Normal again",
+        "Reset delay and clock",
         "a",
-        "It is in time again, and its clock is right",
+        "Remove the processing delay and the clock skew",
         Effect::Node(|node| {
             vec![Operation::Slow { node, delay_us: 0 }, Operation::Skew { node, skew_us: 0 }]
         }),
     ),
     fault(
         "node-away",
-        "Move away",
+        "Add latency",
         "e",
-        "Its messages take 300 ms longer, either way",
+        "Add 300 ms to all messages to and from the node",
         Effect::Node(|node| {
             vec![Operation::Move { node, away_us: 300_000, degrees: (node * 137 % 360) as i16 }]
         }),
     ),
     fault(
         "node-near",
-        "Move back",
+        "Remove latency",
         "E",
-        "It stands among the others again",
+        "Remove the node's extra latency",
         Effect::Node(|node| vec![Operation::Move { node, away_us: 0, degrees: 0 }]),
     ),
     fault(
         "cut-one-way",
-        "Cut one way",
+        "Block one way",
         "o",
-        "What it sends never reaches the other node",
+        "Drop all messages from this node to the other one",
         Effect::Link(|from, to| vec![Operation::CutOneWay { from, to }]),
     ),
     fault(
         "delay-link",
         "Delay link",
         "l",
-        "Messages between the two take a second",
+        "Set the latency between the two nodes to 1 s",
         Effect::Link(|a, b| vec![Operation::DelayLink { a, b, latency_us: Some(1_000_000) }]),
     ),
     fault(
         "end-delay",
-        "End delay",
+        "Reset link delay",
         "L",
-        "Messages between the two take as long as everywhere",
+        "Restore the default latency between the two nodes",
         Effect::Link(|a, b| vec![Operation::DelayLink { a, b, latency_us: None }]),
     ),
     fault(
         "conflict",
-        "Conflict",
+        "Write conflict",
         "v",
-        "Both write one key at once, and both values are kept",
+        "Write one multi-value key on both nodes concurrently",
         Effect::Link(|a, b| vec![put(a, "tea"), put(b, "coffee")]),
     ),
 ];
@@ -200,5 +200,5 @@ fn put(node: u32, value: &str) -> Operation {
 
 #[cfg(test)]
 pub(in crate::lab) fn named(name: &str) -> &'static Fault {
-    FAULTS.iter().find(|fault| fault.name == name).expect("there is such a fault")
+    FAULTS.iter().find(|fault| fault.name == name).expect("unknown fault")
 }

@@ -24,32 +24,32 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
     Some(match done.last()? {
         Operation::Write { node: 0, .. } if done.len() == 1 && !is_complete => {
             let then = match view.strategy() {
-                Some(Strategy::Random) => "Each node asks another one now and then, chosen at random.",
-                _ => "It tells a few others, and they tell the rest.",
+                Some(Strategy::Random) => "Each node periodically synchronises with a random peer.",
+                _ => "It sends the write to a few peers, which forward it to the rest.",
             };
-            format!("{} knows something new. {then}", view.called(0))
+            format!("{} has a new write. {then}", view.called(0))
         }
         Operation::Write { .. } if spread.cut => {
-            "Only the writer’s side can hear of it. Now heal the network.".to_owned()
+            "The write cannot cross the partition. Now heal the network.".to_owned()
         }
         Operation::Write { node, .. } if !is_complete => {
-            format!("{} knows something new.", view.called(*node))
+            format!("{} has a new write.", view.called(*node))
         }
         Operation::Write { .. } => {
             let next = match (has_crashed, was_cut) {
-                (false, _) => " Now crash one.",
-                (true, false) => " Now cut the network.",
+                (false, _) => " Now crash a node.",
+                (true, false) => " Now partition the network.",
                 (true, true) => "",
             };
-            format!("All {} have it after {}.{next}", spread.up, hops(spread.hops))
+            format!("All {} nodes have the write after {}.{next}", spread.up, hops(spread.hops))
         }
         Operation::Crash(node) if was_cut => format!("{} is down.", view.called(*node)),
         Operation::Crash(node) => {
-            format!("{} is down. Now write something new: the others still get it.", view.called(*node))
+            format!("{} is down. Now write a value: it still reaches the other nodes.", view.called(*node))
         }
-        Operation::Cut(_) => "Nothing passes the cut. Now write something new.".to_owned(),
-        Operation::Heal if spread.converged => "The sides are one cluster again.".to_owned(),
-        Operation::Heal => "The sides compare what they know.".to_owned(),
+        Operation::Cut(_) => "No message crosses the partition. Now write a value.".to_owned(),
+        Operation::Heal if spread.converged => "The cluster has converged.".to_owned(),
+        Operation::Heal => "Anti-entropy is synchronising the two sides.".to_owned(),
         _ => return None,
     })
 }

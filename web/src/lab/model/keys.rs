@@ -27,24 +27,24 @@ pub enum Intent {
 /// Shortcuts and their descriptions. Fault shortcuts are listed in the fault table.
 pub const HELP: [(&str, &str); 19] = [
     ("Space", "Play or pause"),
-    (". ,", "One event further, back"),
-    ("] [", "One round further, back"),
-    ("g G", "To the start, to the end"),
-    ("f", "Fork here"),
+    (". ,", "Next event, previous event"),
+    ("] [", "Next round, previous round"),
+    ("g G", "Go to the start, go to the end"),
+    ("f", "Fork the run"),
     ("+ −", "Faster, slower"),
-    ("← → ↑ ↓", "Select a node, on the picture"),
-    ("Enter", "Into the inspector, from the picture"),
+    ("← → ↑ ↓", "Select a node (in the diagram)"),
+    ("Enter", "Focus the inspector (from the diagram)"),
     ("Esc", "Back"),
-    ("w", "Write at the node"),
-    ("i", "Increment at the node"),
+    ("w", "Write on the selected node"),
+    ("i", "Increment on the selected node"),
     ("d", "Delete the key in the form"),
     ("x", "Drop the node's next message"),
-    ("c", "Cut in halves"),
-    ("h", "Heal all cuts"),
-    ("1 2 3 …", "The views, in the order of their list"),
+    ("c", "Partition the network"),
+    ("h", "Heal the network"),
+    ("1 2 3 …", "Switch view"),
     ("/", "Search events"),
-    ("m", "Meter"),
-    ("?", "This help"),
+    ("m", "Toggle the performance meter"),
+    ("?", "Show this help"),
 ];
 
 /// Returns the effect of a key press. Keys in fields and dialogs, and those with modifiers, are ignored.
@@ -176,23 +176,30 @@ mod tests {
         let (mut view, _) = View::new();
         assert_eq!(intent(&key("o"), &view), Some(Intent::Name(faults::named("cut-one-way"))));
         view.act(Action::AskOther(faults::named("cut-one-way")));
-        assert!(view.form.between.is_none() && view.refused.is_some(), "from whom?");
+        assert!(view.form.between.is_none() && view.refused.is_some(), "no node is selected");
         view.act(Action::Select(Some(3)));
         assert_eq!(view.act(Action::AskOther(faults::named("cut-one-way"))), []);
         view.act(Action::Other("n3".into()));
         assert_eq!(view.act(Action::OtherNamed), []);
-        assert!(view.refused.is_some() && view.form.between.is_some(), "not with itself: it is asked again");
+        assert!(
+            view.refused.is_some() && view.form.between.is_some(),
+            "the same node is rejected, and the prompt stays"
+        );
         view.act(Action::Other("n7".into()));
         assert_eq!(view.act(Action::OtherNamed).len(), 1);
         assert_eq!(view.form.between, None);
-        assert_eq!(view.act(Action::OtherNamed), [], "only what was asked for");
+        assert_eq!(view.act(Action::OtherNamed), [], "no fault is pending");
     }
 
     #[test]
     fn enter_moves_focus_to_inspector() {
         let (mut view, _) = View::new();
         let enter = Key { target_id: RING_ID.into(), ..key("Enter") };
-        assert_eq!(intent(&enter, &view), Some(Intent::Act(Action::SelectBy(1))), "there has to be a node");
+        assert_eq!(
+            intent(&enter, &view),
+            Some(Intent::Act(Action::SelectBy(1))),
+            "a node must be selected first"
+        );
         view.act(Action::Select(Some(3)));
         assert_eq!(intent(&enter, &view), Some(Intent::Inspect));
         assert_eq!(intent(&key("Enter"), &view), None);

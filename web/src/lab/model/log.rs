@@ -154,7 +154,7 @@ mod tests {
         assert_eq!((words(&log, 4), words(&log, 2)), ("ba".into(), "a".into()));
         log.turn(0);
         log.take(fault(1, "A"), 2);
-        assert_eq!(words(&log, 4), "bA", "what is told again takes the place of what was told");
+        assert_eq!(words(&log, 4), "bA", "resent lines replace the earlier ones");
     }
 
     #[test]
@@ -162,7 +162,7 @@ mod tests {
         let (mut log, added) = (Log::default(), line(0, Topic::Change, "a"));
         log.take(vec![added.clone()], 0);
         log.take(vec![added.clone()], 0);
-        assert_eq!(words(&log, 0), "aa", "it was done twice");
+        assert_eq!(words(&log, 0), "aa", "both identical events are kept");
         log.turn(0);
         log.take(vec![added.clone(), added], 1);
         assert_eq!(words(&log, 1), "aa");

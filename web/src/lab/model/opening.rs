@@ -15,7 +15,7 @@ use crate::share::link::{Opened, Recipe};
 use std::rc::Rc;
 
 /// The name of a setup that is not a preset.
-pub(in crate::lab) const OWN: &str = "Own setup";
+pub(in crate::lab) const OWN: &str = "Custom setup";
 
 /// The result of opening a link.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -135,9 +135,10 @@ fn first_rumor() -> Preset {
         speed: SLOW,
         ..preset(
             "first-rumor",
-            "First rumor",
-            "Gossip: who writes something tells a few others, and each of them tells those next to it. So even a large \
-               cluster knows it after two or three hops. Try what happens when nodes crash or the network is cut.",
+            "Gossip broadcast",
+            "The writer sends a write to a few peers, and some of them forward it. Even a large \
+             cluster has it after two or three hops. Crash a node or partition the network to see how \
+             the cluster recovers.",
         )
     }
 }
@@ -149,10 +150,10 @@ fn tree_against_random() -> Preset {
         script: vec![write(500, 0, "color", "green")],
         ..preset(
             "tree-against-random",
-            "Tree against random",
-            "With the random strategy nothing is sent at the moment of a change: each node asks one random other once a \
-               second, so the news grows slowly, then fast, then waits for the last few. “Compare strategies” shows it beside the \
-               tree.",
+            "Random gossip",
+            "The random strategy does not broadcast writes. Each node synchronises with one random \
+             peer per second, so propagation starts slowly, accelerates, and has a long tail. \
+             “Compare strategies” shows it next to the tree.",
         )
     }
 }
@@ -173,9 +174,9 @@ fn partition() -> Preset {
         ..preset(
             "partition",
             "Partition and heal",
-            "The network falls into two halves at 1.5 s, each side writes its own value and counts, and the cut ends at 9 s. \
-               Look at one node of each side while they disagree, and again after the heal: the later write wins everywhere \
-               and no increment is lost.",
+            "The network splits in half at 1.5 s and heals at 9 s. Each side writes a register and \
+             increments a counter. Inspect a node on each side before and after the heal: the later \
+             write wins (last-writer-wins), and no increment is lost.",
         )
     }
 }
@@ -186,9 +187,10 @@ fn loss() -> Preset {
         script: vec![write(500, 0, "color", "green")],
         ..preset(
             "loss",
-            "20 % loss",
-            "The bare tree sends each thing once, and one message in five is lost, so whole branches miss \
-               it. Its rounds compare no states, so they hear late, or never. Choose Hybrid while it runs: random push-pull fills the holes.",
+            "20% packet loss",
+            "The tree strategy sends each write once, so 20% loss leaves whole subtrees without it. \
+             It has no anti-entropy, so they receive the write late or never. Switch to Hybrid during \
+             the run: push-pull repairs the gaps.",
         )
     }
 }
@@ -201,10 +203,10 @@ fn tokens() -> Preset {
         script: writes.collect(),
         ..preset(
             "tokens",
-            "Too few tokens",
-            "Each node gets 12 tokens every 4 seconds, and twelve writes come within two. News and questions take a token; \
-               greetings and answers to probes take none. What is denied is not lost: it waits, several changes share one message, \
-               and go out with the next tokens.",
+            "Rate limiting",
+            "Each node gets 12 tokens every 4 seconds, and twelve writes occur within two seconds. \
+             Updates and requests use a token; handshakes and probe acknowledgements do not. \
+             Throttled writes are queued, batched, and sent after the next refill.",
         )
     }
 }
@@ -224,10 +226,10 @@ fn conflict() -> Preset {
         speed: REAL_TIME,
         ..preset(
             "conflict",
-            "Conflict on one key",
-            "n03 and n17 write the same key a millisecond apart, so neither knew of the other. The key is multi-value: every node \
-             keeps both values and shows them. At 6 s n08, which has seen both, writes a third, and the conflict is gone \
-             everywhere. Of a key that is set in the usual way only the later value stays.",
+            "Concurrent writes",
+            "n03 and n17 write the same key concurrently, 1 ms apart. The key is a multi-value \
+             register, so every node keeps both values. At 6 s, n08 has seen both and writes a third, \
+             which resolves the conflict. An ordinary register keeps only the later value.",
         )
     }
 }
@@ -243,9 +245,9 @@ fn flapping() -> Preset {
         ..preset(
             "flapping",
             "Flapping node",
-            "n07 crashes three times, and starts again three seconds later each time. Watch its column: the others \
-             suspect it when it does not answer, and each new life, with a higher number than the one before, is believed \
-             at once.",
+            "n07 crashes three times and restarts three seconds after each crash. Watch its column: \
+             peers suspect it when probes time out, and mark it alive as soon as it returns with a \
+             higher generation.",
         )
     }
 }
@@ -258,10 +260,10 @@ fn suspicion() -> Preset {
         speed: REAL_TIME,
         ..preset(
             "suspicion",
-            "False suspicion refuted",
-            "The process of n12 stands still for six seconds and answers nobody, so the others suspect \
-             it: diamonds in its column. They wait before they call it dead; when it goes on it hears of the suspicion \
-             and denies it with a higher number, and the diamonds are gone.",
+            "Refuted suspicion",
+            "n12 is paused for six seconds, so its peers suspect it (diamonds in its column). It \
+             resumes before the suspicion times out and refutes it with a higher incarnation number, \
+             as in SWIM.",
         )
     }
 }
@@ -277,8 +279,9 @@ fn slow() -> Preset {
         ..preset(
             "slow",
             "Slow node",
-            "n01 handles everything 800 ms late, so its half of the tree waits while the other half turns green. But the \
-               leaves send on to nodes further up: that half gets the write from below, as “Way of the write” shows. n01 has it last.",
+            "n01 has a processing delay of 800 ms, so its half of the tree lags. Leaves also forward \
+             to nodes higher up, so that half receives the write from below, as “Propagation tree” \
+             shows. n01 receives it last.",
         )
     }
 }
@@ -291,9 +294,10 @@ fn ocean() -> Preset {
         speed: -0.4,
         ..preset(
             "ocean",
-            "Across an ocean",
-            "The nodes stand in two zones, far apart. One rumor takes the write at 2 s across, and it spreads over there. Drag a node out of \
-             its zone and write again: the further it stands, the later it hears.",
+            "Two zones",
+            "The nodes are in two distant zones. One message carries the write at 2 s to the other \
+             zone, where it spreads locally. Drag a node out of its zone and write again: its latency \
+             grows with the distance.",
         )
     }
 }
@@ -308,8 +312,8 @@ fn mass_restart() -> Preset {
         ..preset(
             "mass-restart",
             "Mass restart",
-            "Thirty of forty nodes crash at 3 s and start again a second later with nothing: no members, no data. They \
-             join through the first nodes and ask for what they lack, and all forty have the value again within two \
+            "Thirty of forty nodes crash at 3 s and restart a second later without members or data. \
+             They rejoin through the seeds and synchronise. All forty have the value within two \
              seconds of the restart.",
         )
     }
@@ -322,8 +326,8 @@ fn thousand() -> Preset {
         ..preset(
             "thousand",
             "1,000 nodes",
-            "The full protocol on a thousand nodes: each is told once, so the news takes 999 messages, and it is everywhere \
-               after 3 hops. Ten times as many nodes cost one hop more.",
+            "The full protocol on 1,000 nodes. Each node receives the write once, so the broadcast \
+             takes 999 messages and 3 hops. Ten times as many nodes add one hop.",
         )
     }
 }
@@ -398,7 +402,7 @@ mod tests {
                     other => panic!("{other:?}"),
                 }
             }
-            panic!("that is over");
+            panic!("the time has already passed");
         }
     }
 
@@ -416,18 +420,18 @@ mod tests {
 
     /// Returns the number of nodes that see `of` with `status`.
     fn believing(frame: &Frame, of: u32, status: Status) -> usize {
-        let Shown::Beliefs(matrix) = &text(frame).shown else { panic!("beliefs were asked for") };
+        let Shown::Beliefs(matrix) = &text(frame).shown else { panic!("expected the membership matrix") };
         let column = matrix.cells.chunks(matrix.columns as usize).map(|row| row[of as usize]);
         column.filter(|known| *known == Known::Status(status)).count()
     }
 
     fn text(frame: &Frame) -> &Text {
-        frame.text.as_deref().expect("asked for")
+        frame.text.as_deref().expect("the data was requested")
     }
 
     fn value(frame: &Frame) -> String {
-        let detail = text(frame).node.as_ref().expect("asked for");
-        detail.inside.as_ref().expect("it is up").entries[0].value.clone()
+        let detail = text(frame).node.as_ref().expect("the data was requested");
+        detail.inside.as_ref().expect("the node is running").entries[0].value.clone()
     }
 
     #[test]
@@ -451,8 +455,14 @@ mod tests {
         assert_eq!((one.as_str(), other.as_str()), ("\"red\"", "\"blue\""));
         let healed = run.at(25_000, 3);
         assert!(healed.spread.converged && !healed.spread.cut);
-        let entries =
-            &text(&healed).node.as_ref().expect("asked for").inside.as_ref().expect("it is up").entries;
+        let entries = &text(&healed)
+            .node
+            .as_ref()
+            .expect("the data was requested")
+            .inside
+            .as_ref()
+            .expect("the node is running")
+            .entries;
         let values: Vec<&str> = entries.iter().map(|entry| entry.value.as_str()).collect();
         assert_eq!(values, ["\"blue\"", "2"]);
     }
@@ -482,7 +492,7 @@ mod tests {
         assert_eq!(believing(&back, 7, Status::Alive), 20);
         let end = run.at(26_000, 7);
         assert_eq!(believing(&end, 7, Status::Alive), 20);
-        assert_eq!(text(&end).node.as_ref().expect("asked for").generation.0, 4);
+        assert_eq!(text(&end).node.as_ref().expect("the data was requested").generation.0, 4);
     }
 
     #[test]
@@ -504,11 +514,16 @@ mod tests {
             suspected = suspected.max(believing(&frame, 12, Status::Suspect));
             down += believing(&frame, 12, Status::Down);
         }
-        assert!(suspected > 0 && down == 0, "{suspected} suspected it, {down} held it for dead");
+        assert!(suspected > 0 && down == 0, "{suspected} suspected it, {down} marked it down");
         let end = run.at(12_000, 12);
         assert_eq!(believing(&end, 12, Status::Alive), 20);
-        let inside = text(&end).node.as_ref().and_then(|detail| detail.inside.clone()).expect("it is up");
-        let own = inside.members.iter().find(|member| member.node == Some(12)).expect("it knows itself");
+        let inside =
+            text(&end).node.as_ref().and_then(|detail| detail.inside.clone()).expect("the node is running");
+        let own = inside
+            .members
+            .iter()
+            .find(|member| member.node == Some(12))
+            .expect("a node is in its own member list");
         assert!(own.incarnation.0 > 1, "{own:?}");
     }
 
@@ -517,8 +532,8 @@ mod tests {
         let mut run = Watched::new(slow());
         let early = run.at(2_500, 1);
         let has = |node: usize| early.marks[node].news == crate::draw::nodes::News::Has;
-        assert!([2, 5, 6, 11, 12, 13, 14].into_iter().all(has), "the right side has it");
-        assert!(![1, 3, 4, 7, 8, 9, 10].into_iter().any(has), "the left side has not");
+        assert!([2, 5, 6, 11, 12, 13, 14].into_iter().all(has), "the right subtree has the write");
+        assert!(![1, 3, 4, 7, 8, 9, 10].into_iter().any(has), "the left subtree does not have the write");
         let late = run.at(2_850, 1);
         assert_eq!((late.spread.informed, late.marks[1].news), (30, crate::draw::nodes::News::Lacks));
         assert_eq!(run.at(6_000, 1).spread.informed, 31);

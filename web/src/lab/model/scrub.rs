@@ -74,11 +74,7 @@ mod tests {
             branch("heal", Some(1), 3_000_000),
         ];
         assert_eq!(forks(&branches, 0, 5_000_000), [40.0]);
-        assert_eq!(
-            forks(&branches, 1, 5_000_000),
-            [40.0, 60.0],
-            "its own beginning, and the one that leaves it"
-        );
+        assert_eq!(forks(&branches, 1, 5_000_000), [40.0, 60.0], "its own fork point and its child's");
         assert_eq!(branch_label(&branches[1]), "crash n12 at 2.000 s");
         assert_eq!(value_text(1_000_000, 2_000_000), "1.000 s of 2.000 s played");
     }

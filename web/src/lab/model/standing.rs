@@ -58,15 +58,15 @@ impl Standing {
         match self {
             Self::Nothing => "No run".to_owned(),
             Self::Starting => "Starting…".to_owned(),
-            Self::AllDown => "No node is up".to_owned(),
-            Self::Quiet => "No write yet".to_owned(),
-            Self::Spreading => format!("Spreading {informed} of {up}"),
+            Self::AllDown => "No node is running".to_owned(),
+            Self::Quiet => "No writes yet".to_owned(),
+            Self::Spreading => format!("Propagating, {informed} of {up}"),
             Self::Missing => format!("Latest write missing, 0 of {up}"),
-            Self::Settling => format!("Settling, {informed} of {up} have the latest"),
+            Self::Settling => format!("Converging, {informed} of {up} have the write"),
             Self::Converged => format!("Converged, {up} of {up}"),
             Self::Partitioned if spread.since_us.is_none() => "Partitioned".to_owned(),
-            Self::Partitioned => format!("Partitioned, {informed} of {up} have it"),
-            Self::Diverged if informed == up => "Diverged: some lack an older write".to_owned(),
+            Self::Partitioned => format!("Partitioned, {informed} of {up} have the write"),
+            Self::Diverged if informed == up => "Diverged, older write missing".to_owned(),
             Self::Diverged => format!("Diverged, {informed} of {up}"),
         }
     }
@@ -75,18 +75,22 @@ impl Standing {
     pub fn explained(self) -> &'static str {
         match self {
             Self::Nothing => "There is no cluster.",
-            Self::Starting => "The nodes are being started.",
+            Self::Starting => "The nodes are starting.",
             Self::AllDown => "Every node has crashed or left. Restart one.",
-            Self::Quiet => "Nothing has been written yet: all nodes hold the same, which is nothing.",
-            Self::Spreading => "The latest write is on its way to the others.",
+            Self::Quiet => "Nothing has been written, so all stores are empty.",
+            Self::Spreading => "The latest write is propagating.",
             Self::Missing => {
-                "No node that is up is known to have the latest write. Only a message or saved data can still bring it."
+                "No running node is known to have the latest write. Only an in-flight message or \
+                 stored data can restore it."
             }
-            Self::Settling => "Everyone has the latest write, but some still lack an older one.",
-            Self::Converged => "All nodes that are up hold exactly the same.",
-            Self::Partitioned => "The network is cut: nothing passes between its parts until it is healed.",
+            Self::Settling => "All nodes have the latest write, but some are missing an older one.",
+            Self::Converged => "All running nodes have the same state.",
+            Self::Partitioned => {
+                "The network is partitioned. No message crosses the partition until it heals."
+            }
             Self::Diverged => {
-                "Some nodes lack a write, and nothing is under way to them. With the bare tree it may come late, or never."
+                "Some nodes are missing a write that is not in flight. The tree strategy may deliver \
+                 it late or never."
             }
         }
     }
@@ -122,23 +126,23 @@ mod tests {
 
     #[test]
     fn every_status_has_a_label() {
-        check(|_| {}, Standing::Spreading, "Spreading 74 of 100");
-        check(|s| s.since_us = None, Standing::Quiet, "No write yet");
-        check(|s| s.cut = true, Standing::Partitioned, "Partitioned, 74 of 100 have it");
+        check(|_| {}, Standing::Spreading, "Propagating, 74 of 100");
+        check(|s| s.since_us = None, Standing::Quiet, "No writes yet");
+        check(|s| s.cut = true, Standing::Partitioned, "Partitioned, 74 of 100 have the write");
         let converged = |s: &mut Spread| (s.informed, s.converged, s.paths_cut) = (100, true, 1);
-        check(converged, Standing::Converged, "Converged, 100 of 100, 1 path cut");
-        check(|s| s.paths_cut = 3, Standing::Spreading, "Spreading 74 of 100, 3 paths cut");
+        check(converged, Standing::Converged, "Converged, 100 of 100, 1 path blocked");
+        check(|s| s.paths_cut = 3, Standing::Spreading, "Propagating, 74 of 100, 3 paths blocked");
         check(
             |s| (s.cut, s.paths_cut) = (true, 2),
             Standing::Partitioned,
-            "Partitioned, 74 of 100 have it, 2 paths cut",
+            "Partitioned, 74 of 100 have the write, 2 paths blocked",
         );
         check(|s| (s.informed, s.converged) = (100, true), Standing::Converged, "Converged, 100 of 100");
-        check(|s| s.informed = 100, Standing::Settling, "Settling, 100 of 100 have the latest");
+        check(|s| s.informed = 100, Standing::Settling, "Converging, 100 of 100 have the write");
         check(|s| (s.owed, s.repairs) = (false, false), Standing::Diverged, "Diverged, 74 of 100");
-        check(|s| s.owed = false, Standing::Spreading, "Spreading 74 of 100");
+        check(|s| s.owed = false, Standing::Spreading, "Propagating, 74 of 100");
         check(|s| s.informed = 0, Standing::Missing, "Latest write missing, 0 of 100");
-        check(|s| s.up = 0, Standing::AllDown, "No node is up");
+        check(|s| s.up = 0, Standing::AllDown, "No node is running");
         assert_eq!(Standing::Nothing.words(&Spread::default()), "No run");
     }
 }

@@ -53,7 +53,7 @@ impl Pair {
 
     /// Applies the fault with this shortcut to the selected node.
     fn fault(&mut self, key: &str) {
-        let fault = faults::of_key(key, self.view.state_of_selected()).expect("the key of a fault");
+        let fault = faults::of_key(key, self.view.state_of_selected()).expect("the key is a fault shortcut");
         self.act(Action::Fault(fault, None));
     }
 
@@ -82,12 +82,12 @@ impl Pair {
 fn run_is_starting_until_first_frame() {
     let (mut view, _) = View::new();
     assert_eq!(view.standing(), Standing::Starting);
-    view.refused = Some("it cannot be".to_owned());
+    view.refused = Some("rejected".to_owned());
     assert_eq!(view.standing(), Standing::Nothing);
     let mut pair = Pair::new();
     pair.play(3);
     let commands = pair.view.act(Action::NewRun);
-    assert_eq!(pair.view.standing(), Standing::Starting, "not as the run before stood");
+    assert_eq!(pair.view.standing(), Standing::Starting, "the previous run's status is cleared");
     pair.obey(commands);
     assert_eq!(pair.view.standing(), Standing::Quiet);
 }
@@ -121,22 +121,25 @@ fn guide_advances_with_each_action() {
     assert_eq!(said(None, 100_000), "", "nothing has happened");
     assert_eq!(
         said(None, 520_000),
-        "n00 knows something new. It tells a few others, and they tell the rest."
+        "n00 has a new write. It sends the write to a few peers, which forward it to the rest."
     );
-    assert_eq!(said(None, 1_000_000), "All 50 have it after 2 hops. Now crash one.");
+    assert_eq!(said(None, 1_000_000), "All 50 nodes have the write after 2 hops. Now crash a node.");
     assert!(said(Some(Trial::Crash), 2_000_000).contains("is down. Now write"));
     let words = said(Some(Trial::Write), 9_000_000);
-    assert!(words.starts_with("All 49 have it") && words.ends_with("Now cut the network."), "{words}");
-    assert!(said(Some(Trial::Cut), 10_000_000).ends_with("Now write something new."));
+    assert!(
+        words.starts_with("All 49 nodes have the write") && words.ends_with("Now partition the network."),
+        "{words}"
+    );
+    assert!(said(Some(Trial::Cut), 10_000_000).ends_with("Now write a value."));
     assert_eq!(
         said(Some(Trial::Write), 11_000_000),
-        "Only the writer’s side can hear of it. Now heal the network."
+        "The write cannot cross the partition. Now heal the network."
     );
-    assert_eq!(said(Some(Trial::Heal), 20_000_000), "The sides are one cluster again.");
+    assert_eq!(said(Some(Trial::Heal), 20_000_000), "The cluster has converged.");
     pair.act(Action::Do(Operation::Pause(7)));
     pair.act(Action::Try(Trial::Crash));
     pair.play_to(21_000_000);
-    assert_eq!(guide(&pair.view), None, "it does not know what a pause does to the others");
+    assert_eq!(guide(&pair.view), None, "the guide does not cover pauses");
 }
 
 #[test]
@@ -154,9 +157,9 @@ fn setup_change_at_start_creates_new_run() {
     assert_eq!((pair.view.run, pair.view.spread.up, pair.view.changed), (2, 12, true));
     pair.act(Action::Edit(Edit::Type(Field::Nodes, "0".into())));
     assert!(pair.view.errors[&Field::Nodes].contains("1 to 1,000"));
-    assert_eq!(pair.view.spread.up, 12, "the last run that made sense stands");
+    assert_eq!(pair.view.spread.up, 12, "the last valid run remains");
     pair.act(Action::NewRun);
-    assert_eq!(pair.view.run, 2, "an impossible setup starts nothing");
+    assert_eq!(pair.view.run, 2, "an invalid setup does not start a run");
     pair.act(Action::Edit(Edit::Type(Field::Nodes, "20".into())));
     assert!(pair.view.errors.is_empty());
     assert_eq!(pair.view.spread.up, 20);
@@ -209,18 +212,23 @@ fn node_actions_require_a_selection() {
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("Select a node")));
     pair.act(Action::SelectBy(1));
     pair.act(Action::SelectBy(-1));
-    assert_eq!(pair.view.selected, Some(49), "around the ring");
+    assert_eq!(pair.view.selected, Some(49), "the selection wraps around");
     pair.act(Action::Write);
     pair.act(Action::Increment);
     assert_eq!(pair.view.form.value, "blue", "the next value is proposed");
-    let entries =
-        &pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("it is up").entries;
+    let entries = &pair
+        .view
+        .detail
+        .as_ref()
+        .and_then(|detail| detail.inside.as_ref())
+        .expect("the node is running")
+        .entries;
     let entries: Vec<_> = entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_str())).collect();
     assert_eq!(entries, [("color", "\"red\""), ("visits", "1")]);
     pair.fault("k");
     assert_eq!(pair.view.detail.as_ref().map(|detail| detail.state), Some(NodeState::Down));
     pair.act(Action::Write);
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not up")));
+    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not running")));
     pair.fault("k");
     assert!(pair.view.detail.as_ref().is_some_and(|detail| detail.state.is_up()));
 }
@@ -232,8 +240,9 @@ fn custom_value_stays_in_form() {
     pair.act(Action::Value("{\"a\": [1]}".into()));
     pair.act(Action::Write);
     assert_eq!(pair.view.form.value, "{\"a\": [1]}");
-    let inside = pair.view.detail.as_ref().and_then(|detail| detail.inside.clone()).expect("it is up");
-    assert_eq!(inside.entries[0].value, "{\"a\":[1]}", "JSON is taken as JSON");
+    let inside =
+        pair.view.detail.as_ref().and_then(|detail| detail.inside.clone()).expect("the node is running");
+    assert_eq!(inside.entries[0].value, "{\"a\":[1]}", "a JSON value is parsed");
 }
 
 #[test]
@@ -256,23 +265,23 @@ fn one_way_cut_is_reported_and_healed_without_partition() {
     pair.act(Action::Other("7".into()));
     pair.fault("o");
     let words = |view: &View| view.standing().words(&view.spread);
-    assert_eq!(words(&pair.view), "No write yet, 1 path cut");
+    assert_eq!(words(&pair.view), "No writes yet, 1 path blocked");
     assert_eq!((pair.view.parts, pair.view.spread.has_cuts()), (1, true));
     assert_eq!(pair.view.signs, PathSigns { cut: true, ..PathSigns::default() });
     let trouble = |view: &View| view.detail.as_ref().expect("selected").trouble.facts();
-    assert_eq!(trouble(&pair.view), [("Paths cut", "to n07".to_owned())]);
+    assert_eq!(trouble(&pair.view), [("Blocked paths", "to n07".to_owned())]);
     pair.fault("l");
     assert_eq!(trouble(&pair.view)[1], ("Slow paths", "to and from n07".to_owned()));
     pair.act(Action::Select(Some(7)));
-    assert_eq!(trouble(&pair.view)[0], ("Paths cut", "from n03".to_owned()));
+    assert_eq!(trouble(&pair.view)[0], ("Blocked paths", "from n03".to_owned()));
     pair.play(20);
-    assert_eq!(words(&pair.view), "Converged, 50 of 50, 1 path cut");
+    assert_eq!(words(&pair.view), "Converged, 50 of 50, 1 path blocked");
     pair.act(Action::Do(Operation::Heal));
     assert_eq!(words(&pair.view), "Converged, 50 of 50");
     pair.act(Action::Do(Operation::Slow { node: 7, delay_us: 500_000 }));
     pair.act(Action::Do(Operation::Skew { node: 7, skew_us: 60_000_000 }));
     let names: Vec<&str> = trouble(&pair.view).into_iter().map(|(name, _)| name).collect();
-    assert_eq!(names, ["Slow by", "Clock off by", "Slow paths"]);
+    assert_eq!(names, ["Processing delay", "Clock skew", "Slow paths"]);
 }
 
 #[test]
@@ -313,7 +322,7 @@ fn highlights_are_not_evicted_by_messages() {
     let mut pair = Pair::new();
     (0..60).for_each(|_| pair.play(1));
     let shown = pair.view.shown_lines(500);
-    assert!(shown.iter().any(|line| line.text.contains("was asked: set")), "{}", shown.len());
+    assert!(shown.iter().any(|line| line.text.contains("write request: set")), "{}", shown.len());
 }
 
 #[test]
@@ -459,9 +468,9 @@ fn setup_follows_current_time() {
     pair.act(Action::Seek(1_000_000));
     assert_eq!(shown(&pair), (Strategy::Hybrid, "0".to_owned()));
     assert_eq!(pair.view.scenario.as_ref().map(|scenario| scenario.tuning.strategy), Some(Strategy::Hybrid));
-    assert_eq!(pair.view.setup.text(Field::Nodes), "60", "that is for the next run");
+    assert_eq!(pair.view.setup.text(Field::Nodes), "60", "the node count applies to the next run");
     pair.play(2);
-    assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "played on, it is set again");
+    assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "playing forward reapplies the settings");
     pair.act(Action::Seek(1_000_000));
     pair.act(Action::Edit(Edit::Strategy(Strategy::Tree)));
     pair.play(1);
@@ -489,7 +498,7 @@ fn setup_survives_operation_limit() {
     pair.act(Action::Do(Operation::Crash(1)));
     assert_eq!(pair.view.branch, 1);
     pair.act(Action::Seek(2_400_000));
-    assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "a branch knows it too");
+    assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "a branch inherits the settings");
 }
 
 #[test]
@@ -520,8 +529,9 @@ fn branch_switch_completes_on_slow_machine() {
 
 /// Returns a link to the current run.
 fn link(pair: &mut Pair) -> String {
-    let Report::Record(record) = pair.worker.obey(Command::Record) else { panic!("there is a run") };
-    write(&Shared { recipe: pair.view.recipe(), acts: record.log, at_us: record.now_us }).expect("it fits")
+    let Report::Record(record) = pair.worker.obey(Command::Record) else { panic!("a run is open") };
+    write(&Shared { recipe: pair.view.recipe(), acts: record.log, at_us: record.now_us })
+        .expect("within the size limit")
 }
 
 #[test]
@@ -534,7 +544,7 @@ fn link_reproduces_run_with_setting_changes() {
     pair.play(1);
     let link = link(&mut pair);
     let mut other = Pair::new();
-    let opened = read(&link).expect("it holds a run").expect("it opens");
+    let opened = read(&link).expect("the query contains a run").expect("the input is valid");
     other.act(Action::OpenLink(Ok(Box::new(opened))));
     while other.view.now_us < pair.view.now_us {
         let look = other.view.look();
@@ -544,10 +554,10 @@ fn link_reproduces_run_with_setting_changes() {
     assert_eq!(other.view.link_note, Some(LinkNote::Opened(pair.view.series.operations().len() + 1)));
     let figures = |view: &View| (view.spread, view.parts, view.totals, view.preset, view.recipe());
     assert_eq!(figures(&other.view), figures(&pair.view));
-    assert_eq!(other.view.parts, 3, "the cut is of these three, not of a half");
+    assert_eq!(other.view.parts, 3, "the partition is restored exactly, not as halves");
     other.act(Action::NewRun);
     other.play(3);
-    assert_eq!(other.view.parts, 3, "in a new run, too");
+    assert_eq!(other.view.parts, 3, "a new run keeps the exact partition");
 }
 
 #[test]
@@ -561,13 +571,15 @@ fn linked_run_shows_settings_at_link_time() {
     pair.play(1);
     let link = link(&mut pair);
     let mut other = Pair::new();
-    other.act(Action::OpenLink(Ok(Box::new(read(&link).expect("it holds a run").expect("it opens")))));
+    other.act(Action::OpenLink(Ok(Box::new(
+        read(&link).expect("the query contains a run").expect("the input is valid"),
+    ))));
     while let Some(to_us) = other.view.goal_us {
         let look = other.view.look();
         other.obey(vec![Command::Advance { to_us, look }]);
     }
     let shown = |pair: &Pair| {
-        let scenario = pair.view.scenario.as_ref().expect("there is a run");
+        let scenario = pair.view.scenario.as_ref().expect("a run is open");
         (pair.view.now_us, pair.view.setup.clone(), scenario.tuning, scenario.network)
     };
     assert_eq!(shown(&other), shown(&pair));
@@ -611,7 +623,7 @@ fn recording_opens_and_invalid_file_changes_nothing() {
     assert_eq!((pair.view.run, pair.view.nodes(), pair.view.now_us), (1, 2, 2_000_000));
     pair.act(Action::Select(Some(1)));
     pair.fault("k");
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not changed")));
+    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("read-only")));
 }
 
 const CRASHED: &str = "{\"at\":1000000,\"node\":\"a\",\"event\":\"crashed\"}";
@@ -637,7 +649,7 @@ fn last_valid_of_two_pending_files_is_played() {
         }
         pair.act(Action::Seek(1_000_000));
         assert_eq!((pair.view.nodes(), pair.view.now_us), (nodes, 1_000_000), "then {last}");
-        assert_eq!(pair.view.spread.up, nodes - 1, "the frames are taken, then {last}");
+        assert_eq!(pair.view.spread.up, nodes - 1, "frames are still applied after opening {last}");
     }
 }
 
@@ -647,7 +659,7 @@ fn replay_restarts_empty_after_worker_failure() {
     let mut open = |view: &mut View| {
         let commands = view.act(file(CRASHED));
         let Report::Opened { run, opened: Ok(facts) } = pair.worker.obey(commands[0].clone()) else {
-            panic!("it is a trace")
+            panic!("a valid trace")
         };
         view.take_opened(run, *facts);
     };
@@ -661,7 +673,7 @@ fn replay_restarts_empty_after_worker_failure() {
         assert!(view.scenario.is_none());
     }
     open(view);
-    assert_eq!((view.run, view.nodes()), (2, 1), "a number of its own");
+    assert_eq!((view.run, view.nodes()), (2, 1), "run numbers are not reused");
     let (mut lab, _) = View::new();
     assert!(matches!(lab.begin_again()[..], [Command::Start { run: 2, .. }]));
 }

@@ -40,7 +40,7 @@ struct Scene {
 
 const FIRST: Scene = Scene {
     step: 1,
-    title: "The secret life of gossip",
+    title: "One copy on every node",
     button: "",
     at_ms: 500,
     strategy: Strategy::Hybrid,
@@ -50,40 +50,43 @@ const FIRST: Scene = Scene {
     is_over: |_| true,
     during: "",
     result: |_, _| {
-        "Fifty computers, called nodes, each keep a copy of the same data. None of them leads. n00 knows something new: \
-         green knows it, hollow does not yet."
+        "Fifty computers, called nodes, each keep a copy of the same data: a replica. There is no \
+         leader. n00 has just written a new value. Green nodes have it; hollow nodes do not yet."
             .into()
     },
 };
 
 const CUT: Scene = Scene {
     step: 5,
-    title: "The network is cut",
-    button: "Cut the network",
+    title: "The network splits",
+    button: "Split the network",
     at_ms: 5_000,
     view_kind: ViewKind::Ring,
     operations: || vec![Operation::Cut((25..50).collect())],
     result: |_, _| {
-        "Nothing passes between the two halves. No node needs anybody’s permission to write, so both go on working. \
-         Whoever gives no answer is first suspected, and then counts as down until it is heard again.".into()
+        "No message passes between the halves: a network partition. Both halves still accept writes. \
+         A node that does not respond is first suspected, then marked down until it responds again. \
+         This failure detector is called SWIM."
+            .into()
     },
     ..FIRST
 };
 
 const HEAL: Scene = Scene {
     step: 6,
-    title: "The halves meet again",
+    title: "The halves reconnect",
     button: "Heal the network",
     at_ms: 8_500,
     speed: CALM,
     operations: || vec![Operation::Heal],
     is_over: |view| view.spread.converged,
-    during: "Every second each node compares a short fingerprint of its data, a hash, with another one. Where they differ, \
-             the two send each other what is missing.",
+    during: "Every second, each node compares a hash of its data with another node. If the hashes differ, \
+        they exchange the missing writes. This is anti-entropy.",
     result: |view, _| {
         format!(
-            "Nodes compared fingerprints of their data and sent what was missing. All {} agree, without anybody’s help: the drink is \
-             coffee, the later write, and both visits count. Click a node to see its data.",
+            "Anti-entropy sent the missing writes, and all {} nodes agree. The drink is coffee, the \
+             later write (last-writer-wins). Both visits count, because the counter is a CRDT: a data \
+             type whose copies merge automatically.",
             view.spread.up
         )
     },
@@ -94,15 +97,16 @@ const SCENES: &[Scene] = &[
     FIRST,
     Scene {
         step: 2,
-        title: "News spreads",
-        button: "Tell the others",
+        title: "The write spreads",
+        button: "Spread the write",
         speed: SLOW - 0.3,
         operations: Vec::new,
         is_over: has_spread,
-        during: "n00 tells a few others, and they tell the rest.",
+        during: "n00 sends the write to a few nodes, which forward it to the rest.",
         result: |view, _| {
             format!(
-                "n00 told a few others, and they told the rest. All {} have it after {} and {}. Ten times as many nodes take one more hop.",
+                "n00 sent the write to a few nodes, which forwarded it: a gossip broadcast. All {} \
+                 have it after {} and {}. Ten times as many nodes need one more hop.",
                 view.spread.up,
                 hops(view.spread.hops),
                 span(took_us(view))
@@ -117,22 +121,25 @@ const SCENES: &[Scene] = &[
         at_ms: 1_500,
         operations: || vec![Operation::Crash(20)],
         result: |_, _| {
-            "n20 has crashed. Nobody knows that yet, and nine nodes get their news through it.".into()
+            "n20 has crashed, and nine nodes receive their writes through it. No other node knows \
+             yet, because failure detection takes time."
+                .into()
         },
         ..FIRST
     },
     Scene {
         step: 4,
-        title: "News finds a way around",
+        title: "The write takes a detour",
         button: "Write again",
         at_ms: 1_500,
         speed: SLOW - 0.3,
         operations: || vec![write(0, "juice")],
         is_over: |view| view.spread.informed >= 40,
-        during: "n00 tells the same nodes as before. What it sends to n20 is lost.",
+        during: "n00 sends to the same nodes as before. Its message to n20 is lost.",
         result: |view, _| {
             format!(
-                "The message to n20 was lost, and {} nodes are still waiting. Click a hollow one: it says why.",
+                "The message to n20 was lost, and {} nodes are still waiting: their replicas are \
+                 stale. Click a hollow node to see why.",
                 view.spread.up - view.spread.informed
             )
         },
@@ -140,18 +147,19 @@ const SCENES: &[Scene] = &[
     },
     Scene {
         step: 4,
-        title: "News finds a way around",
-        button: "Go on",
+        title: "The write takes a detour",
+        button: "Continue",
         at_ms: 1_500,
         view_kind: ViewKind::Way,
         speed: SLOW - 0.3,
         operations: Vec::new,
         is_over: has_spread,
-        during: "n00 finds its link to n20 broken, and takes over that node’s job.",
+        during: "n00 detects that its link to n20 is broken, and sends to the nine nodes itself.",
         result: |view, _| {
             format!(
-                "n00 found its link to n20 broken and told the nine itself. All {} have it after {}: any node can take another’s place. \
-                 A write is only lost if all who have it lose their data.",
+                "n00 detected the broken link and sent to the nine nodes itself. All {} have the \
+                 write after {}. This is fault tolerance: a write is lost only if every node that has \
+                 it loses its data.",
                 view.spread.up,
                 span(took_us(view))
             )
@@ -163,9 +171,11 @@ const SCENES: &[Scene] = &[
         button: "Write on the right",
         operations: || vec![visit(0), write(0, "tea")],
         is_over: |view| view.spread.informed >= 24,
-        during: "n00 sets the drink to tea, and counts a visit.",
+        during: "n00 sets the drink to tea and counts a visit.",
         result: |_, _| {
-            "n00 has set the drink to tea and counted a visit. Its half knows that and is green. The other half hears nothing.".into()
+            "n00 has set the drink to tea and counted a visit. Its half has the write and is green. \
+             The other half receives nothing."
+                .into()
         },
         ..CUT
     },
@@ -174,9 +184,11 @@ const SCENES: &[Scene] = &[
         at_ms: 5_500,
         operations: || vec![visit(25), write(25, "coffee")],
         is_over: |view| view.spread.informed >= 25,
-        during: "n25 sets the drink to coffee, and counts a visit. Green shows who has this latest write.",
+        during: "n25 sets the drink to coffee and counts a visit. Green nodes have this latest write.",
         result: |_, _| {
-            "The green half says coffee, the hollow half still says tea, and each has counted one visit. Click a node to see its data.".into()
+            "The green half has coffee, the hollow half has tea, and each has counted one visit. The \
+             replicas have diverged. Click a node to see its data."
+                .into()
         },
         ..CUT
     },
@@ -186,11 +198,12 @@ const SCENES: &[Scene] = &[
         title: "Change the past",
         button: "What if it had healed sooner?",
         at_ms: 6_500,
-        during: "Time goes back, and the cut ends two seconds earlier.",
+        during: "The run rewinds, and the partition heals two seconds earlier.",
         result: |view, story| {
             format!(
-                "Healed two seconds earlier, all have coffee {} after it was written, not {}. Both runs stay below. You can drag the bar of time back \
-                 in any run, and act otherwise.",
+                "With the earlier heal, all nodes have coffee {} after the write instead of {}. This \
+                 is a deterministic simulation: you can drag the timeline back in any run and try \
+                 something else. Both branches are kept below.",
                 span(took_us(view)),
                 span(story.took_before_us)
             )
@@ -199,16 +212,18 @@ const SCENES: &[Scene] = &[
     },
     Scene {
         step: 8,
-        title: "Telling and comparing",
-        button: "Why not just compare?",
+        title: "Broadcast and anti-entropy",
+        button: "Why not only compare?",
         strategy: Strategy::Random,
         view_kind: ViewKind::Ring,
         speed: REAL_TIME,
         is_over: has_spread,
-        during: "In this cluster nobody tells news. Each node only compares with another one every second.",
+        during: "This cluster does not broadcast. Each node only compares its data with one other node every second.",
         result: |view, _| {
             format!(
-                "Comparing alone took {} in this run, but it finds whatever was lost. Telling is quick, but a message can get lost. So nodes do both.",
+                "Anti-entropy alone took {} in this run, but it repairs any loss. A broadcast is \
+                 fast, but can lose messages. Nodes use both, so all replicas converge: eventual \
+                 consistency.",
                 span(took_us(view))
             )
         },
@@ -279,8 +294,8 @@ impl View {
         let next = SCENES.get(story.scene + 1).map(|next| (next.button, Move::Next));
         let (text, button) = match story.phase {
             Phase::Left => (
-                "The cluster is yours. The story waits here.".into(),
-                Some(("Back to the story", Move::To(step))),
+                "The story is paused while you explore the cluster.".into(),
+                Some(("Resume the story", Move::To(step))),
             ),
             Phase::Over => (result(self, story), next),
             _ => (during.into(), next),

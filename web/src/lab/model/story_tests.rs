@@ -16,13 +16,14 @@ fn go(pair: &mut Pair, wish: Move) -> String {
         let next_us = pair.view.playing.then_some(pair.view.now_us + 5_000);
         pair.play_to(pair.view.goal_us.or(next_us).unwrap_or(0));
     }
-    panic!("{:?} does not end", pair.view.story);
+    panic!("{:?} does not finish", pair.view.story);
 }
 
 /// Returns the values stored on `node`.
 fn values(pair: &mut Pair, node: u32) -> String {
     pair.act(Action::Select(Some(node)));
-    let inside = pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("it is up");
+    let inside =
+        pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("the node is running");
     inside.entries.iter().map(|entry| entry.value.trim_matches('"')).collect::<Vec<_>>().join(" ")
 }
 
@@ -33,13 +34,18 @@ fn captions_match_simulated_run() {
     assert_eq!(pair.view.spread.informed, 1);
     assert!(go(pair, Move::Next).contains("All 50 have it after 2 hops and 200 ms"));
     go(pair, Move::Next);
-    assert_eq!((pair.view.spread.up, &pair.view.suspect), (49, &None), "nobody knows of the crash");
+    assert_eq!((pair.view.spread.up, &pair.view.suspect), (49, &None), "the crash is not detected yet");
     assert!(go(pair, Move::Next).contains("9 nodes are still waiting"));
     pair.act(Action::Select(Some(25)));
-    let why = pair.view.detail.as_ref().and_then(|detail| detail.why.clone()).expect("it lacks the write");
-    assert_eq!(why.because, "n20, which sends to n25, is not running.");
+    let why = pair
+        .view
+        .detail
+        .as_ref()
+        .and_then(|detail| detail.why.clone())
+        .expect("the node is missing the write");
+    assert_eq!(why.because, "n20, which forwards to n25, is not running.");
     go(pair, Move::Next);
-    assert_eq!(pair.view.parents().expect("the way is shown")[21..30], [Some(0); 9]);
+    assert_eq!(pair.view.parents().expect("the propagation tree is shown")[21..30], [Some(0); 9]);
     for _ in 0..3 {
         go(pair, Move::Next);
     }
@@ -55,7 +61,7 @@ fn captions_match_simulated_run() {
     go(pair, Move::Next);
     assert!(took_us(&pair.view) > 2_000_000 && pair.view.story_step() == Some(STEPS));
     pair.act(Action::Story(Move::Close));
-    assert_eq!(pair.view.setup.strategy, Strategy::Hybrid, "one goes on with what nodes do");
+    assert_eq!(pair.view.setup.strategy, Strategy::Hybrid, "closing the story restores the default strategy");
 }
 
 #[test]
@@ -76,7 +82,8 @@ fn changing_run_leaves_story_and_allows_return() {
     let pair = &mut Pair::new();
     let said = go(pair, Move::To(3));
     pair.act(Action::Try(Trial::Cut));
-    let (_, back) = pair.view.story_caption().and_then(|caption| caption.button).expect("a way back");
+    let (_, back) =
+        pair.view.story_caption().and_then(|caption| caption.button).expect("the story can be resumed");
     assert_eq!((pair.view.story_step(), pair.view.spread.up, pair.view.spread.cut), (None, 49, true));
     assert_eq!((go(pair, back), pair.view.spread.cut), (said, false));
 }

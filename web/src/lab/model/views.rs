@@ -95,43 +95,39 @@ impl View {
             .selected
             .filter(|_| self.beliefs && !self.view_kind.is_matrix() && self.view_kind != ViewKind::Table);
         if let Some(name) = believer.and_then(|node| self.name(node)) {
-            return Some(format!("As {name} believes"));
+            return Some(format!("Membership as seen by {name}"));
         }
         let nodes = self.nodes();
         let has_messages = self.replay.as_ref().is_none_or(|replay| replay.messages > 0);
         match self.view_kind_shown() {
             ViewKind::Ring | ViewKind::Grid | ViewKind::SpaceTime if !has_messages => {
-                Some("No message is known at both ends".to_owned())
+                Some("No message was recorded at both ends".to_owned())
             }
             ViewKind::Ring if ring_rows > 1 => Some(format!("Staggered in {ring_rows} rows")),
             ViewKind::Grid if self.view_kind_is_own => None,
             ViewKind::Grid => Some(format!("{} nodes: shown as a grid", group(u64::from(nodes)))),
             ViewKind::Tree if self.tree().is_some() => {
-                Some("The way that a write at the top would take".to_owned())
+                Some("Planned route of a write from the top node".to_owned())
             }
-            ViewKind::Tree => Some("Who passes news on to whom, starting at the writer".to_owned()),
+            ViewKind::Tree => Some("Eager push links, starting at the writer".to_owned()),
             ViewKind::Way if self.spread.since_us.is_none() => {
                 Some(no_write(self.replay.is_some()).to_owned())
             }
             ViewKind::Way if self.has_unknown => {
-                Some("Who learned it from whom; below, all others".to_owned())
+                Some("Path of the write; all other nodes are in the bottom row".to_owned())
             }
-            ViewKind::Way => Some("Who learned it from whom; below, who lacks it".to_owned()),
-            ViewKind::Zones if self.replay.is_some() => {
-                Some("A recording does not tell where nodes stand".to_owned())
-            }
-            ViewKind::Zones => {
-                Some("Drag a node out of its circle: the further, the later it hears".to_owned())
-            }
-            ViewKind::Matrix => Some(self.matrix_caption("Row: who believes. Column: of whom")),
-            ViewKind::Writes => Some(self.matrix_caption("Row: a node. Column: a write, the latest first")),
+            ViewKind::Way => Some("Path of the write; nodes without it are in the bottom row".to_owned()),
+            ViewKind::Zones if self.replay.is_some() => Some("Recordings do not contain zones".to_owned()),
+            ViewKind::Zones => Some("Drag a node out of its zone to add latency".to_owned()),
+            ViewKind::Matrix => Some(self.matrix_caption("Rows: observers. Columns: members")),
+            ViewKind::Writes => Some(self.matrix_caption("Rows: nodes. Columns: writes, newest first")),
             ViewKind::SpaceTime if nodes > LANES_MAX => {
                 Some(match self.selected.and_then(|node| self.name(node)) {
-                    Some(name) => format!("{name} and up to {} of those linked to it", LANES_OF_SOME - 1),
-                    None => format!("The first {LANES_OF_SOME}: select one to see its peers"),
+                    Some(name) => format!("{name} and up to {} of its peers", LANES_OF_SOME - 1),
+                    None => format!("First {LANES_OF_SOME} nodes. Select one to see its peers"),
                 })
             }
-            ViewKind::SpaceTime => Some("Time runs right; a slanted line is a message".to_owned()),
+            ViewKind::SpaceTime => Some("Time runs left to right; each slanted line is a message".to_owned()),
             _ => None,
         }
     }
@@ -153,14 +149,14 @@ impl View {
 
     /// Returns the value and label of each selectable write. The first entry follows the latest write.
     pub fn write_choices(&self) -> Vec<(String, String)> {
-        let mut choices = vec![(String::new(), "the latest write".to_owned())];
+        let mut choices = vec![(String::new(), "latest write".to_owned())];
         choices.extend(self.writes.iter().map(|write| {
             let least =
                 if self.replay.is_some() && write.informed < self.spread.up { "at least " } else { "" };
             let words = format!(
                 "“{}” {} {}, {}: {least}{} of {}",
                 write.key,
-                if write.is_recorded { "from" } else { "first known at" },
+                if write.is_recorded { "from" } else { "first seen on" },
                 self.called(write.node),
                 seconds(write.at_us),
                 write.informed,
@@ -191,7 +187,7 @@ impl View {
 
 /// Returns the text shown if there is no write. A recording may omit writes.
 pub(in crate::lab) fn no_write(recorded: bool) -> &'static str {
-    if recorded { "No write is recorded so far" } else { "Nothing has been written yet" }
+    if recorded { "No writes recorded yet" } else { "No writes yet" }
 }
 
 #[cfg(test)]
@@ -212,18 +208,18 @@ mod tests {
     fn each_view_requests_its_data() {
         let (mut view, _) = View::new();
         assert_eq!(looked(&mut view, ViewKind::Grid), Asked::Nothing);
-        assert_eq!(looked(&mut view, ViewKind::Tree), Asked::Nothing, "the tree is arithmetic");
+        assert_eq!(looked(&mut view, ViewKind::Tree), Asked::Nothing, "the tree is computed locally");
         assert_eq!(looked(&mut view, ViewKind::Matrix), Asked::Beliefs(0));
         assert_eq!(looked(&mut view, ViewKind::Writes), Asked::Writes(0));
         assert!(
             matches!(looked(&mut view, ViewKind::SpaceTime), Asked::Lanes(lanes, _) if lanes.len() == LANES_OF_SOME)
         );
-        assert_eq!(view.glance().view, view.look().view, "what moves is asked for each time");
+        assert_eq!(view.glance().view, view.look().view, "animated data is requested for every frame");
         assert_eq!(looked(&mut view, ViewKind::Way), Asked::Way);
         assert_eq!(view.glance().view, Asked::Nothing);
         view.act(Action::ViewKind(ViewKind::Tree));
         view.act(Action::Edit(Edit::Strategy(Strategy::Random)));
-        assert_eq!(view.look().view, Asked::Way, "it has no tree of its own");
+        assert_eq!(view.look().view, Asked::Way, "the strategy has no fixed tree");
         view.act(Action::Edit(Edit::Strategy(Strategy::Plumtree)));
         assert_eq!(view.look().view, Asked::Links);
     }
@@ -235,12 +231,12 @@ mod tests {
         assert_eq!(view.view_kind, ViewKind::Grid);
         assert!(view.caption(0).is_some_and(|caption| caption.contains("1,000 nodes")));
         view.act(Action::Preset("first-rumor".into()));
-        assert_eq!(view.view_kind, ViewKind::Tree, "the preset's own");
+        assert_eq!(view.view_kind, ViewKind::Tree, "the preset's view");
         view.act(Action::Preset("thousand".into()));
         view.act(Action::ViewKind(ViewKind::Ring));
         assert_eq!(view.caption(5).as_deref(), Some("Staggered in 5 rows"));
         view.act(Action::NewRun);
-        assert_eq!(view.view_kind, ViewKind::Ring, "what the user chose stays");
+        assert_eq!(view.view_kind, ViewKind::Ring, "the user's choice is kept");
     }
 
     #[test]

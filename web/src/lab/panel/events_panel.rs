@@ -34,9 +34,9 @@ pub fn events(view: &View, on: &Callback<Action>) -> Html {
         topics: &Topic::ALL,
         scope: scope.unwrap_or_default(),
         actions: back(on),
-        notes: html! { <p class="field-hint">{ "When much happens, the list keeps only a part, and drops what nodes believed first." }</p> },
+        notes: html! { <p class="field-hint">{ "The list has a size limit, and drops membership events first." }</p> },
         rows: rows.collect(),
-        empty: (!view.log.has_any(view.now_us)).then_some(("Nothing has happened yet", "Press Play, or step event by event.")),
+        empty: (!view.log.has_any(view.now_us)).then_some(("No events yet", "Press Play, or step through the events.")),
     }
     .html()
 }

@@ -11,21 +11,22 @@ use yew::prelude::*;
 
 pub fn figures(view: &View, theory: Option<&TheoryLine>, sweep: Html, on: &Callback<Action>) -> Html {
     html! {
-        <Panel title="Figures" testid="figures" scrolls=true actions={back(on)}>
+        <Panel title="Statistics" testid="figures" scrolls=true actions={back(on)}>
             <div class="stack">
                 { fact_list("totals", facts(&view.totals, view.is_of_real_nodes())) }
                 if view.is_of_real_nodes() {
-                    <p class="field-hint">{ "These are the messages that nodes traced, those for dashboards included. Real nodes do not trace all." }</p>
+                    <p class="field-hint">{ "Only traced messages are counted, including dashboard traffic. Live nodes do not \
+                        trace every message." }</p>
                 } else if let Some(sent) = view.of_change() {
-                    <section aria-label="The latest write">
-                        <h3>{ if sent.is_whole { "Until all had the latest write" } else { "Since the latest write" } }</h3>
+                    <section aria-label="Latest write">
+                        <h3>{ if sent.is_whole { "Cost of the latest write" } else { "Since the latest write" } }</h3>
                         <p class="field-hint" data-testid="of-change">{ sent_words(&sent) }</p>
-                        <p class="field-hint">{ "With state: what carries the write, or another one. The others probe, answer and compare." }</p>
+                        <p class="field-hint">{ "Payload messages can carry writes. The others are probes, acknowledgements and digests." }</p>
                     </section>
                 }
                 if let Some(theory) = theory {
-                    <section aria-label="What theory says" data-testid="formula">
-                        <h3>{ "What theory says" }</h3>
+                    <section aria-label="Theoretical model" data-testid="formula">
+                        <h3>{ "Theoretical model" }</h3>
                         <p class="field-hint"><i class="key key-theory"></i>{ &theory.summary }</p>
                         <p class="field-hint">{ theory.formula }</p>
                         { for theory.caveats.iter().map(|caveat| html! { <p class="field-hint">{ *caveat }</p> }) }
@@ -40,16 +41,16 @@ pub fn figures(view: &View, theory: Option<&TheoryLine>, sweep: Html, on: &Callb
 fn sent_words(sent: &Sent) -> String {
     let what = if sent.messages == 1 { "message" } else { "messages" };
     let (messages, payload) = (group(sent.messages), group(sent.payload));
-    format!("{payload} with state of {messages} {what}, {}", bytes(sent.bytes))
+    format!("{messages} {what} ({payload} with payload), {}", bytes(sent.bytes))
 }
 
 fn facts(totals: &Totals, is_real: bool) -> Vec<Fact> {
     vec![
         ("Messages", group(totals.messages)),
-        ("With state", group(totals.payload)),
+        ("Payload messages", group(totals.payload)),
         ("Bytes", bytes(totals.bytes)),
         // Includes random loss, partitions, stopped receivers and closed links.
-        ("Lost", if is_real { "not known".to_owned() } else { group(totals.lost) }),
-        ("Delayed by limiters", group(totals.throttled)),
+        ("Lost", if is_real { "unknown".to_owned() } else { group(totals.lost) }),
+        ("Throttled", group(totals.throttled)),
     ]
 }

@@ -37,23 +37,23 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
             <div class="stack">
                 if let Some(preset) = &preset {
                     <p class="preset-text" data-testid="preset-text">
-                        if preset.setup != props.setup { <b>{ "You have changed its settings. Before that: " }</b> }
+                        if preset.setup != props.setup { <b>{ "You have changed this preset's settings. With the original ones: " }</b> }
                         { preset.text }
                     </p>
                 }
                 <div class="trials">
-                    { attempt("Write something new", IconName::Write, "try-write", "Some node gets a new value", Trial::Write) }
-                    { attempt("Crash a node", IconName::Crash, "try-crash", "Some node stops without a word", Trial::Crash) }
+                    { attempt("Write a value", IconName::Write, "try-write", "Write a new value on a running node", Trial::Write) }
+                    { attempt("Crash a node", IconName::Crash, "try-crash", "Stop a node without notifying its peers", Trial::Crash) }
                     if props.is_cut {
-                        { attempt("Heal the network", IconName::Link, "try-heal", "All cuts end", Trial::Heal) }
+                        { attempt("Heal network", IconName::Link, "try-heal", "Remove all partitions and blocked paths", Trial::Heal) }
                     } else {
-                        { attempt("Cut the network", IconName::Cut, "try-cut", "It falls into two halves", Trial::Cut) }
+                        { attempt("Partition network", IconName::Cut, "try-cut", "Split the network in half", Trial::Cut) }
                     }
                 </div>
                 { form.row(&[Field::Nodes, Field::Loss]) }
                 if props.wants_new_run && props.errors.is_empty() {
-                    <Notice tone={Tone::Busy} title="Needs a new run" testid="setup-pending">
-                        <p>{ "A run keeps the size and the seed that it began with." }</p>
+                    <Notice tone={Tone::Busy} title="New run required" testid="setup-pending">
+                        <p>{ "The node count and seed cannot change during a run." }</p>
                         <Button label="New run" icon={IconName::Restart} kind={ButtonKind::Primary} testid="home-new-run"
                             onclick={on.reform(|()| Action::NewRun)} />
                     </Notice>
@@ -75,8 +75,8 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
 pub(in crate::lab) fn ways(on: &Callback<Action>) -> Html {
     html! {
         <>
-            { way("What happened", "open-events", Side::Events, on) }
-            { way("Figures", "open-figures", Side::Figures, on) }
+            { way("Events", "open-events", Side::Events, on) }
+            { way("Statistics", "open-figures", Side::Figures, on) }
         </>
     }
 }

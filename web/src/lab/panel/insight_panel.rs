@@ -10,21 +10,21 @@ use yew::prelude::*;
 pub(in crate::lab) fn timers(timers: &Timers) -> Html {
     let is_quiet = timers.awaited.is_empty() && timers.doubts.is_empty();
     html! {
-        <section aria-label="What it waits for" data-testid="timers">
-            <h3>{ "What it waits for" }</h3>
+        <section aria-label="Timers" data-testid="timers">
+            <h3>{ "Timers" }</h3>
             <ul class="lines">
-                <li>{ "Its next round begins in " }<b class="num">{ seconds(timers.round_us) }</b></li>
+                <li>{ "Next round in " }<b class="num">{ seconds(timers.round_us) }</b></li>
                 if timers.patience > 1 {
-                    <li>{ format!("It may be slow itself, so it waits {} times as long for answers", timers.patience) }</li>
+                    <li>{ format!("Local health is degraded: probe timeout ×{}", timers.patience) }</li>
                 }
                 { for timers.awaited.iter().map(awaited) }
-                { more(timers.awaited_unseen, "more owe it an answer") }
+                { more(timers.awaited_unseen, "more pending probes") }
                 { for timers.doubts.iter().map(doubt) }
-                { more(timers.doubts_unseen, "more are suspected") }
+                { more(timers.doubts_unseen, "more suspects") }
                 if is_quiet {
-                    <li class="muted">{ "Nobody owes it an answer, and it suspects nobody" }</li>
+                    <li class="muted">{ "No pending probes or suspicions" }</li>
                 } else {
-                    <li class="muted">{ "These times change: confirmations shorten a suspicion, and a node that may be slow waits longer" }</li>
+                    <li class="muted">{ "Confirmations shorten a suspicion; degraded local health extends timeouts" }</li>
                 }
             </ul>
         </section>
@@ -34,12 +34,12 @@ pub(in crate::lab) fn timers(timers: &Timers) -> Html {
 fn awaited(line: &AwaitedLine) -> Html {
     let helped = match line.helpers {
         0 => String::new(),
-        1 => "; 1 was asked to help".to_owned(),
-        more => format!("; {more} were asked to help"),
+        1 => ", 1 indirect probe".to_owned(),
+        more => format!(", {more} indirect probes"),
     };
     html! {
         <li><b>{ line.id.as_str() }</b>
-            { format!(" has owed an answer for {}, and has {} left to give it{helped}", seconds(line.since_us), seconds(line.left_us)) }
+            { format!(": probe pending for {}, times out in {}{helped}", seconds(line.since_us), seconds(line.left_us)) }
         </li>
     }
 }
@@ -50,12 +50,12 @@ fn doubt(line: &DoubtLine) -> Html {
         count => format!(", confirmed by {count}"),
     };
     let left = match line.left_us {
-        0 => "its time is over; this node asks it once more before it counts as down".to_owned(),
-        left_us => format!("it has {} left to deny that", seconds(left_us)),
+        0 => "timed out; one last probe before it is marked down".to_owned(),
+        left_us => format!("{} left to refute", seconds(left_us)),
     };
     html! {
         <li class="line-doubt"><b>{ line.id.as_str() }</b>
-            { format!(" is suspected{confirmed}: {left}") }
+            { format!(" is suspect{confirmed}: {left}") }
         </li>
     }
 }
@@ -63,12 +63,12 @@ fn doubt(line: &DoubtLine) -> Html {
 /// Renders the other nodes' views of the node.
 pub(in crate::lab) fn opinions(opinions: &[Opinion]) -> Html {
     html! {
-        <section aria-label="What the others believe of it" data-testid="opinions">
-            <h3>{ "What the others believe of it" }</h3>
+        <section aria-label="Status on other nodes" data-testid="opinions">
+            <h3>{ "Status on other nodes" }</h3>
             <ul class="lines">
                 { for opinions.iter().map(told) }
                 if opinions.is_empty() {
-                    <li class="muted">{ "Nobody else is up, or tells" }</li>
+                    <li class="muted">{ "No reports from other nodes" }</li>
                 }
             </ul>
         </section>

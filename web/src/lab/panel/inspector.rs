@@ -43,11 +43,12 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
                 if let (true, Some(inside)) = (recorded, &detail.inside) {
                     { told(inside, members(view, detail, inside, on)) }
                 } else if recorded {
-                    <Empty title="Not recorded">{ "The file has no events of this node up to this moment: what is shown of it is what others heard and believed." }</Empty>
+                    <Empty title="Not recorded">{ "The file has no events from this node up to this time. Its state is inferred \
+                        from other nodes' events." }</Empty>
                 } else if let Some(inside) = &detail.inside {
                     { within(view, on, detail, inside) }
                 } else {
-                    <Empty title="It is not running">{ "Restart it to see it join again." }</Empty>
+                    <Empty title="Not running">{ "Restart the node to rejoin the cluster." }</Empty>
                 }
                 { insight_panel::opinions(&detail.opinions) }
             </div>
@@ -77,7 +78,7 @@ fn write_form(form: &Form, on: &Callback<Action>) -> Html {
             <label class="sr-only" for="counter-key">{ "Counter" }</label>
             <input class="input counter-key" id="counter-key" data-testid="counter-key"
                 value={form.counter.clone()} oninput={counter} autocomplete="off" spellcheck="false" />
-            <Button label="Add 1" icon={IconName::Plus} shortcut="i" testid="increment"
+            <Button label="Increment" icon={IconName::Plus} shortcut="i" testid="increment"
                 onclick={on.reform(|()| Action::Increment)} />
         </form>
     }
@@ -90,7 +91,7 @@ fn trouble(detail: &Detail) -> Html {
         return Html::default();
     }
     html! {
-        <section class="trouble" aria-label="What is wrong with it">
+        <section class="trouble" aria-label="Faults">
             { fact_list("node-trouble", facts) }
         </section>
     }
@@ -102,12 +103,12 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
         <div class="knowledge">
             <p class="field-hint" data-testid="node-news">{ news(detail, view) }</p>
             if let Some(why) = &detail.why {
-                <p class="why" data-testid="why"><b>{ if detail.state.is_up() { "Why not yet? " } else { "Why not? " } }</b>{ &why.because }</p>
-                <p class="why" data-testid="why-next"><b>{ "What brings it: " }</b>{ &why.next }</p>
+                <p class="why" data-testid="why"><b>{ "Cause: " }</b>{ &why.because }</p>
+                <p class="why" data-testid="why-next"><b>{ "Delivery: " }</b>{ &why.next }</p>
             }
             if !detail.path.is_empty() {
                 <details class="path" data-testid="path">
-                    <summary>{ "The way it came" }</summary>
+                    <summary>{ "Path" }</summary>
                     <ol>{ for detail.path.iter().map(|hop| html! { <li>{ hop_words(hop, |node| view.called(node)) }</li> }) }</ol>
                 </details>
             }
@@ -125,16 +126,16 @@ fn hop_words(hop: &Hop, called: impl Fn(u32) -> String) -> String {
 /// Lists a message's contents.
 pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html {
     if !line.flight.payload {
-        return html! { <p class="field-hint">{ "No state: a message of this kind only asks, answers or tells of members." }</p> };
+        return html! { <p class="field-hint">{ "No payload. Messages of this kind carry only requests, responses or membership updates." }</p> };
     }
     if line.carried.is_empty() {
         let words = match line.writes {
             count if recorded => {
-                format!("Writes: {}. What they say is not in a recording.", group(u64::from(count)))
+                format!("Writes: {}. Recordings do not contain values.", group(u64::from(count)))
             }
-            0 => "No write.".to_owned(),
-            1 => "1 write. What it said is not kept any more.".to_owned(),
-            more => format!("{} writes. What they said is not kept any more.", group(u64::from(more))),
+            0 => "No writes.".to_owned(),
+            1 => "1 write. Its content is no longer retained.".to_owned(),
+            more => format!("{} writes. Their content is no longer retained.", group(u64::from(more))),
         };
         return html! { <p class="field-hint" data-testid="carried">{ words }</p> };
     }
@@ -143,7 +144,7 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
         <ul class="carried" data-testid="carried">
             { for line.carried.iter().map(|(key, what)| html! { <li><b>{ key }</b>{ " " }<span class="mono">{ what }</span></li> }) }
             if more > 0 {
-                <li class="muted">{ format!("and {more} more, or superseded ones") }</li>
+                <li class="muted">{ format!("and {more} more, including superseded writes") }</li>
             }
         </ul>
     }
@@ -154,19 +155,19 @@ fn news(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
     let is_told = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {
-        (Some((_, 0)), Some(_)) if recorded => "The first that is known to have had the write.".to_owned(),
-        (Some((_, 0)), Some(_)) => "The write was made here.".to_owned(),
+        (Some((_, 0)), Some(_)) if recorded => "First node known to have the write.".to_owned(),
+        (Some((_, 0)), Some(_)) => "Origin of the write.".to_owned(),
         (Some((at_us, _)), Some(_)) if recorded => {
-            format!("Has the write since {}, or one that replaced it.", seconds(at_us))
+            format!("Received the write, or a later one to its key, at {}.", seconds(at_us))
         }
         (None, Some(_)) if !is_told || view.is_untold(detail.node) => {
             "Not known to have the write.".to_owned()
         }
         (Some((at_us, hops)), Some(since)) => {
-            format!("Learned the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
+            format!("Received the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
         }
-        (None, Some(_)) if detail.inside.is_some() => "Does not have the write yet.".to_owned(),
-        (None, Some(_)) => "Only nodes that run count among those that have the write.".to_owned(),
+        (None, Some(_)) if detail.inside.is_some() => "Has not received the write yet.".to_owned(),
+        (None, Some(_)) => "Only running nodes count as having the write.".to_owned(),
         (_, None) => format!("{}.", no_write(recorded)),
     }
 }
@@ -182,8 +183,8 @@ fn within(view: &View, on: &Callback<Action>, detail: &Detail, inside: &Inside) 
             if let Some(timers) = &inside.timers {
                 { insight_panel::timers(timers) }
             }
-            <section aria-label="Limiter and links">
-                <h3>{ "Limiter and links" }</h3>
+            <section aria-label="Rate limit and links">
+                <h3>{ "Rate limit and links" }</h3>
                 { fact_list("node-facts", facts(inside)) }
             </section>
         </>
@@ -195,17 +196,17 @@ fn members(view: &View, detail: &Detail, inside: &Inside, on: &Callback<Action>)
     let shown = inside.members.len();
     html! {
         <section aria-label="Members">
-            <h3>{ "Members, as it believes" }
+            <h3>{ "Members" }
                 <span class="muted num" data-testid="believed">{ believed_words(inside) }</span></h3>
-            <Check label="Colour all views by what it believes" id="beliefs" checked={view.beliefs} onchange={on.reform(Action::Beliefs)} />
-            <div class="table-frame members-frame" tabindex="0" role="region" aria-label="Members, as it believes">
-                <Table caption={format!("Members as {} believes", detail.id)} testid="members"
+            <Check label="Colour all views by this member list" id="beliefs" checked={view.beliefs} onchange={on.reform(Action::Beliefs)} />
+            <div class="table-frame members-frame" tabindex="0" role="region" aria-label="Member list">
+                <Table caption={format!("Members as seen by {}", detail.id)} testid="members"
                     columns={vec![Column::text("Node"), Column::text("Status"), Column::text("Link")]}>
                     { for inside.members.iter().map(|member| member_row(member, &detail.id)) }
                 </Table>
             </div>
             if shown == MEMBERS_SHOWN_MAX && total as usize > shown {
-                <p class="field-hint">{ format!("The first {shown} of {total}, those not alive first.") }</p>
+                <p class="field-hint">{ format!("First {shown} of {total}. Alive members are listed last.") }</p>
             }
         </section>
     }
@@ -217,7 +218,7 @@ fn writes_seen(count: u64) -> String {
 
 fn store(inside: &Inside) -> Html {
     if inside.entries.is_empty() {
-        return html! { <p class="field-hint">{ "Empty. Write something above: it will be here at once and elsewhere as it spreads." }</p> };
+        return html! { <p class="field-hint">{ "The store is empty. Use the form above to write a value." }</p> };
     }
     let row = |entry: &EntryLine| {
         let by = match (&entry.author, entry.is_counter) {
@@ -233,8 +234,8 @@ fn store(inside: &Inside) -> Html {
     };
     html! {
         <>
-            <Table caption="Entries of its store" testid="store"
-                columns={vec![Column::text("Key"), Column::text("Value"), Column::text("By")]}>
+            <Table caption="Store entries" testid="store"
+                columns={vec![Column::text("Key"), Column::text("Value"), Column::text("Writer")]}>
                 { for inside.entries.iter().map(row) }
             </Table>
             if inside.entries_unseen > 0 {
@@ -254,8 +255,8 @@ fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> Html {
         Status::Left => (Tone::Still, "left"),
     };
     let link = match (member.id == *own, member.linked, member.silent_us) {
-        (true, ..) => "itself".to_owned(),
-        (_, _, Some(us)) => format!("silent for {}", seconds(us)),
+        (true, ..) => "this node".to_owned(),
+        (_, _, Some(us)) => format!("no response for {}", seconds(us)),
         (_, true, None) => "linked".to_owned(),
         _ => String::new(),
     };
@@ -278,22 +279,22 @@ fn facts(inside: &Inside) -> Vec<Fact> {
     let tokens = match (inside.tokens, inside.limiter) {
         (None, _) | (_, LimiterConfig::Unlimited) => "unlimited".to_owned(),
         (Some(left), LimiterConfig::Bucket { capacity, refill_per_s, .. }) => {
-            format!("{left} of {capacity}, {refill_per_s} come back each second")
+            format!("{left} of {capacity}, refill {refill_per_s}/s")
         }
         (Some(left), LimiterConfig::Window { tokens, period_us, .. }) => {
-            format!("{left} of {tokens}, set back every {period_us}")
+            format!("{left} of {tokens}, reset every {period_us}")
         }
     };
     let owed = match inside.owed {
-        0 => "nobody".to_owned(),
+        0 => "none".to_owned(),
         1 => "1 member".to_owned(),
         more => format!("{more} members"),
     };
     vec![
         ("Tokens", tokens),
-        ("Delayed sends", group(inside.throttled)),
-        ("Changes wait for", owed),
-        ("Linked with", crate::format::nodes(inside.linked.len() as u32)),
+        ("Throttled", group(inside.throttled)),
+        ("Updates queued for", owed),
+        ("Links", crate::format::nodes(inside.linked.len() as u32)),
         ("Rounds", group(inside.rounds)),
         ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),
         ("Received", format!("{} messages, {}", group(inside.messages[1]), bytes(inside.bytes[1]))),
@@ -304,12 +305,12 @@ fn facts(inside: &Inside) -> Vec<Fact> {
 /// Returns the badge text for a state.
 pub fn state_word(state: NodeState) -> &'static str {
     match state {
-        NodeState::Alive => "UP",
+        NodeState::Alive => "ALIVE",
         NodeState::Joining => "JOINING",
         NodeState::Down => "DOWN",
         NodeState::Left => "LEFT",
         NodeState::Paused => "PAUSED",
-        NodeState::Absent => "NOT THERE YET",
+        NodeState::Absent => "NOT JOINED",
     }
 }
 

@@ -14,11 +14,11 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
     let Some(line) = view.message_line.as_deref() else {
         return html! {
             <Panel key="message" title="Message" testid="message" actions={close} class="lab-node">
-                <Empty title="It is not remembered">
+                <Empty title="Message unavailable">
                     if view.replay.is_some() {
-                        { "The recording does not tell both of its ends by now." }
+                        { "The recording does not contain both ends of this message at this time." }
                     } else {
-                        { "Only the latest two thousand messages are. Step back, or choose a newer one." }
+                        { "Only the latest 2,000 messages are retained. Step back, or select a newer one." }
                     }
                 </Empty>
             </Panel>
@@ -29,8 +29,8 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
     let end = |node| Some((view.called(node), on.reform(move |()| Action::Select(Some(node)))));
     let facts = vec![
         ("Sent", seconds(flight.sent_us)),
-        ("Because", line.cause.as_str().to_owned()),
-        ("What became of it", fate(line, view.now_us)),
+        ("Cause", line.cause.as_str().to_owned()),
+        ("Status", fate(line, view.now_us)),
         ("Size", bytes(line.bytes.into())),
     ];
     html! {
@@ -39,13 +39,13 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
                 { message_ends("", [flight.from, flight.to].map(|node| end(node.into()))) }
                 if is_under_way && view.replay.is_none() {
                     <div class="buttons">
-                        <Button label="Drop it" icon={IconName::Close} kind={ButtonKind::Danger} shortcut="x" testid="message-drop"
-                            title="It is lost on its way" onclick={on.reform(|()| Action::DropNext)} />
+                        <Button label="Drop message" icon={IconName::Close} kind={ButtonKind::Danger} shortcut="x" testid="message-drop"
+                            title="Discard the message before it arrives" onclick={on.reform(|()| Action::DropNext)} />
                     </div>
                 }
                 { fact_list("message-facts", facts) }
-                <section aria-label="What it carries">
-                    <h3>{ "It carries" }</h3>
+                <section aria-label="Contents">
+                    <h3>{ "Contents" }</h3>
                     { carried_words(line, view.replay.is_some()) }
                 </section>
             </div>
@@ -57,12 +57,12 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
 fn fate(line: &MessageLine, now_us: u64) -> String {
     let arrives_us = line.flight.sent_us + u64::from(line.flight.travels_us);
     match line.fate {
-        Some(Fate::Loss) => "lost by chance".to_owned(),
-        Some(Fate::Cut) => "lost at the cut".to_owned(),
-        Some(Fate::Gone) => "lost: the receiver, or its link, was gone".to_owned(),
-        Some(Fate::Dropped) => "dropped by hand".to_owned(),
-        None if arrives_us <= now_us => ["arrived at ", &seconds(arrives_us)].concat(),
-        None => ["on its way, arrives at ", &seconds(arrives_us)].concat(),
+        Some(Fate::Loss) => "lost: packet loss".to_owned(),
+        Some(Fate::Cut) => "lost: partition".to_owned(),
+        Some(Fate::Gone) => "lost: link closed".to_owned(),
+        Some(Fate::Dropped) => "lost: dropped manually".to_owned(),
+        None if arrives_us <= now_us => ["delivered at ", &seconds(arrives_us)].concat(),
+        None => ["in flight, arrives at ", &seconds(arrives_us)].concat(),
     }
 }
 
@@ -87,9 +87,9 @@ mod tests {
             writes: 0,
             fate: None,
         };
-        assert_eq!(fate(&line, 5_000), "on its way, arrives at 0.010 s");
-        assert_eq!(fate(&line, 10_000), "arrived at 0.010 s");
+        assert_eq!(fate(&line, 5_000), "in flight, arrives at 0.010 s");
+        assert_eq!(fate(&line, 10_000), "delivered at 0.010 s");
         line.fate = Some(Fate::Cut);
-        assert_eq!(fate(&line, 10_000), "lost at the cut");
+        assert_eq!(fate(&line, 10_000), "lost: partition");
     }
 }

@@ -29,12 +29,12 @@ pub(in crate::lab) fn buttons(
 pub(in crate::lab) fn node_acts(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     html! {
         <details class="node-acts" data-testid="node-acts">
-            <summary>{ "More to do with it" }</summary>
+            <summary>{ "More actions" }</summary>
             <div class="buttons">
                 { buttons(state, form, on, |fault| fault.icon.is_none() && !fault.is_of_link()) }
-                <Button label="Delete key" testid="delete-key" shortcut="d" title="Deletes the key that stands in the form"
+                <Button label="Delete key" testid="delete-key" shortcut="d" title="Delete the key entered in the form"
                     onclick={on.reform(|()| Action::DeleteKey)} />
-                <Button label="Drop next" testid="drop-next" shortcut="x" title="The next message that it sends or gets is lost"
+                <Button label="Drop next message" testid="drop-next" shortcut="x" title="Discard the next in-flight message to or from this node"
                     onclick={on.reform(|()| Action::DropNext)} />
             </div>
             { with_other(state, form, on) }
@@ -52,11 +52,11 @@ fn with_other(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     html! {
         <form class="buttons" onsubmit={named}>
             <div class="with-other">
-                <label for={OTHER_ID}>{ "With node" }</label>
+                <label for={OTHER_ID}>{ "Other node" }</label>
                 <input class="input other-node" id={OTHER_ID} value={form.other.clone()}
                     oninput={other} autocomplete="off" data-testid="other-node" />
                 if form.between.is_some() {
-                    <span class="muted" role="status" data-testid="other-asked">{ "Which? Then Enter." }</span>
+                    <span class="muted" role="status" data-testid="other-asked">{ "Type its name and press Enter." }</span>
                 }
             </div>
             { buttons(state, form, on, Fault::is_of_link) }

@@ -19,16 +19,16 @@ pub const NODE_FIELDS: &[RowField<Row>] = &[
     Field::new("has_latest_write", |row| {
         (row.news != News::Unknown).then(|| (row.news == News::Has).to_string())
     })
-    .shown("The write", |row| match row.news {
-        News::Has if row.state.is_up() => "has it".into(),
-        News::Unknown => "not known".into(),
+    .shown("Write", |row| match row.news {
+        News::Has if row.state.is_up() => "received".into(),
+        News::Unknown => "unknown".into(),
         _ => "–".into(),
     }),
     Field::new("keys", |row| row.told.then(|| row.keys.to_string())).count("Keys"),
-    Field::new("members_active", |row| row.told.then(|| row.active.to_string())).count("Sees active"),
+    Field::new("members_active", |row| row.told.then(|| row.active.to_string())).count("Active members"),
     Field::new("links", |row| row.told.then(|| row.links.to_string())).count("Links"),
     Field::new("sent", |row| row.told.then(|| row.sent.to_string())).count("Sent"),
-    Field::new("throttled", |row| row.told.then(|| row.throttled.to_string())).count("Delayed"),
+    Field::new("throttled", |row| row.told.then(|| row.throttled.to_string())).count("Throttled"),
     Field::new("suspected_by", |row| Some(row.suspected_by.to_string())).count("Suspected by"),
 ];
 
@@ -39,14 +39,14 @@ pub fn node_table(view: &View, on: &Callback<Action>) -> Html {
     let believer = detail.and_then(|detail| Some((&detail.id, &detail.inside.as_ref()?.beliefs)));
     let turn = |to: u32| on.reform(move |()| Action::Page(to));
     let mut columns = vec![Column::text("Node")];
-    columns.extend(believer.map(|(name, _)| Column::text(format!("As {name} believes"))));
+    columns.extend(believer.map(|(name, _)| Column::text(format!("As seen by {name}"))));
     columns.extend(NODE_FIELDS.iter().filter_map(RowField::column));
     columns.extend((view.replay.is_none()).then(|| Column::text("Actions")));
     html! {
         <div class="node-table">
             if view.pages() > 1 {
                 <div class="pager">
-                    <Button label="Before" testid="page-before" disabled={view.page == 0}
+                    <Button label="Previous" testid="page-before" disabled={view.page == 0}
                         onclick={turn(view.page.saturating_sub(1))} />
                     <span class="muted num" data-testid="page">
                         if let (Some(first), Some(last)) = (view.rows.first(), view.rows.last()) {
@@ -58,7 +58,7 @@ pub fn node_table(view: &View, on: &Callback<Action>) -> Html {
                 </div>
             }
             if view.replay.is_some() {
-                <p class="field-hint">{ "Counts are of what was recorded: keys that changed, also deleted ones, and messages that were traced." }</p>
+                <p class="field-hint">{ "Counts cover only recorded events: changed keys, including deleted ones, and traced messages." }</p>
             }
             <div class="table-frame" tabindex="0" role="region" aria-label="All nodes">
                 <Table caption="All nodes" testid="node-table" {columns}>

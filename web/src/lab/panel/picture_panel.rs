@@ -52,7 +52,7 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
     let is_table = props.view_kind == ViewKind::Table;
     html! {
         <section class={classes!("panel", "lab-picture", format!("of-{}", props.view_kind.as_str()))}
-            aria-label="The cluster" data-testid="cluster">
+            aria-label="Cluster" data-testid="cluster">
             <header class="picture-head">
                 { props.source.clone() }
                 <div class="view-options" data-testid="view-options">{ props.options.clone() }</div>

@@ -27,32 +27,32 @@ pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
         <div class="buttons run-buttons">
             <Button label="New run" icon={IconName::Restart} testid="new-run"
                 kind={if props.wants_new_run { ButtonKind::Primary } else { ButtonKind::Plain }}
-                title="Starts the cluster anew with this setup, paused" disabled={!props.errors.is_empty()}
+                title="Start a new, paused run with these settings" disabled={!props.errors.is_empty()}
                 onclick={on.reform(|()| Action::NewRun)} />
             <Button label="New seed" icon={IconName::Dice} testid="new-seed"
-                title="The same setup with other chances" disabled={props.errors.keys().any(|f| *f != Field::Seed)}
+                title="Start a new run with a different random seed" disabled={props.errors.keys().any(|f| *f != Field::Seed)}
                 onclick={on.reform(|()| Action::NewSeed(random_u32() % 1_000_000))} />
         </div>
     };
     let latency = html! {
         <div class="pair">
             { form.number(Field::Latency) }
-            <SelectField label="It varies" id="variation" value={props.setup.variation.as_str()}
-                options={vec![("fixed".into(), "not at all".into()), ("even".into(), "by half, evenly".into()),
-                    ("long-tail".into(), "with a long tail".into())]}
+            <SelectField label="Jitter" id="variation" value={props.setup.variation.as_str()}
+                options={vec![("fixed".into(), "none".into()), ("even".into(), "uniform, ±50%".into()),
+                    ("long-tail".into(), "long tail".into())]}
                 onchange={form.on.reform(|word: String| Edit::Variation(Variation::parse(&word)))} />
         </div>
     };
     let slow_motion = html! {
-        <Check label="Slow down while news is under way" id="legible" checked={props.legible} onchange={on.reform(Action::Legible)} />
+        <Check label="Slow motion while writes are in flight" id="legible" checked={props.legible} onchange={on.reform(Action::Legible)} />
     };
     html! {
         <Panel title="More settings" testid="settings" scrolls=true class="lab-settings" actions={back(on)}>
             <div class="stack">
-                { fieldset("Chance", [form.number(Field::Seed), runs]) }
+                { fieldset("Random seed", [form.number(Field::Seed), runs]) }
                 if !props.errors.is_empty() {
-                    <Notice tone={Tone::Bad} title="This setup cannot run" testid="setup-refused">
-                        { "The cluster in sight is the last one that could." }
+                    <Notice tone={Tone::Bad} title="Invalid settings" testid="setup-refused">
+                        { "The cluster still uses the last valid settings." }
                     </Notice>
                 }
                 { form.gossip_and_limiter() }

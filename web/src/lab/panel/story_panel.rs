@@ -11,7 +11,7 @@ pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>, on_share: C
     let Caption { step, title, text, button, is_playing } = caption;
     let go = |wish| on.reform(move |()| Action::Story(wish));
     html! {
-        <section class="panel story" aria-label="The story" data-testid="story">
+        <section class="panel story" aria-label="Story" data-testid="story">
             <h2 class="story-title"><span class="muted num">{ format!("{step} of {STEPS}") }</span>{ " " }{ title }</h2>
             <p class="story-text" aria-live="polite" data-testid="story-text">{ text }</p>
             if button.is_none() && !is_playing {
@@ -25,11 +25,11 @@ pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>, on_share: C
                     <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(wish)} />
                 } else {
                     <span class="story-away"><Button label="Share this run" testid="story-share" onclick={on_share} /></span>
-                    <a class="button story-away" href={Route::to(Place::Live, "").to_string()}>{ "See a real cluster" }</a>
-                    <a class="button button-primary story-away" href={Route::to(Place::Compare, "").to_string()}>{ "Compare for my cluster" }</a>
+                    <a class="button story-away" href={Route::to(Place::Live, "").to_string()}>{ "Open Live" }</a>
+                    <a class="button button-primary story-away" href={Route::to(Place::Compare, "").to_string()}>{ "Compare strategies" }</a>
                 }
             </nav>
-            <Button label="Close the story and go on by yourself" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
+            <Button label="Close the story" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}
                 testid="story-close" onclick={go(Move::Close)} />
         </section>
     }

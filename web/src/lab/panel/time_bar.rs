@@ -12,8 +12,8 @@ use crate::ui::time_bar::{Step, StepButton, TimeBar, mark, scale, slider};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
-const TO_END: StepButton = ("To the end of what was played", IconName::Last, "G", "to-end");
-const FORK: StepButton = ("Fork here: go another way, and keep this one", IconName::Fork, "f", "fork");
+const TO_END: StepButton = ("Go to the end", IconName::Last, "G", "to-end");
+const FORK: StepButton = ("Fork the run at this time", IconName::Fork, "f", "fork");
 
 /// Renders the time bar. `shortfall` is the achieved fraction of the speed if the run is falling behind.
 pub fn time_bar(
@@ -29,8 +29,8 @@ pub fn time_bar(
     more_steps.extend(view.replay.is_none().then(|| (FORK, true, on.reform(|()| Action::Fork))));
     let have = if view.replay.is_some() { "known to have" } else { "have" };
     let covered = html! {
-        <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the latest: " }<b data-testid="covered">{ covered(&view.spread) }</b>
-            if view.replay.is_some() && view.spread.up < view.nodes() { { " (of those that are up)" } }
+        <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the write: " }<b data-testid="covered">{ covered(&view.spread) }</b>
+            if view.replay.is_some() && view.spread.up < view.nodes() { { " (running nodes)" } }
             if let Some(theory) = theory {
                 <span title={theory.to_owned()}><i class="key key-theory"></i>{ "theory" }</span>
             }
@@ -78,7 +78,7 @@ fn course(view: &View, chart: &NodeRef, theory: Option<&str>, on: &Callback<Acti
 /// Describes the propagation of the latest write.
 fn covered(spread: &Spread) -> String {
     match (spread.since_us, spread.complete_us) {
-        (None, _) => "no write known".to_owned(),
+        (None, _) => "no writes".to_owned(),
         (Some(since), Some(complete)) => {
             let took = after(complete.saturating_sub(since));
             if spread.hops == 0 {
@@ -112,7 +112,7 @@ fn branches(view: &View, on: &Callback<Action>) -> Html {
 fn speed(speed: f64, shortfall: Option<f64>, on: &Callback<Action>) -> Html {
     let words = speed_words(speed);
     let oninput = on.reform(move |event: InputEvent| Action::Speed(element::number(&event).unwrap_or(speed)));
-    let behind = shortfall.map(|part| format!("reaches {:.0} %", part * 100.0));
+    let behind = shortfall.map(|part| format!("actual: {:.0}%", part * 100.0));
     html! {
         <div class="speed">
             <label for="speed">{ "Speed" }</label>
@@ -139,7 +139,7 @@ mod tests {
         };
         check(500_000, 5, "all, after 0.500 s over 5 hops");
         check(312, 1, "all, after 312 µs over 1 hop");
-        check(0, 1, "all, at once over 1 hop");
-        check(0, 0, "all, at once");
+        check(0, 1, "all, immediately over 1 hop");
+        check(0, 0, "all, immediately");
     }
 }

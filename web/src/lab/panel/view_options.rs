@@ -73,7 +73,7 @@ pub(crate) fn window(
 ) -> Html {
     let choices = all.iter().map(|(us, words)| Choice::new(us.to_string(), *words)).collect::<Vec<_>>();
     html! {
-        <Segmented label="Time shown" {name} value={chosen_us.to_string()} {choices}
+        <Segmented label="Time range" {name} value={chosen_us.to_string()} {choices}
             onchange={on.reform(move |word: AttrValue| word.parse().unwrap_or(chosen_us))} />
     }
 }
@@ -88,7 +88,7 @@ pub(crate) fn who_has(
     let options: Vec<_> = choices.into_iter().map(|(value, words)| (value.into(), words.into())).collect();
     html! {
         <label class={classes!("by-write", name)}>
-            <span class="muted">{ "Who has" }</span>
+            <span class="muted">{ "Track" }</span>
             <Select testid={name} value={chosen.unwrap_or_default()} {options} {onchange} />
         </label>
     }

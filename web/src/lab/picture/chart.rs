@@ -107,7 +107,7 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
         let (at_us, operation) = &together[0];
         let more = match together.len() - 1 {
             0 => String::new(),
-            more => format!(" and {}", crate::format::counted(more, "more act", "more acts")),
+            more => format!(" and {}", crate::format::counted(more, "more action", "more actions")),
         };
         let text = name(operation, &called) + &more;
         let x = plot.at(*at_us, 0.0).x;

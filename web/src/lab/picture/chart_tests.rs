@@ -49,7 +49,7 @@ fn words(layers: &[Layer]) -> Vec<String> {
 #[test]
 fn coverage_rises_in_steps_to_full() {
     let series = series(&[(0, 0), (1_000, 5), (2_000, 10)], &[]);
-    let line = path(&layers(&chart(&series, 3_000)), Color::Fresh).expect("a line");
+    let line = path(&layers(&chart(&series, 3_000)), Color::Fresh).expect("the line is drawn");
     assert!(line.is_sorted_by(|a, b| a.x <= b.x && a.y >= b.y));
     assert!(line.windows(2).all(|pair| pair[0].x == pair[1].x || pair[0].y == pair[1].y), "steps only");
     assert_eq!(line.last().map(|point| point.y), Some(TOP));
@@ -94,7 +94,7 @@ fn theory_starts_at_the_write() {
     let series = series(&[(0, 0), (2_000, 1)], &[]);
     let theory = [(0, 0.1), (1_000_000, 1.0)];
     let chart = Chart { since_us: Some(2_000_000), theory: Some(&theory), ..chart(&series, 2_500) };
-    let line = path(&layers(&chart), Color::Muted).expect("a line");
+    let line = path(&layers(&chart), Color::Muted).expect("the line is drawn");
     assert_eq!(line.len(), 2);
     assert_eq!((line[1].x, line[1].y), (640.0 - EDGE, TOP));
     assert_eq!(path(&layers(&Chart { since_us: None, ..chart }), Color::Muted), None);
@@ -107,7 +107,7 @@ fn operations_are_labelled_if_they_fit() {
     let names: Vec<String> = (0..8).map(|node| format!("n{node}")).collect();
     let words = words(&layers(&Chart { names: &names, ..chart(&series, 3_000) }));
     assert!(words.contains(&"crash n7".to_owned()) && words.contains(&"heal".to_owned()));
-    assert!(!words.contains(&"restart n7".to_owned()), "it would lie over the first");
+    assert!(!words.contains(&"restart n7".to_owned()), "an overlapping label is omitted");
 }
 
 #[test]
@@ -138,6 +138,6 @@ fn band_starts_at_write_below_line() {
     let middle = path(&layers, Color::Band).expect("the median is drawn");
     assert_eq!(middle.len(), 11);
     assert!(middle.is_sorted_by(|a, b| a.x < b.x && a.y >= b.y));
-    let write_x = path(&layers, Color::Fresh).expect("a line")[1].x;
+    let write_x = path(&layers, Color::Fresh).expect("the line is drawn")[1].x;
     assert!((middle[0].x - write_x).abs() < 1.0, "{middle:?} from {write_x}");
 }

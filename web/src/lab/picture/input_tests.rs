@@ -104,7 +104,7 @@ fn tree_omits_nodes_marked_down() {
     };
     assert_eq!(edges(&frame), [(layout.nodes[0], layout.nodes[2]), (layout.nodes[0], layout.nodes[3])]);
     frame.held = vec![true; 4];
-    assert_eq!(edges(&frame).len(), 3, "nobody has noticed yet");
+    assert_eq!(edges(&frame).len(), 3, "the crash is not detected yet");
 }
 
 #[test]

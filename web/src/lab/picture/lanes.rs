@@ -65,7 +65,7 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
         _ => None,
     };
     let border = |(at_us, operation): &(u64, Operation)| match operation {
-        Operation::Cut(_) => Some((*at_us, "cut".to_owned())),
+        Operation::Cut(_) => Some((*at_us, "partition".to_owned())),
         Operation::Heal => Some((*at_us, "heal".to_owned())),
         _ => None,
     };
@@ -74,7 +74,7 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
         messages: frame.landed.iter().chain(&frame.flights).filter_map(message).collect(),
         signs: done().filter_map(crash).collect(),
         borders: done().filter_map(border).collect(),
-        unknown: Some((frame.landed_from_us, "messages not kept")).filter(|(until_us, _)| *until_us > 0),
+        unknown: Some((frame.landed_from_us, "messages not retained")).filter(|(until_us, _)| *until_us > 0),
         now_us,
         top: TOP,
         ..Diagram::default()
@@ -150,9 +150,12 @@ mod tests {
         assert_eq!((diagram.messages[0].lanes, diagram.messages[0].came_us), ((0, 2), Some(300_000)));
         assert_eq!(diagram.lanes[0].phases, [(0, Phase::Up), (500_000, Phase::Fresh)]);
         let outage = [(0, Phase::Up), (100, Phase::Down), (300, Phase::Up)];
-        assert_eq!(diagram.lanes[2].phases, outage, "the write is to come");
+        assert_eq!(diagram.lanes[2].phases, outage, "the write is in the future");
         assert_eq!(diagram.unknown, None);
-        assert_eq!(of(&Frame { landed_from_us: 7, ..frame() }, None).unknown, Some((7, "messages not kept")));
+        assert_eq!(
+            of(&Frame { landed_from_us: 7, ..frame() }, None).unknown,
+            Some((7, "messages not retained"))
+        );
         assert_eq!((diagram.signs.len(), diagram.borders.len()), (1, 1));
     }
 
@@ -162,6 +165,6 @@ mod tests {
         let diagram = of(&frame(), Some(&beliefs));
         let ends: Vec<_> = diagram.lanes.iter().map(|lane| lane.end).collect();
         assert_eq!(ends, [Some(State::Alive), Some(State::Suspect), Some(State::Down)]);
-        assert_eq!(diagram.lanes[2].phases, [(0, Phase::Down)], "it is held to be down");
+        assert_eq!(diagram.lanes[2].phases, [(0, Phase::Down)], "the node is marked down");
     }
 }

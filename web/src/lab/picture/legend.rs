@@ -9,16 +9,16 @@ use yew::Html;
 /// Renders all node and message symbols, or only the common ones.
 pub fn legend(all: bool, has_unknown: bool) -> Html {
     let entries = [
-        (true, Sign::Node(State::Alive, News::Has), "has the news"),
-        (true, Sign::Node(State::Alive, News::Lacks), "not yet"),
+        (true, Sign::Node(State::Alive, News::Has), "has the write"),
+        (true, Sign::Node(State::Alive, News::Lacks), "not received"),
         (has_unknown, Sign::Node(State::Alive, News::Unknown), News::Unknown.words()),
         (true, Sign::Node(State::Down, News::Lacks), "down"),
         (all, Sign::Node(State::Joining, News::Lacks), "joining"),
         (all, Sign::Node(State::Left, News::Lacks), "left"),
         (all, Sign::Node(State::Paused, News::Lacks), "paused"),
-        (true, Sign::Message { is_payload: true }, "carries news"),
+        (true, Sign::Message { is_payload: true }, "payload"),
         (true, Sign::Message { is_payload: false }, "other message"),
-        (true, Sign::Lost, "lost"),
+        (true, Sign::Lost, "lost message"),
     ];
     sign::legend("lab-legend", &entries)
 }
@@ -26,7 +26,7 @@ pub fn legend(all: bool, has_unknown: bool) -> Html {
 pub fn writes_legend() -> Html {
     let entries = [
         (true, Sign::Node(State::Alive, News::Has), "has the write"),
-        (true, Sign::Node(State::Unknown, News::Lacks), "not yet"),
+        (true, Sign::Node(State::Unknown, News::Lacks), "not received"),
         (true, Sign::Node(State::Alive, News::Unknown), News::Unknown.words()),
     ];
     sign::legend("lab-legend", &entries)
@@ -38,20 +38,16 @@ pub fn matrix_legend(knows_truth: bool) -> Html {
         (true, Sign::Node(State::Suspect, News::Lacks), "suspect"),
         (true, Sign::Node(State::Down, News::Lacks), "down"),
         (true, Sign::Node(State::Left, News::Lacks), "left"),
-        (knows_truth, Sign::Square(Color::Suspect, Ink::Stroke(1.5)), "wrong"),
+        (knows_truth, Sign::Square(Color::Suspect, Ink::Stroke(1.5)), "incorrect"),
     ];
     sign::legend("lab-legend", &entries)
 }
 
 pub fn path_legend(paths: PathSigns) -> Option<Html> {
     let entries = [
-        (
-            paths.cut,
-            Sign::Arrow(Color::Down, Ink::Dashed(1.5)),
-            "cut: nothing arrives where the arrow points",
-        ),
+        (paths.cut, Sign::Arrow(Color::Down, Ink::Dashed(1.5)), "blocked in the arrow's direction"),
         (paths.slow, Sign::Line(Color::Suspect, Ink::Dashed(1.5)), "slow path"),
-        (paths.parts, Sign::Circle(Color::Down, Ink::Dashed(1.25)), "cut off from the others"),
+        (paths.parts, Sign::Circle(Color::Down, Ink::Dashed(1.25)), "partitioned"),
     ];
     (paths != PathSigns::default()).then(|| sign::legend("lab-legend path-legend", &entries))
 }

@@ -221,7 +221,7 @@ mod tests {
         let matrix = Matrix { first: 0, columns: 2, cells };
         let layers = board(&matrix, &[UP, DOWN]).layers();
         let boxes: Vec<_> = layers.iter().filter(|layer| matches!(layer.shapes, Shapes::Boxes(_))).collect();
-        assert_eq!(boxes.len(), 2, "the selected row, and one wrong belief");
+        assert_eq!(boxes.len(), 2, "the selected row and one incorrect status");
         assert!(boxes.iter().any(|layer| layer.color == Color::Suspect));
         assert!(!is_wrong(Known::Status(Status::Down), Some(false)));
         assert!(is_wrong(Known::Status(Status::Suspect), Some(true)));

@@ -30,10 +30,10 @@ pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Opt
     }
     let mut caveats = Vec::new();
     if network.loss_ppm > 0 {
-        caveats.push("It assumes that nothing is lost.");
+        caveats.push("Assumes no packet loss.");
     }
     if is_cut {
-        caveats.push("It assumes a network that is not cut.");
+        caveats.push("Assumes no partition.");
     }
     match tuning.strategy {
         Strategy::Hybrid => Some(ranges(nodes, network, caveats)),
@@ -58,17 +58,18 @@ fn ranges(nodes: u32, network: &Network, mut caveats: Vec<&'static str>) -> Theo
     TheoryLine {
         points: (0..=most).map(|hop| (u64::from(hop) * latency_us, reached(hop))).collect(),
         summary: format!(
-            "Hybrid: {}, {} with state",
+            "Hybrid: {}, {} payload messages",
             counted(most as usize, "hop", "hops"),
             group(u64::from(nodes) - 1)
         ),
-        formula: "Each message says up to which node its receiver has to tell others. So each of n nodes is told once, within ⌈log₁₀ n⌉ hops.",
+        formula: "Each message assigns its receiver a range of nodes to forward to. Each of n nodes receives \
+            the write once, within ⌈log₁₀ n⌉ hops.",
         caveats,
     }
 }
 
 /// The assumptions of hop-based predictions.
-const OF_EACH_HOP: &str = "It takes the median latency for every hop, open links, and one zone.";
+const OF_EACH_HOP: &str = "Assumes the median latency on every hop, established links, and one zone.";
 
 fn tree(
     nodes: u32,
@@ -89,11 +90,11 @@ fn tree(
     Some(TheoryLine {
         points,
         summary: format!(
-            "Tree: {}, ≤ {} with state",
+            "Tree: {}, ≤ {} payload messages",
             counted(hops as usize, "hop", "hops"),
             group(theory::tree_messages(nodes, tuning.arity))
         ),
-        formula: "Every node hands news to its k children, so n nodes are reached within ⌈log n / log k⌉ hops.",
+        formula: "Each node forwards to its k children, so a write reaches n nodes within ⌈log n / log k⌉ hops.",
         caveats,
     })
 }
@@ -104,7 +105,7 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
         return None;
     }
     if tuning.fanout != 1 {
-        caveats.push("The formula is for a fanout of 1; the curve takes the real one.");
+        caveats.push("The formula assumes a fanout of 1; the curve uses the configured fanout.");
     }
     let (n, fanout) = (f64::from(nodes), f64::from(tuning.fanout));
     let mut informed = 1.0 / n;
@@ -122,10 +123,11 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
     }
     let formula = match tuning.mode {
         Mode::Push => {
-            "Push: log₂ n + ln n rounds (Pittel 1987). The curve is the expected part after each round."
+            "Push: log₂ n + ln n rounds (Pittel 1987). The curve is the expected coverage after each round."
         }
         _ => {
-            "Push-pull: log₃ n + ln ln n rounds, up to a constant (Karp et al. 2000). The curve is the expected part after each round."
+            "Push-pull: log₃ n + ln ln n rounds, up to a constant (Karp et al. 2000). The curve is \
+             the expected coverage after each round."
         }
     };
     Some(TheoryLine {
@@ -190,6 +192,6 @@ mod tests {
         assert_eq!(of(9, Tuning { fanout: 0, ..random }), None);
         assert_eq!(of(9, Tuning { strategy: Strategy::Tree, arity: 1, ..random }), None);
         let lossy = Network { loss_ppm: 1, ..Network::default() };
-        assert_eq!(line(9, &random, &lossy, true).expect("a line").caveats.len(), 2);
+        assert_eq!(line(9, &random, &lossy, true).expect("the line is drawn").caveats.len(), 2);
     }
 }

@@ -30,7 +30,9 @@ pub(in crate::lab) fn record(timeline: &Timeline) -> Record {
 
 /// Formats a scenario as YAML with one line per field and action. Values are JSON, which is valid YAML.
 fn yaml(scenario: &Scenario) -> String {
-    let serde_json::Value::Object(parts) = serde_json::to_value(scenario).expect("scenarios encode") else {
+    let serde_json::Value::Object(parts) =
+        serde_json::to_value(scenario).expect("scenarios are serialisable")
+    else {
         return String::new();
     };
     let mut text = String::new();
@@ -84,9 +86,9 @@ mod tests {
 
     #[test]
     fn the_scenario_file_repeats_the_run_with_the_same_trace() {
-        let preset = presets::find("partition").expect("it is there");
+        let preset = presets::find("partition").expect("the item exists");
         let scenario = preset.setup.scenario().expect("presets are valid");
-        let mut timeline = Timeline::new(1, scenario.clone(), preset.script.clone()).expect("it begins");
+        let mut timeline = Timeline::new(1, scenario.clone(), preset.script.clone()).expect("the run starts");
         timeline.advance(3_000_000, u32::MAX, || false);
         timeline.act(Operation::Crash(5));
         timeline.act(Operation::Crash(5));
@@ -94,15 +96,15 @@ mod tests {
         timeline.advance(5_500_000, u32::MAX, || false);
         let kept = record(&timeline);
         assert_eq!((kept.now_us, kept.rows.len()), (5_500_000, 40));
-        assert!(kept.log.iter().any(|(at_us, _)| *at_us > kept.now_us), "what is to come is shared too");
+        assert!(kept.log.iter().any(|(at_us, _)| *at_us > kept.now_us), "future operations are included");
 
-        let retraced = retrace(scenario, &kept.log, kept.now_us, true).expect("it began before");
+        let retraced = retrace(scenario, &kept.log, kept.now_us, true).expect("the run can be replayed");
         let mut lines = retraced.lines.lines();
         assert!(lines.next().is_some_and(|line| line.starts_with("{\"rumormill_trace\":1")));
         let records: Vec<TraceRecord> = lines.map(|line| serde_json::from_str(line).expect(line)).collect();
         assert!(records.len() > 1_000);
 
-        let mut sim = Sim::new(run_of(&kept.scenario)).expect("it makes sense");
+        let mut sim = Sim::new(run_of(&kept.scenario)).expect("a valid scenario");
         sim.run_to_end();
         assert_eq!(sim.trace_hash(), retraced.hash);
         assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
@@ -121,6 +123,6 @@ mod tests {
             }
         }
         json.insert("acts".to_owned(), acts.into());
-        serde_json::from_value(json.into()).expect("it is a scenario")
+        serde_json::from_value(json.into()).expect("a valid scenario")
     }
 }

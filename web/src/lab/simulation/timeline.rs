@@ -266,7 +266,7 @@ impl Timeline {
         let is_past = self.run.moment() < self.line().end;
         if is_past && self.lines.len() >= BRANCHES_MAX {
             self.news.refused = Some(format!(
-                "There are {BRANCHES_MAX} branches already: start a new run, or go to the end."
+                "The limit of {BRANCHES_MAX} branches is reached. Start a new run, or go to the end."
             ));
             return;
         }
@@ -309,7 +309,8 @@ impl Timeline {
         self.begin();
         self.news.refused = None;
         if self.lines.len() >= BRANCHES_MAX {
-            self.news.refused = Some(format!("There are {BRANCHES_MAX} branches already: start a new run."));
+            self.news.refused =
+                Some(format!("The limit of {BRANCHES_MAX} branches is reached. Start a new run."));
             return;
         }
         self.branch_off(format!("fork {}", self.lines.len()), self.run.moment());

@@ -55,7 +55,7 @@ fn seek_reproduces_played_state() {
         // Manual operations at the target time are applied by the seek.
         assert_eq!(fingerprint(&timeline), played[at], "after {} s", at + 1);
     }
-    assert_eq!(timeline.branches().len(), 1, "looking forks nothing");
+    assert_eq!(timeline.branches().len(), 1, "seeking does not fork");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn step_back_undoes_one_event() {
         assert_eq!((found.0, found.1.events), (expected.0, expected.1.events));
     }
     timeline.step_back();
-    assert_eq!(timeline.run.moment(), Moment::default(), "before the start there is nothing");
+    assert_eq!(timeline.run.moment(), Moment::default(), "stepping back stops at the start");
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     timeline.act(Operation::Crash(3));
     play(&mut timeline, 8_000_000);
     let first = fingerprint(&timeline);
-    assert_eq!(timeline.branches().len(), 1, "at the end it is no fork");
+    assert_eq!(timeline.branches().len(), 1, "an operation at the end does not fork");
 
     seek(&mut timeline, 2_000_000);
     timeline.act(Operation::Crash(11));
@@ -100,7 +100,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     assert_eq!(log, [500_000, 2_000_000, 4_000_000]);
 
     assert!(timeline.switch(0, || false));
-    assert_eq!(fingerprint(&timeline), first, "the old branch is as it was");
+    assert_eq!(fingerprint(&timeline), first, "the old branch is unchanged");
     assert!(timeline.switch(1, || false));
     assert_eq!(fingerprint(&timeline), second);
     // Fork the fork and revisit its start.
@@ -128,7 +128,7 @@ fn records_are_resent_from_seek_point() {
     let samples = timeline.series().samples().to_vec();
     timeline.news = News::default();
     seek(&mut timeline, 12_345_000);
-    let turned_us = timeline.news.turned_us.expect("it went back");
+    let turned_us = timeline.news.turned_us.expect("the run was rewound");
     let again = timeline.take_records();
     let expected: Vec<_> = whole
         .iter()
@@ -136,7 +136,7 @@ fn records_are_resent_from_seek_point() {
         .cloned()
         .collect();
     assert_eq!(again, expected);
-    assert!(timeline.news.samples.is_empty(), "the chart has them already");
+    assert!(timeline.news.samples.is_empty(), "samples are not resent");
     play(&mut timeline, 30_000_000);
     assert_eq!(timeline.series().samples(), samples);
 }
@@ -148,7 +148,7 @@ fn snapshots_are_bounded_and_dense_near_position() {
         play(&mut timeline, second * 1_000_000);
     }
     let (copies, bytes) = timeline.kept();
-    assert!(bytes <= KEPT_BYTES && copies >= 20, "{copies} copies of {bytes} bytes");
+    assert!(bytes <= KEPT_BYTES && copies >= 20, "{copies} snapshots of {bytes} bytes");
     let events: Vec<u64> = timeline.copies.iter().map(|copy| copy.moment.events).collect();
     let end = timeline.run.moment().events;
     assert_eq!(events[0], 0, "the start is kept");
@@ -160,7 +160,7 @@ fn snapshots_are_bounded_and_dense_near_position() {
 #[test]
 fn snapshot_budget_follows_device_memory() {
     assert_eq!(room_for_copies(None), KEPT_BYTES);
-    assert_eq!(room_for_copies(Some(2_400_000_000)), 200_000_000, "a small one has less");
+    assert_eq!(room_for_copies(Some(2_400_000_000)), 200_000_000, "a small device has a smaller budget");
     assert_eq!(room_for_copies(Some(64_000_000_000)), KEPT_BYTES_MAX);
 }
 
@@ -173,8 +173,12 @@ fn discarded_snapshot_is_not_retaken_repeatedly() {
     }
     let events = timeline.run.moment().events;
     assert_eq!(timeline.kept().0, KEPT_MIN);
-    assert!(events > 10 * SPACING_EVENTS && timeline.made > 5, "{events} events, {} copies", timeline.made);
-    assert!(timeline.made <= events / SPACING_EVENTS + 1, "{} copies in {events} events", timeline.made);
+    assert!(
+        events > 10 * SPACING_EVENTS && timeline.made > 5,
+        "{events} events, {} snapshots",
+        timeline.made
+    );
+    assert!(timeline.made <= events / SPACING_EVENTS + 1, "{} snapshots in {events} events", timeline.made);
 }
 
 #[test]

@@ -60,10 +60,10 @@ pub fn why(sim: &Sim, clues: &Clues, watch: &Watch, node: u32) -> Option<Why> {
 /// Returns the phrase that follows a lost message's name.
 pub(crate) fn lost_how(fate: Fate) -> &'static str {
     match fate {
-        Fate::Loss => "was lost by chance",
-        Fate::Cut => "was lost at the cut",
+        Fate::Loss => "was lost to packet loss",
+        Fate::Cut => "was lost to the partition",
         Fate::Gone => "was lost because the link had closed",
-        Fate::Dropped => "was dropped by hand",
+        Fate::Dropped => "was dropped manually",
     }
 }
 
@@ -127,40 +127,40 @@ impl<'a> Case<'a> {
         let name = self.name(node);
         let view = self.sim.node(node);
         if view.engine.is_none() {
-            let wrote = if node == self.watch.node { " wrote it, but" } else { "" };
+            let wrote = if node == self.watch.node { " made the write, but" } else { "" };
             return (Reason::Down, [name, wrote, " is not running."].concat());
         }
         if view.paused {
             return (
                 Reason::Paused,
-                ["The process of ", name, " is paused: what reaches it waits."].concat(),
+                ["The process of ", name, " is paused, so its incoming messages are queued."].concat(),
             );
         }
         if !view.delay.is_zero() {
             let late = seconds(view.delay.as_micros());
-            return (Reason::Slow, format!("{name} is slow: what reaches it waits there for {late}."));
+            return (Reason::Slow, format!("{name} is slow: it handles each message {late} late."));
         }
         if let Some(flight) = self.under_way(node) {
             let (kind, from) = (flight.kind.as_str(), self.name(flight.from));
-            return (Reason::UnderWay, format!("A {kind} from {from} with it is on its way to {name}."));
+            return (
+                Reason::UnderWay,
+                format!("A {kind} message with the write is in flight from {from} to {name}."),
+            );
         }
         if self.sources().next().is_none() {
             return (
                 Reason::Forgotten,
-                "Nobody who is running has it: it went with the nodes that crashed.".into(),
+                "No running node has the write: all nodes that had it have stopped.".into(),
             );
         }
         if self.is_cut_off(node) {
-            return (
-                Reason::Cut,
-                format!("Everyone who has it is on the other side of the cut from {name}."),
-            );
+            return (Reason::Cut, format!("{name} is partitioned from all nodes that have the write."));
         }
         let id = view.id;
         let debt = |holder: u32| self.engine(holder).and_then(|engine| engine.backlog(id));
         if let Some(holder) = self.holders().find(|&holder| debt(holder).is_some_and(|debt| debt.denied)) {
             let from = self.name(holder);
-            return (Reason::Denied, format!("{from} has it for {name}, but its limiter has no token left."));
+            return (Reason::Denied, format!("{from} has queued the write for {name}, but is rate limited."));
         }
         if let Some(loss) = self
             .clues
@@ -169,7 +169,7 @@ impl<'a> Case<'a> {
         {
             let how = lost_how(loss.fate);
             let (kind, from, at) = (loss.kind.as_str(), self.name(loss.from), seconds(loss.at.as_micros()));
-            return (Reason::Lost, format!("The {kind} that {from} sent to {name} {how} at {at}."));
+            return (Reason::Lost, format!("The {kind} message from {from} to {name} {how} at {at}."));
         }
         self.upstream(node, up)
     }
@@ -183,7 +183,7 @@ impl<'a> Case<'a> {
             if self.engine(from).is_some_and(|engine| !engine.linked_peers().contains(id)) {
                 return (
                     Reason::NoLink,
-                    format!("{} is to send it, but has no link to {name} yet.", self.name(from)),
+                    format!("The expected sender, {}, has no link to {name} yet.", self.name(from)),
                 );
             }
         } else if let Some(parent) = sender.filter(|_| up < UP_MAX) {
@@ -192,17 +192,21 @@ impl<'a> Case<'a> {
             return match reason {
                 // Report the topmost cause, on which the whole chain is waiting.
                 Reason::Upstream if up > 0 => (Reason::Upstream, because),
-                Reason::Upstream => {
-                    (Reason::Upstream, format!("It is to come by {parent}, and further up {because}"))
-                }
+                Reason::Upstream => (
+                    Reason::Upstream,
+                    format!("The expected sender is {parent}. Further upstream: {because}"),
+                ),
                 // The stopped node may have had the write.
                 Reason::Down => {
-                    (Reason::Upstream, format!("{parent}, which sends to {name}, is not running."))
+                    (Reason::Upstream, format!("{parent}, which forwards to {name}, is not running."))
                 }
-                _ => (Reason::Upstream, format!("{parent}, which sends to {name}, lacks it too: {because}")),
+                _ => (
+                    Reason::Upstream,
+                    format!("{parent}, which forwards to {name}, is also missing the write: {because}"),
+                ),
             };
         }
-        (Reason::NotChosen, format!("No message with it is on its way to {name}."))
+        (Reason::NotChosen, format!("No message with the write is in flight to {name}."))
     }
 
     fn brings(&self, flight: &InFlight) -> bool {
@@ -219,26 +223,27 @@ impl<'a> Case<'a> {
         let name = self.name(node);
         match reason {
             Reason::Forgotten if self.sim.iter().all(|view| view.up) => {
-                return "Nothing: write it again.".into();
+                return "None. Repeat the write.".into();
             }
             Reason::Down | Reason::Forgotten if self.sources().next().is_none() => {
-                return "Nobody can send it, unless a crashed node still has it and restarts with its data. Otherwise write it again.".into();
+                return "Restart a node that had the write, with its data, or repeat the write.".into();
             }
             Reason::Down if self.is_cut_off(node) => {
                 return format!(
-                    "Restart {name} and heal the network: everyone who runs and has it is behind the cut."
+                    "Restart {name} and heal the network. All running nodes with the write are across \
+                     the partition."
                 );
             }
             Reason::Down => {
-                return format!("Restart {name}: it asks the others for what it does not find on its disk.");
+                return format!("Restart {name}. It then requests missing writes from its peers.");
             }
-            Reason::Paused => return format!("Resume {name}: what waits is handled then."),
+            Reason::Paused => return format!("Resume {name}. It then handles its queued messages."),
             Reason::UnderWay => {
                 let left = self.under_way(node).map_or(0, |flight| flight.arrives_at.since(now).as_micros());
-                return format!("It arrives in {}.", seconds(left));
+                return format!("The message arrives in {}.", seconds(left));
             }
             Reason::Cut => {
-                return "Nothing until the network is healed; then whoever asks first brings it.".into();
+                return "By anti-entropy, after the network is healed.".into();
             }
             Reason::Denied => {
                 let id = self.sim.node(node).id;
@@ -251,24 +256,26 @@ impl<'a> Case<'a> {
                 return match soonest.min() {
                     Some(wait) => {
                         format!(
-                            "It goes out when a token is there and others were served: in {} at the earliest.",
+                            "When the sender has a token for this peer, in {} at the earliest.",
                             seconds(wait.as_micros())
                         )
                     }
-                    None => "Nothing: no token will ever come with this limiter.".into(),
+                    None => "None. This rate limit never refills.".into(),
                 };
             }
             _ => {}
         }
         let takes_over = match (reason, self.engine(node).map(|it| it.config().tuning.strategy)) {
             (Reason::Upstream, Some(Strategy::Hybrid)) => {
-                "That node if it can, or whoever finds its link broken and takes over. Failing that: "
+                "From the expected sender, or from a node that detects the broken link and reroutes. Fallback: "
             }
-            (Reason::Upstream | Reason::NoLink, _) => "That node, as soon as it can. Failing that: ",
+            (Reason::Upstream | Reason::NoLink, _) => {
+                "From the expected sender, as soon as it can send. Fallback: "
+            }
             (Reason::NotChosen, Some(strategy)) if strategy.is_eager() => {
-                "A node that passes it on, if any still does. Failing that: "
+                "From any node that is still forwarding the write. Fallback: "
             }
-            (Reason::Slow, _) => "What was sent to it, once it gets round to that. Failing that: ",
+            (Reason::Slow, _) => "From its queued messages, after the delay. Fallback: ",
             _ => "",
         };
         [takes_over, &self.repair(node)].concat()
@@ -280,7 +287,8 @@ impl<'a> Case<'a> {
         let Some(engine) = self.engine(node) else { return String::new() };
         let tuning = engine.config().tuning;
         if !tuning.strategy.repairs() {
-            return "It may come late, or never: the rounds of the bare tree compare no states. Choose Hybrid, or write again."
+            return "The tree strategy has no anti-entropy, so the write may arrive late or never. Switch to \
+                Hybrid, or repeat the write."
                 .into();
         }
         let is_active = |id| engine.members().status(id).is_some_and(Status::is_active);
@@ -294,15 +302,17 @@ impl<'a> Case<'a> {
         }
         if tuning.strategy == Strategy::Random && tuning.mode == Mode::Push {
             return format!(
-                "Each of the {good} who have it pushes to a random member every round: one will choose {name}."
+                "Each of the {good} nodes with the write pushes to a random member every round, and \
+                 one will eventually select {name}."
             );
         }
         if others == 0 {
-            return format!("{name} knows nobody yet: it hears of the others as soon as it has joined.");
+            return format!("{name} has no peers yet. It synchronises after it joins.");
         }
         let wait = engine.next_round().since(self.sim.node(node).clock);
         format!(
-            "The next round of {name}, in {}, asks a random member if its limiter allows; {good} of the {others} it may choose have it.",
+            "In {}, {name} synchronises with a random member if its rate limit allows; {good} of \
+             {others} candidates have the write.",
             seconds(wait.as_micros())
         )
     }

@@ -26,7 +26,7 @@ impl Played {
     }
 
     fn act(&mut self, act: Act) {
-        self.sim.apply(act).expect("it is possible");
+        self.sim.apply(act).expect("the action is valid");
     }
 
     fn write(&mut self, node: u32) {
@@ -38,7 +38,7 @@ impl Played {
     }
 
     fn check(&self, node: u32, reason: Reason, because: &str, next: &str) {
-        let why = self.why(node).expect("it lacks the write");
+        let why = self.why(node).expect("the node is missing the write");
         assert_eq!(why.reason, reason, "{why:?}");
         assert!(why.because.contains(because), "{why:?}");
         assert!(why.next.contains(next), "{why:?}");
@@ -60,10 +60,20 @@ fn informed_node_has_no_explanation() {
 fn explains_write_in_flight() {
     let mut played = Played::new(Strategy::Tree, FREE, 0);
     played.write(0);
-    played.check(1, Reason::UnderWay, "A rumor from n00 with it is on its way to n01.", "It arrives in 0.0");
-    played.check(3, Reason::Upstream, "n01, which sends to n03, lacks it too: A rumor", "bare tree");
-    let further = "It is to come by n03, and further up n01, which sends to n03, lacks it too: A rumor";
-    played.check(7, Reason::Upstream, further, "bare tree");
+    played.check(
+        1,
+        Reason::UnderWay,
+        "A rumor message with the write is in flight from n00 to n01.",
+        "The message arrives in 0.0",
+    );
+    played.check(
+        3,
+        Reason::Upstream,
+        "n01, which forwards to n03, is also missing the write: A rumor",
+        "tree strategy",
+    );
+    let further = "The expected sender is n03. Further upstream: n01, which forwards to n03, is also missing the write: A rumor";
+    played.check(7, Reason::Upstream, further, "tree strategy");
 }
 
 #[test]
@@ -72,7 +82,7 @@ fn explains_partition() {
     played.act(Act::Partition { groups: vec![(0..8).collect(), (8..15).collect()] });
     played.write(0);
     played.run(3_000);
-    played.check(12, Reason::Cut, "other side of the cut from n12", "healed");
+    played.check(12, Reason::Cut, "n12 is partitioned from all nodes", "healed");
     played.act(Act::Heal);
     played.run(4_000);
     assert_eq!(played.why(12), None);
@@ -87,10 +97,15 @@ fn explains_random_loss() {
     played.check(
         1,
         Reason::Lost,
-        "The rumor that n00 sent to n01 was lost by chance at 0.5",
-        "late, or never",
+        "The rumor message from n00 to n01 was lost to packet loss at 0.5",
+        "late or never",
     );
-    played.check(3, Reason::Upstream, "n01, which sends to n03, lacks it too: The rumor that n00", "Hybrid");
+    played.check(
+        3,
+        Reason::Upstream,
+        "n01, which forwards to n03, is also missing the write: The rumor message from n00",
+        "Hybrid",
+    );
 }
 
 #[test]
@@ -103,7 +118,7 @@ fn explains_throttling() {
         .filter(|&node| played.why(node).is_some_and(|why| why.reason == Reason::Denied))
         .collect();
     assert!(!denied.is_empty());
-    played.check(denied[0], Reason::Denied, "n00 has it for", "at the earliest");
+    played.check(denied[0], Reason::Denied, "n00 has queued the write for", "at the earliest");
 }
 
 #[test]
@@ -138,10 +153,12 @@ fn write_path_survives_writer_crash() {
 fn explains_node_not_yet_selected() {
     let mut played = Played::new(Strategy::Random, FREE, 0);
     played.write(0);
-    let why = played.why(5).expect("it lacks the write");
+    let why = played.why(5).expect("the node is missing the write");
     assert_eq!(why.reason, Reason::NotChosen);
     assert!(
-        why.next.contains("asks a random member if its limiter allows; 1 of the 14 it may choose have it"),
+        why.next.contains(
+            "synchronises with a random member if its rate limit allows; 1 of 14 candidates have the write"
+        ),
         "{why:?}"
     );
 }
@@ -151,8 +168,8 @@ fn explains_write_lost_with_writer() {
     let mut played = Played::new(Strategy::Random, FREE, 0);
     played.write(0);
     played.act(Act::Crash { node: 0 });
-    played.check(5, Reason::Forgotten, "Nobody who is running has it", "write it again");
-    played.check(0, Reason::Down, "n00 wrote it, but is not running", "restarts with its data");
+    played.check(5, Reason::Forgotten, "No running node has the write", "Repeat the write");
+    played.check(0, Reason::Down, "n00 made the write, but is not running", "with its data");
 }
 
 #[test]
@@ -170,10 +187,10 @@ fn predicted_sender_is_actual_sender() {
         played.run(3_000);
         let records = played.sim.latest().expect("there was a write");
         for (node, why) in said.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
-            let from = records.learned(node).expect("it has come").from;
+            let from = records.learned(node).expect("the write has arrived").from;
             let pushes = links(&played.sim).into_iter().filter(|(_, to)| *to == node).map(|(from, _)| from);
             let senders = pushes.filter(|_| strategy == Strategy::Tree).chain([from]);
-            let sentence = why.because.trim_start_matches("It is to come by ");
+            let sentence = why.because.trim_start_matches("The expected sender is ");
             let mut names = senders.map(|from| played.sim.node(from).id.as_str());
             assert!(names.any(|name| sentence.starts_with(name)), "{strategy}, {zones}, {node}: {why:?}");
             named += 1;
@@ -212,7 +229,7 @@ fn predictions_match_run() {
                 if next.starts_with("Nothing") {
                     never += 1;
                     assert_eq!(learned, None, "{case}");
-                } else if let Some(learned) = learned.filter(|_| next.starts_with("It arrives")) {
+                } else if let Some(learned) = learned.filter(|_| next.starts_with("The message arrives")) {
                     timed += 1;
                     assert!(
                         next.contains(&seconds(learned.since(at).as_micros())),

@@ -103,7 +103,7 @@ impl Machine {
 }
 
 fn trace_hash(id: u32, name: &str) -> Report {
-    let hash = trace_hash_of(name).ok_or_else(|| format!("there is no scenario called '{name}'"));
+    let hash = trace_hash_of(name).ok_or_else(|| format!("unknown scenario '{name}'"));
     Report::TraceHash { id, hash }
 }
 

@@ -44,8 +44,8 @@ fn frames_report_write_propagation() {
     assert!(after.marks.iter().all(|mark| mark.news == News::Has && mark.state == NodeState::Alive));
     let times: Vec<u64> = after.samples.iter().map(|sample| sample.at_us).collect();
     assert!(times.is_sorted() && times.len() > 100, "{} samples", times.len());
-    let text = after.text.expect("it was asked for");
-    let inside = text.node.expect("node 2 is there").inside.expect("it is up");
+    let text = after.text.expect("the data was requested");
+    let inside = text.node.expect("node 2 exists").inside.expect("the node is running");
     assert_eq!((inside.entries[0].key.as_str(), inside.entries[0].value.as_str()), ("color", "\"red\""));
     assert_eq!(inside.believed, [9, 0, 0, 0, 0, 0]);
     assert_eq!(text.rows.iter().map(|row| row.node).collect::<Vec<_>>(), [1, 2]);
@@ -62,7 +62,7 @@ fn tick_length_does_not_affect_result() {
             to_us = (to_us + tick_us).min(4_000_000);
             last = frame(machine.obey(Command::Advance { to_us, look: text() }));
         }
-        last.text.expect("asked for").totals
+        last.text.expect("the data was requested").totals
     });
     assert!(counts[0].events > 100);
     assert_eq!(counts[0], counts[1]);
@@ -120,9 +120,9 @@ fn invalid_commands_are_rejected_with_reason() {
     assert!(again.refused.is_some_and(|why| why.contains("not up")));
     assert_eq!(again.marks[1].state, NodeState::Down);
     let still_there = machine.obey(Command::Look(Look::default()));
-    assert_eq!(frame(still_there).refused, None, "said once");
+    assert_eq!(frame(still_there).refused, None, "a rejection is reported once");
     assert!(matches!(machine.obey(start(0, vec![])), Report::NotStarted(_)));
-    assert!(matches!(machine.obey(Command::Look(Look::default())), Report::Frame(_)), "the old run stands");
+    assert!(matches!(machine.obey(Command::Look(Look::default())), Report::Frame(_)), "the old run remains");
 }
 
 #[test]

@@ -42,7 +42,7 @@ impl NodeState {
             Self::Down => "down",
             Self::Left => "left",
             Self::Paused => "paused",
-            Self::Absent => "not there yet",
+            Self::Absent => "not joined",
         }
     }
 

@@ -63,9 +63,9 @@ pub fn name(operation: &Operation, called: &dyn Fn(u32) -> String) -> String {
         Operation::Resume(node) => of("resume", *node),
         Operation::Slow { node, .. } => of("slow", *node),
         Operation::Skew { node, .. } => of("clock", *node),
-        Operation::Cut(nodes) if nodes.len() == 1 => of("cut", nodes[0]),
-        Operation::Cut(_) => "cut".to_owned(),
-        Operation::CutOneWay { from, to } => format!("cut {} > {}", called(*from), called(*to)),
+        Operation::Cut(nodes) if nodes.len() == 1 => of("isolate", nodes[0]),
+        Operation::Cut(_) => "partition".to_owned(),
+        Operation::CutOneWay { from, to } => format!("block {} > {}", called(*from), called(*to)),
         Operation::DelayLink { a, b, latency_us: None } => {
             format!("no delay {} - {}", called(*a), called(*b))
         }
@@ -74,7 +74,7 @@ pub fn name(operation: &Operation, called: &dyn Fn(u32) -> String) -> String {
         Operation::Zones { .. } => "zones".to_owned(),
         Operation::Move { node, .. } => of("move", *node),
         Operation::Heal => "heal".to_owned(),
-        Operation::Tune(_) => "tuned".to_owned(),
+        Operation::Tune(_) => "settings".to_owned(),
         Operation::Network(_) => "network".to_owned(),
     }
 }
@@ -117,7 +117,7 @@ pub(in crate::lab) fn parts(groups: &[u8]) -> Vec<Vec<u32>> {
 pub(crate) fn split(groups: &[u8], count: u32, nodes: &[u32]) -> Result<Vec<u8>, String> {
     let mut inside = vec![false; count as usize];
     for &node in nodes {
-        *inside.get_mut(node as usize).ok_or_else(|| format!("node {node} is not there"))? = true;
+        *inside.get_mut(node as usize).ok_or_else(|| format!("node {node} does not exist"))? = true;
     }
     let mut seen: Vec<(u8, bool)> = Vec::new();
     let mut split = Vec::with_capacity(count as usize);
@@ -127,10 +127,10 @@ pub(crate) fn split(groups: &[u8], count: u32, nodes: &[u32]) -> Result<Vec<u8>,
             seen.push(part);
             seen.len() - 1
         });
-        split.push(u8::try_from(number).map_err(|_| "the network is in 256 parts already".to_owned())?);
+        split.push(u8::try_from(number).map_err(|_| "a partition can have at most 256 groups".to_owned())?);
     }
     if seen.len() < 2 {
-        return Err("a cut needs nodes on both of its sides".to_owned());
+        return Err("a partition needs nodes on both sides".to_owned());
     }
     Ok(split)
 }
@@ -145,8 +145,8 @@ mod tests {
         assert_eq!(halves, [0, 0, 1, 1]);
         assert_eq!(split(&halves, 4, &[1, 3]).unwrap(), [0, 1, 2, 3]);
         assert_eq!(parts(&[0, 1, 0]), [vec![0, 2], vec![1]]);
-        assert!(split(&[], 4, &[]).is_err(), "nobody to cut off");
-        assert!(split(&[], 2, &[0, 1]).is_err(), "nobody to be cut off from");
+        assert!(split(&[], 4, &[]).is_err(), "one side is empty");
+        assert!(split(&[], 2, &[0, 1]).is_err(), "the other side is empty");
         assert!(split(&[], 2, &[2]).is_err(), "no such node");
     }
 }

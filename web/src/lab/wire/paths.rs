@@ -110,7 +110,7 @@ impl Few {
 impl Trouble {
     /// Returns a label and value for each fault.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
-        let late = (self.slow_us > 0).then(|| ("Slow by", seconds(self.slow_us)));
+        let late = (self.slow_us > 0).then(|| ("Processing delay", seconds(self.slow_us)));
         let ahead = match self.ahead_us {
             0 => None,
             us => {
@@ -120,15 +120,19 @@ impl Trouble {
         let to = self.cut_to.words().map(|names| format!("to {names}"));
         let from = self.cut_from.words().map(|names| format!("from {names}"));
         let cut: Vec<String> = to.into_iter().chain(from).collect();
-        let cut = (!cut.is_empty()).then(|| ("Paths cut", cut.join("; ")));
+        let cut = (!cut.is_empty()).then(|| ("Blocked paths", cut.join("; ")));
         let delayed = self.delayed.words().map(|names| ("Slow paths", format!("to and from {names}")));
-        late.into_iter().chain(ahead.map(|words| ("Clock off by", words))).chain(cut).chain(delayed).collect()
+        late.into_iter().chain(ahead.map(|words| ("Clock skew", words))).chain(cut).chain(delayed).collect()
     }
 }
 
 /// Formats the number of cut paths.
 pub fn paths_cut_words(count: u32) -> String {
-    if count == 1 { "1 path cut".to_owned() } else { format!("{} paths cut", group(u64::from(count))) }
+    if count == 1 {
+        "1 path blocked".to_owned()
+    } else {
+        format!("{} paths blocked", group(u64::from(count)))
+    }
 }
 
 #[cfg(test)]
@@ -137,7 +141,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     fn names(count: u32) -> Few {
-        Few::of((0..count).map(|node| NodeId::new(&format!("n{node}")).expect("a name")))
+        Few::of((0..count).map(|node| NodeId::new(&format!("n{node}")).expect("a valid name")))
     }
 
     #[test]
@@ -167,12 +171,12 @@ mod tests {
         assert_eq!(
             words,
             [
-                "Slow by 0.500 s",
-                "Clock off by 60.000 s, behind",
-                "Paths cut to n0, n1; from n0",
+                "Processing delay 0.500 s",
+                "Clock skew 60.000 s, behind",
+                "Blocked paths to n0, n1; from n0",
                 "Slow paths to and from n0, n1, n2, n3, n4, n5, n6, n7 and 2 more"
             ]
         );
-        assert_eq!([1, 1_200].map(paths_cut_words), ["1 path cut", "1,200 paths cut"]);
+        assert_eq!([1, 1_200].map(paths_cut_words), ["1 path blocked", "1,200 paths blocked"]);
     }
 }

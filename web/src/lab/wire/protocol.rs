@@ -286,14 +286,14 @@ pub enum Report {
 }
 
 pub fn encode(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(message).expect("encoding to memory does not fail")
+    postcard::to_allocvec(message).expect("serialising to memory cannot fail")
 }
 
 /// Decodes a command, executes it with `obey` and encodes the report.
 pub fn answer(bytes: &[u8], obey: impl FnOnce(Command) -> Report) -> Vec<u8> {
     let report = match decode(bytes) {
         Ok(command) => obey(command),
-        Err(error) => Report::NotStarted(format!("the command could not be read: {error}")),
+        Err(error) => Report::NotStarted(format!("failed to decode the command: {error}")),
     };
     encode(&report)
 }

@@ -147,7 +147,7 @@ mod tests {
         assert_eq!(
             series.operations()[2],
             (2_001 - DEEDS_MAX as u64, Operation::Heal),
-            "of the others the newest stay"
+            "the newest other operations are kept"
         );
         assert_eq!(series.until(2).operations(), &set[..1]);
     }
@@ -159,8 +159,8 @@ mod tests {
         series.extend(&(0..=20).map(|n| sample(n * 100, n * 10)).collect::<Vec<_>>(), &[]);
         let sent = |from_us, to_us| series.around(from_us, to_us).map(|(a, b)| b.messages - a.messages);
         assert_eq!(sent(500_000, 1_200_000), Some(70));
-        assert_eq!(sent(500_000, 1_201_000), Some(80), "to the next point");
-        assert_eq!(sent(500_000, 9_000_000), Some(150), "as far as it goes");
+        assert_eq!(sent(500_000, 1_201_000), Some(80), "rounded up to the next sample");
+        assert_eq!(sent(500_000, 9_000_000), Some(150), "clamped to the last sample");
         assert_eq!(sent(9_000_000, 9_000_000), Some(0));
     }
 
@@ -183,7 +183,7 @@ mod tests {
         steps.dedup();
         assert_eq!(steps, (0..1_000).collect::<Vec<_>>());
         let first = series.samples().iter().find(|sample| sample.informed == 500);
-        assert_eq!(first.map(|sample| sample.at_us), Some(50_000_000), "at its own moment");
+        assert_eq!(first.map(|sample| sample.at_us), Some(50_000_000), "the sample keeps its exact time");
         assert!(series.samples().len() <= SAMPLES_MAX + 1_000);
     }
 }

@@ -48,13 +48,13 @@ impl Field {
         let (id, label, unit, noun, scale, values) = match self {
             Self::Nodes => ("nodes", "Nodes", "", "nodes", 1, 1..=NODES_MAX.into()),
             Self::Fanout => ("fanout", "Fanout", "", "members", 1, 0..=FANOUT_MAX.into()),
-            Self::Arity => ("arity", "Children", "", "children", 1, 0..=ARITY_MAX.into()),
+            Self::Arity => ("arity", "Arity", "", "children", 1, 0..=ARITY_MAX.into()),
             Self::Interval => ("interval", "Interval", "ms", "ms", 1, 10..=3_600_000),
             Self::Tokens if is_window => ("tokens", "Tokens", "", "tokens", 1, 0..=most),
             Self::Tokens => ("tokens", "Bucket size", "", "tokens", 1, 0..=most),
             Self::Refill if is_window => ("refill", "Window length", "s", "seconds", 1_000, 1..=86_400_000),
-            Self::Refill => ("refill", "Refill", "/ s", "tokens a second", 1, 0..=most),
-            Self::Loss => ("loss", "Messages lost", "%", "%", 10_000, 0..=1_000_000),
+            Self::Refill => ("refill", "Refill", "/ s", "tokens per second", 1, 0..=most),
+            Self::Loss => ("loss", "Packet loss", "%", "%", 10_000, 0..=1_000_000),
             Self::Latency => ("latency", "Latency", "ms", "ms", 1_000, 10..=30_000_000),
             Self::Seed => ("seed", "Seed", "", "", 1, 0..=u64::MAX),
         };
@@ -257,20 +257,19 @@ impl Setup {
     pub fn note(&self, field: Field) -> Option<&'static str> {
         let value = self.number(field)?;
         match field {
-            Field::Nodes if value == 1.0 => {
-                Some("A node alone: it knows everything at once and talks to nobody.")
-            }
+            Field::Nodes if value == 1.0 => Some("A single node has no peers to gossip with."),
 
             Field::Fanout if value == 0.0 => {
-                Some("Nobody is asked: nothing is repaired, and silence goes unnoticed.")
+                Some("No peers are contacted, which disables anti-entropy and failure detection.")
             }
-            Field::Arity if value == 0.0 => Some("A tree without edges: nothing is forwarded."),
-            Field::Arity if value == 1.0 => Some("A chain: as many hops as nodes."),
+            Field::Arity if value == 0.0 => Some("The tree has no edges, so writes are not forwarded."),
+            Field::Arity if value == 1.0 => Some("The tree is a chain, with one hop per node."),
             Field::Loss if value == 100.0 => Some(
-                "Every message but a link's greeting is lost: nothing spreads, and members hold each other for down.",
+                "All messages except handshakes are lost. Writes do not propagate, and members mark \
+                 each other down.",
             ),
-            Field::Loss if value > 0.0 => Some("Of every message but a link's greeting."),
-            Field::Tokens if value == 0.0 => Some("No tokens: nobody ever sends anything but greetings."),
+            Field::Loss if value > 0.0 => Some("Applies to all messages except handshakes."),
+            Field::Tokens if value == 0.0 => Some("Without tokens, nodes send only handshakes."),
             _ => None,
         }
     }
@@ -290,8 +289,8 @@ impl Setup {
         let wrong = match value {
             Some(Some(value)) => return Ok(value),
             Some(None) => format!("{text} is out of range"),
-            None if text.is_empty() => "Give a number".to_owned(),
-            None => format!("“{text}” is no number here"),
+            None if text.is_empty() => "Enter a number".to_owned(),
+            None => format!("“{text}” is not a valid number"),
         };
         Err(format!("{wrong}: {low} to {high} {noun}").trim_end().to_owned() + ".")
     }
@@ -404,13 +403,13 @@ mod tests {
         check(Field::Refill, "0", Ok(()));
         check(Field::Loss, "100", Ok(()));
         check(Field::Loss, "100.1", Err("0 to 100 %"));
-        check(Field::Loss, "NaN", Err("no number"));
-        check(Field::Loss, "inf", Err("no number"));
+        check(Field::Loss, "NaN", Err("not a valid number"));
+        check(Field::Loss, "inf", Err("not a valid number"));
         check(Field::Latency, "0", Err("0.01 to 30000 ms"));
         check(Field::Latency, "0.01", Ok(()));
         check(Field::Latency, "30000", Ok(()));
         check(Field::Seed, "18446744073709551615", Ok(()));
-        check(Field::Seed, "x", Err("no number"));
+        check(Field::Seed, "x", Err("not a valid number"));
     }
 
     #[test]
@@ -459,10 +458,10 @@ mod tests {
             Setup { variation: Variation::LongTail, strategy: Strategy::Tree, ..start.clone() },
             Setup { variation: Variation::Fixed, mode: Mode::Push, ..start.clone() },
         ] {
-            let scenario = setup.scenario().expect("it is valid");
+            let scenario = setup.scenario().expect("a valid setup");
             assert_eq!(start.tuned(scenario.tuning, scenario.network), Some(setup));
         }
-        let scenario = start.scenario().expect("it is valid");
+        let scenario = start.scenario().expect("a valid setup");
         let odd = Tuning { suspicion_mult: 9, ..scenario.tuning };
         assert_eq!(start.tuned(odd, scenario.network), None);
     }

@@ -19,7 +19,7 @@ pub(in crate::live) fn help(keys: bool, on_keys: Callback<bool>, onclose: Callba
             </p>
             <h3>{ "Keys" }</h3>
             { key_list(&HELP) }
-            <Check label="Single keys work" id="live-keys-on" checked={keys} onchange={on_keys} />
+            <Check label="Enable single-key shortcuts" id="live-keys-on" checked={keys} onchange={on_keys} />
         </Dialog>
     }
 }
