@@ -1,9 +1,8 @@
 //! A browser page with a fresh profile, and generic operations on it.
 
 use crate::{
-    settings,
-    shared::{self, Context, Idle, Instance},
-    took,
+    pool::{self, Context, Idle, Instance},
+    settings, timing,
     wait::{LOOK_EVERY, until},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD as BASE64};
@@ -91,8 +90,8 @@ impl Browser {
     /// # Panics
     /// Panics if the driver or the browser cannot be started.
     pub async fn start() -> Self {
-        took::count();
-        let idle = shared::idle();
+        timing::count();
+        let idle = pool::idle();
         let instance = idle.take().await;
         Self::open_in(instance, idle).await
     }
@@ -280,7 +279,7 @@ impl Drop for Browser {
 /// Prints diagnostics for a failed test (the longest stall of the machine, the console and the page's text),
 /// and saves a screenshot under the test's name.
 fn print_diagnostics(browser: &Instance) {
-    eprintln!("--- longest stall of the machine in this run: {} ms", took::longest_stall_ms());
+    eprintln!("--- longest stall of the machine in this run: {} ms", timing::longest_stall_ms());
     if let Some(log) = browser.ask("POST", "/se/log", &json!({ "type": "browser" })) {
         eprintln!("--- browser console: {log:#}");
     }

@@ -1,6 +1,6 @@
 //! Starts a cluster of real nodes on loopback with `rumormill demo`.
 
-use crate::{child::Guard, settings, took, wait::until};
+use crate::{child::Guard, settings, timing, wait::until};
 use serde_json::Value;
 use std::{
     net::{Ipv4Addr, TcpListener},
@@ -42,7 +42,7 @@ impl Cluster {
     /// # Panics
     /// See [`Cluster::demo`].
     pub async fn with_key(nodes: u16, arguments: &[&str]) -> Self {
-        took::count();
+        timing::count();
         let first_port = consecutive_ports(nodes);
         let listen = format!("127.0.0.1:{first_port}");
         let mut command = settings::node_program();

@@ -14,8 +14,8 @@ mod cluster;
 mod driver;
 mod files;
 pub mod settings;
-mod shared;
-mod took;
+mod pool;
+mod timing;
 mod wait;
 
 pub use browser::{Browser, Look, Message, Scheme};

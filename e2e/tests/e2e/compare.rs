@@ -1,7 +1,7 @@
 //! The Compare view, which simulates the Lab's cluster with each strategy.
 
 use crate::lab::page::{by_testid, click, lab, set};
-use crate::looks::{check, check_wording, with_axe};
+use crate::page_checks::{check, check_wording, with_axe};
 use rumormill_e2e::until;
 use serde_json::json;
 use std::time::Duration;

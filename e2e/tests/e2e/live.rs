@@ -1,21 +1,21 @@
 //! Tests of the Live view against real nodes, each in its own process.
 
 mod export;
-mod fake;
+mod mock_node;
 mod key;
 mod keyboard;
 mod member;
 mod page;
 mod replay;
-mod night;
-mod room;
-mod rough;
-mod spread;
-mod time;
+mod incidents;
+mod audience;
+mod robustness;
+mod propagation;
+mod timeline;
 mod views;
-mod what_if;
+mod lab_model;
 
-use crate::looks::{check, with_axe};
+use crate::page_checks::{check, with_axe};
 use page::{
     LIMIT, Running, Stopped, address, all_answer, answering, assert_quiet_but_for, choose, cluster_and_page,
     connect_to, count, fill, has_members, is_in_state, is_seen_by, kill, pid, see_through, see_through_says,

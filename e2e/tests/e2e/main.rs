@@ -8,7 +8,7 @@ mod compare;
 /// Identical simulation results in the browser and natively.
 mod determinism;
 /// Cross-origin access to a node.
-mod doors;
+mod cross_origin;
 /// Tests of the test harness.
 mod harness;
 /// The Lab.
@@ -16,5 +16,5 @@ mod lab;
 /// The Live view with real nodes.
 mod live;
 /// Accessibility and layout checks.
-mod looks;
+mod page_checks;
 mod offline;

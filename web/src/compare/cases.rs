@@ -138,7 +138,7 @@ pub fn read(query: &str) -> (Setup, bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::answer::cells;
+    use crate::compare::summary::cells;
     use crate::runs::queue::{Queue, tests::work};
 
     #[test]

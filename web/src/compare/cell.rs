@@ -1,6 +1,6 @@
 //! Renders a comparison cell's curve and figures.
 
-use super::answer::Cell;
+use super::summary::Cell;
 use crate::draw::chart::{Plot, path, svg};
 use crate::format::{nodes, span};
 use yew::prelude::*;

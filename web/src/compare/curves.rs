@@ -1,9 +1,9 @@
 //! The three cells shown at the end of the story: anti-entropy, broadcast and both combined, under message
 //! loss.
 
-use super::answer::cell;
 use super::cases::{Case, SEEDS};
 use super::cell::{curve, end_us, took, worst};
+use super::summary::cell;
 use crate::lab::wire::setup::Setup;
 use crate::runs::{Heard, Workers};
 use rumormill_core::Strategy;

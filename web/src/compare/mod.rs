@@ -2,10 +2,10 @@
 //! a strategy.
 
 pub mod cases;
-pub mod answer;
+pub mod summary;
 mod cell;
 mod curves;
-pub mod place;
+pub mod component;
 
+pub use component::{Compare, CompareProps};
 pub use curves::Curves;
-pub use place::{Compare, CompareProps};

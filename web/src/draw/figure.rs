@@ -2,8 +2,8 @@
 //! indices into [`Cluster::names`], and lengths are in CSS pixels.
 
 use super::broadcast_tree::BroadcastTree;
+use super::labels;
 use super::layout::{Layout, Point};
-use super::names;
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use super::views::{Form, ViewKind};
 use super::zones::{Discs, Zones};
@@ -48,7 +48,7 @@ impl Figure {
             _ => Self::default(),
         };
         let first = cluster.observer.filter(|_| view_kind.has_places());
-        let names = names::beside(&figure.layout, &cluster.names, cluster.name_chars_max, first);
+        let names = labels::beside(&figure.layout, &cluster.names, cluster.name_chars_max, first);
         Self { names, cluster, made_for: (view_kind, size), ..figure }
     }
 
@@ -85,7 +85,7 @@ impl Figure {
 }
 
 pub(super) fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
-    let layout = names::ring(&names::cut(&cluster.names, cluster.name_chars_max), width, height);
+    let layout = labels::ring(&labels::cut(&cluster.names, cluster.name_chars_max), width, height);
     match cluster.observer {
         Some(_) => Figure::with_edges(layout, &cluster.observer_links),
         None => Figure::with_edges(layout, &cluster.tree_edges()),

@@ -7,10 +7,10 @@ pub mod model;
 pub mod picture;
 pub mod panel;
 
-mod markup;
-pub mod place;
-mod pointing;
+mod render;
+pub mod component;
+mod pointer;
 pub mod sharing;
-mod ticking;
+mod frame_loop;
 
-pub use place::{Handed, Lab, LabProps};
+pub use component::{Handed, Lab, LabProps};

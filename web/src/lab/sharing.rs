@@ -1,16 +1,16 @@
 //! The Lab's share dialog. It pauses the run, requests its record, and replays it in a separate worker to
 //! compute the trace and hash.
 
+use super::component::{Lab, Msg};
 use super::model::action::{Action, ViewKind};
 use super::panel::node_table::NODE_FIELDS;
-use super::place::{Lab, Msg};
 use super::wire::protocol::{self, Command, Report};
 use super::wire::protocol::{Record, Retraced};
 use crate::browser::{Background, Job, files, page};
 use crate::draw::palette::Palette;
 use crate::format::{group, seconds};
 use crate::route::{Place, Route};
-use crate::share::saved;
+use crate::share::scenario_file;
 use crate::share::{
     csv,
     dialog::{COMMAND_ID, Copied, Intent, Kept, LINK_ID, REFUSED, field, offers, part},
@@ -213,7 +213,7 @@ impl Lab {
                     "# Saved by the Rumormill Lab. To reproduce the run: {}\n{hash}{opens}",
                     self.command()
                 );
-                let text = saved::write(&comments, &record.scenario);
+                let text = scenario_file::write(&comments, &record.scenario);
                 files::save(&self.file("yaml"), "application/yaml", &text)
             }
             // The trace is saved after the run has been replayed.

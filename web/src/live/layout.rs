@@ -1,6 +1,7 @@
 //! What stands where in Live: the controls, the picture, the panel beside it. It hands each part what it shows; what a
 //! control does is the place's business.
 
+use super::component::{AGE_EVERY_MS, Live};
 use super::member::MemberRow;
 use super::model::state::View;
 use super::msg::{Beside, Msg};
@@ -11,7 +12,6 @@ use super::panel::keys::KeysPanel;
 use super::panel::members::MembersTable;
 use super::panel::spread::SpreadPanel;
 use super::panel::traffic::TrafficPanel;
-use super::place::{AGE_EVERY_MS, Live};
 use crate::route::{Place, Route};
 use crate::share::dialog as share;
 use crate::ui::{self, Button, ButtonKind, Empty, IconName, Panel, way};

@@ -12,15 +12,15 @@ mod layout;
 pub mod member;
 mod msg;
 mod observed;
-mod place;
-mod place_acts;
+mod component;
+mod component_actions;
 mod session;
 mod sharing;
 mod time_bar;
 
+pub use component::{Live, LiveProps};
 pub use dial::pass;
 pub use model::link::Link;
-pub use place::{Live, LiveProps};
 
 #[cfg(test)]
 mod fixtures;

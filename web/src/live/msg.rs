@@ -8,7 +8,7 @@ use super::model::time::Turn;
 use super::session::Word;
 use crate::lab::model::view_kind::ViewKind;
 use crate::share::dialog as share;
-use crate::ui::sentences::FilterEdit;
+use crate::ui::event_text::FilterEdit;
 use rumormill_api::exact::Command;
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};

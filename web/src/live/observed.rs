@@ -2,13 +2,13 @@
 //! page in, and on through another one if the observed one is silent; and what is said of it. When that is due is told by
 //! [`super::dial::fallback`].
 
+use super::component::Live;
 use super::dial::address::NodeAddress;
 use super::model::knowledge::minority;
 use super::model::state::View;
 use super::model::time::Time;
 use super::msg::Msg;
 use super::panel::status;
-use super::place::Live;
 use super::session::clock_ms;
 use crate::{
     browser::page,

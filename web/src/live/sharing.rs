@@ -1,10 +1,10 @@
 //! How Live hands on what is in sight: it makes the link and the files, and asks the members for the recording.
 
+use super::component::Live;
 use super::model::knowledge;
 use super::model::state::View;
 use super::msg::Msg;
 use super::panel::members::MEMBER_FIELDS;
-use super::place::Live;
 use super::session::Model;
 use crate::{
     browser::{files, page},

@@ -1,13 +1,13 @@
 //! Time in Live's hands: the page's own past on a bar that ends now, to be looked at again in every view, and the way back
 //! to the present. What was when is known by [`super::model::history`], which moment is shown by [`super::model::time`].
 
+use super::component::Live;
 use super::course::{self, curve, words};
 use super::model::history::Mark;
 use super::model::state::View;
 use super::model::time::{STEP_MS, Slider, Time, Turn, percent, span_us};
 use super::msg::Msg;
 use super::panel::day::DayBar;
-use super::place::Live;
 use super::session::{Model, clock_ms};
 use crate::format::{age, zone};
 use crate::ui::time_bar::{StepButton, TimeBar, mark, slider};

@@ -5,9 +5,9 @@ pub mod file;
 mod matching;
 mod cluster;
 pub mod recording;
-mod why;
-mod look;
+mod missing_write;
+mod frames;
 pub mod worker;
 
 pub mod panel;
-pub mod told;
+pub mod inspector;

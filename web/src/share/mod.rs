@@ -2,7 +2,7 @@
 
 pub mod packed;
 pub mod link;
-pub mod saved;
+pub mod scenario_file;
 pub mod csv;
 
 pub mod dialog;

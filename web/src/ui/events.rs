@@ -1,6 +1,6 @@
 //! The event list, newest first, with search and filters. The caller stores the events.
 
-use super::sentences::{Filter, FilterEdit, Topic};
+use super::event_text::{Filter, FilterEdit, Topic};
 use super::{Empty, Panel, in_parts};
 use crate::browser::element;
 use yew::prelude::*;

@@ -17,7 +17,7 @@ mod message;
 mod icon;
 
 pub mod settings;
-pub mod sentences;
+pub mod event_text;
 pub mod events;
 pub mod time_bar;
 

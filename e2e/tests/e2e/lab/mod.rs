@@ -2,7 +2,7 @@
 //! tests next to their code.
 
 /// Accessibility and keyboard use.
-mod everyone;
+mod accessibility;
 /// A new user's first visit.
 mod first_visit;
 pub(crate) mod page;
@@ -12,7 +12,7 @@ mod replay;
 mod share;
 mod story;
 /// The Lab on a phone.
-mod fingers;
+mod touch;
 
 use page::{LIMIT, by_testid, click, clock, lab, moment, number, rounds, set, status, text, view};
 use rumormill_e2e::{Browser, BundleCopy, FileServer, until};

@@ -4,7 +4,7 @@ use super::page::{
     LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, press, ring, set, step, text,
     until_clock, view,
 };
-use crate::looks::{check, check_wording, with_axe};
+use crate::page_checks::{check, check_wording, with_axe};
 use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};

@@ -3,7 +3,7 @@
 use super::page::{
     Downloads, LIMIT, RIGHT, STATUS, by_testid, click, clock, focus, lab, press, rounds, set, view,
 };
-use crate::looks::{check, check_wording, with_axe};
+use crate::page_checks::{check, check_wording, with_axe};
 use fantoccini::Locator;
 use rumormill_e2e::{Browser, settings, until};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Links to steps of the story, dragging a node, and embedding a run in another origin's page.
 
 use super::page::{LIMIT, by_testid, click, clock, drag, lab, ring, rounds, status, view};
-use crate::looks::{check, check_wording, with_axe};
+use crate::page_checks::{check, check_wording, with_axe};
 use rumormill_e2e::{FileServer, new_folder, until};
 use serde_json::json;
 use std::fs;

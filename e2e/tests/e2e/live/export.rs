@@ -2,7 +2,7 @@
 
 use super::page::{cluster_page, has_members, set_in_page, show_table, there_is, view};
 use crate::lab::page::{Downloads, click};
-use crate::looks::{check, with_axe};
+use crate::page_checks::{check, with_axe};
 use rumormill_core::{TraceEvent, TraceRecord};
 use serde_json::Value;
 use std::fs;

@@ -2,7 +2,7 @@
 
 use super::page::{LIMIT, address, count, is_in_state, quick_cluster, there_is};
 use crate::lab::page::{ENTER, ESCAPE, RIGHT, TAB, by_testid, click, focused, press, tab_to};
-use crate::looks::{check, with_axe};
+use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, FileServer, settings, until};
 use serde_json::json;
 

@@ -6,7 +6,7 @@ use super::page::{
     there_is,
 };
 use crate::lab::page::{by_testid, click};
-use crate::looks::{check, check_size, with_axe};
+use crate::page_checks::{check, check_size, with_axe};
 use rumormill_e2e::{Browser, Look, until};
 use serde_json::json;
 

@@ -2,12 +2,12 @@
 
 use crate::browser::files::Given;
 use crate::lab::model::faults::Fault;
-use crate::lab::model::handover::Handover;
+use crate::lab::model::handoff::Handover;
 use crate::lab::model::story::Move;
 use crate::lab::wire::protocol::{MessageRef, Operation};
 use crate::lab::wire::setup::Edit;
 use crate::share::link::Opened;
-use crate::ui::sentences::FilterEdit;
+use crate::ui::event_text::FilterEdit;
 use rumormill_core::NodeId;
 
 pub use crate::lab::model::view_kind::{ViewKind, ViewQuery};

@@ -2,7 +2,7 @@
 //! lines are kept.
 
 use crate::lab::wire::protocol::Branch;
-use crate::ui::sentences::{Filter, Line, Topic, gathered};
+use crate::ui::event_text::{Filter, Line, Topic, gathered};
 
 /// Maximum number of highlights per branch, and separately of other lines.
 pub const LINES_MAX: usize = 500;

@@ -2,23 +2,23 @@
 //! state.
 
 pub mod action;
-pub mod distance;
-pub mod doing;
+pub mod zones;
+pub mod operations;
 pub mod faults;
-pub mod follow;
+pub mod settings_sync;
 pub mod log;
 pub mod guide;
-pub mod handover;
-pub mod intake;
+pub mod handoff;
+pub mod apply_frame;
 pub mod keys;
 pub mod meter;
-pub mod opening;
+pub mod loading;
 pub mod pace;
 pub mod presets;
-pub mod scrub;
+pub mod time_scale;
 pub mod selection;
 pub mod view_kind;
-pub mod standing;
+pub mod status;
 pub mod state;
 pub mod story;
 pub mod views;

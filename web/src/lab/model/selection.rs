@@ -1,4 +1,4 @@
-//! Node selection, and the view state stored in the URL. Actions on the selected node are in `doing`.
+//! Node selection, and the view state stored in the URL. Actions on the selected node are in `operations`.
 
 use crate::lab::model::action::{Action, Side, ViewQuery};
 use crate::lab::model::state::View;

@@ -3,14 +3,14 @@
 
 use crate::draw::broadcast_tree::BroadcastTree;
 use crate::lab::model::action::{Action, Form, Side, ViewKind};
-use crate::lab::model::follow::History;
+use crate::lab::model::loading::{LinkNote, OWN};
 use crate::lab::model::log::Log;
-use crate::lab::model::opening::{LinkNote, OWN};
 use crate::lab::model::pace::{SPEED_MAX, SPEED_MIN};
 use crate::lab::model::presets;
-use crate::lab::model::scrub::scale_us;
-use crate::lab::model::standing::Standing;
+use crate::lab::model::settings_sync::History;
+use crate::lab::model::status::Standing;
 use crate::lab::model::story::Story;
+use crate::lab::model::time_scale::scale_us;
 use crate::lab::model::views::WINDOWS;
 use crate::lab::wire::paths::PathSigns;
 use crate::lab::wire::protocol::{
@@ -21,7 +21,7 @@ use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::replay::recording::Facts;
 use crate::runs::Plan;
-use crate::ui::sentences::{Filter, Line};
+use crate::ui::event_text::{Filter, Line};
 use rumormill_sim::Scenario;
 use std::rc::Rc;
 

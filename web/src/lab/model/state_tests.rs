@@ -10,7 +10,7 @@ use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Report};
 use crate::lab::wire::setup::{Edit, LimiterKind};
 use crate::replay::worker::Player;
 use crate::share::link::{Shared, read, write};
-use crate::ui::sentences::Topic;
+use crate::ui::event_text::Topic;
 use rumormill_core::Strategy;
 use std::cell::Cell;
 

@@ -5,8 +5,8 @@ use crate::lab::model::action::Action;
 use crate::lab::model::state::View;
 use crate::lab::panel::home_panel::back;
 use crate::replay::panel::time_of_day;
+use crate::ui::event_text::Topic;
 use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
-use crate::ui::sentences::Topic;
 use yew::prelude::*;
 
 pub fn events(view: &View, on: &Callback<Action>) -> Html {

@@ -4,17 +4,17 @@ use crate::browser::element;
 use crate::draw::layout::Point;
 use crate::draw::nodes::News;
 use crate::draw::nodes::Node;
-use crate::draw::sign::node_sign;
+use crate::draw::symbols::node_sign;
 use crate::format::{after, bytes, group, hops as hop_count, seconds};
 use crate::lab::model::action::{Action, Form};
 use crate::lab::model::state::View;
 use crate::lab::model::views::no_write;
-use crate::lab::panel::insight_panel;
-use crate::lab::panel::node_acts::{buttons, node_acts};
+use crate::lab::panel::diagnostics_panel;
+use crate::lab::panel::node_actions::{buttons, node_acts};
 use crate::lab::wire::protocol::{
     Detail, EntryLine, Hop, Inside, MEMBERS_SHOWN_MAX, Mark, MemberLine, MessageLine, NodeState,
 };
-use crate::replay::told::told;
+use crate::replay::inspector::told;
 use crate::ui::{Badge, Button, Check, Column, Empty, Fact, IconName, Panel, Table, Tone, close, fact_list};
 use rumormill_core::{LimiterConfig, Status};
 use yew::prelude::*;
@@ -50,7 +50,7 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
                 } else {
                     <Empty title="Not running">{ "Restart the node to rejoin the cluster." }</Empty>
                 }
-                { insight_panel::opinions(&detail.opinions) }
+                { diagnostics_panel::opinions(&detail.opinions) }
             </div>
         </Panel>
     }
@@ -181,7 +181,7 @@ fn within(view: &View, on: &Callback<Action>, detail: &Detail, inside: &Inside) 
             </section>
             { members(view, detail, inside, on) }
             if let Some(timers) = &inside.timers {
-                { insight_panel::timers(timers) }
+                { diagnostics_panel::timers(timers) }
             }
             <section aria-label="Rate limit and links">
                 <h3>{ "Rate limit and links" }</h3>

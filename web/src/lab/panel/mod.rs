@@ -1,13 +1,13 @@
 //! The Lab's panels, time bar and help. They render the state and emit actions.
 
 pub mod events_panel;
-pub mod figures_panel;
+pub mod statistics_panel;
 pub mod help;
 pub mod home_panel;
-pub mod insight_panel;
+pub mod diagnostics_panel;
 pub mod inspector;
 pub mod message_panel;
-pub mod node_acts;
+pub mod node_actions;
 pub mod node_table;
 pub mod picture_panel;
 pub mod settings_panel;

@@ -1,8 +1,8 @@
 //! Converts the Lab's state and last frame into the input for the cluster view.
 
 use crate::draw::figure::Cluster;
+use crate::draw::labels;
 use crate::draw::layout::{Layout, Point};
-use crate::draw::names;
 use crate::draw::nodes::{Message, News, Node, State};
 use crate::draw::scene::Scene;
 use crate::lab::model::state::View;
@@ -16,7 +16,7 @@ pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Ope
         |(node, mark): (usize, &Mark)| (node as u32, *frame.held.get(node).unwrap_or(&mark.state.is_up()));
     Cluster {
         names: names.to_vec(),
-        name_chars_max: names::CHARS_MAX,
+        name_chars_max: labels::CHARS_MAX,
         tree: view.tree(),
         tree_order: frame.marks.iter().enumerate().map(held).collect(),
         parents: view.parents().filter(|parents| parents.len() == names.len()).unwrap_or_default(),

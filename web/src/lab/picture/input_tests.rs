@@ -2,7 +2,7 @@ use super::*;
 use crate::draw::shapes::{Color, Ink, Layer, Shapes};
 use crate::draw::{broadcast_tree::BroadcastTree, figure::Figure, scene::Hit, views::ViewKind};
 use crate::lab::{
-    picture::cuts,
+    picture::partitions,
     wire::paths::{Path, PathState},
 };
 
@@ -122,7 +122,7 @@ fn partition_marks_appear_only_when_partitioned() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP; 4], vec![]);
     let marks = |frame: &Frame| {
-        cuts::layers(&layout, frame).into_iter().filter(|layer| layer.color == Color::Down).count()
+        partitions::layers(&layout, frame).into_iter().filter(|layer| layer.color == Color::Down).count()
     };
     assert_eq!(marks(&frame), 0);
     frame.groups = vec![0, 0, 1, 1];
@@ -135,7 +135,7 @@ fn cut_path_has_arrowhead_at_each_blocked_end() {
     let mut frame = frame(&[UP; 4], vec![]);
     let mut lines = |paths: &[(u16, u16, PathState)]| -> Vec<(Color, Vec<(Point, Point)>)> {
         frame.paths = paths.iter().map(|&(from, to, state)| Path { from, to, state }).collect();
-        let layers = cuts::layers(&layout, &frame).into_iter();
+        let layers = partitions::layers(&layout, &frame).into_iter();
         layers
             .filter_map(|layer| match layer.shapes {
                 Shapes::Lines(lines) => Some((layer.color, lines)),

@@ -1,7 +1,7 @@
-//! Builds the input for [`crate::draw::space_time`] from a simulated cluster.
+//! Builds the input for [`crate::draw::sequence_diagram`] from a simulated cluster.
 
 use crate::draw::nodes::{News, State};
-use crate::draw::space_time::{Diagram, Lane, Message, Phase};
+use crate::draw::sequence_diagram::{Diagram, Lane, Message, Phase};
 use crate::lab::wire::protocol::{Flight, Frame, Mark, Operation};
 use rumormill_core::Status;
 

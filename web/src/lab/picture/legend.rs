@@ -2,7 +2,7 @@
 
 use crate::draw::nodes::{News, State};
 use crate::draw::shapes::{Color, Ink};
-use crate::draw::sign::{self, Sign};
+use crate::draw::symbols::{self, Sign};
 use crate::lab::wire::paths::PathSigns;
 use yew::Html;
 
@@ -20,7 +20,7 @@ pub fn legend(all: bool, has_unknown: bool) -> Html {
         (true, Sign::Message { is_payload: false }, "other message"),
         (true, Sign::Lost, "lost message"),
     ];
-    sign::legend("lab-legend", &entries)
+    symbols::legend("lab-legend", &entries)
 }
 
 pub fn writes_legend() -> Html {
@@ -29,7 +29,7 @@ pub fn writes_legend() -> Html {
         (true, Sign::Node(State::Unknown, News::Lacks), "not received"),
         (true, Sign::Node(State::Alive, News::Unknown), News::Unknown.words()),
     ];
-    sign::legend("lab-legend", &entries)
+    symbols::legend("lab-legend", &entries)
 }
 
 pub fn matrix_legend(knows_truth: bool) -> Html {
@@ -40,7 +40,7 @@ pub fn matrix_legend(knows_truth: bool) -> Html {
         (true, Sign::Node(State::Left, News::Lacks), "left"),
         (knows_truth, Sign::Square(Color::Suspect, Ink::Stroke(1.5)), "incorrect"),
     ];
-    sign::legend("lab-legend", &entries)
+    symbols::legend("lab-legend", &entries)
 }
 
 pub fn path_legend(paths: PathSigns) -> Option<Html> {
@@ -49,5 +49,5 @@ pub fn path_legend(paths: PathSigns) -> Option<Html> {
         (paths.slow, Sign::Line(Color::Suspect, Ink::Dashed(1.5)), "slow path"),
         (paths.parts, Sign::Circle(Color::Down, Ink::Dashed(1.25)), "partitioned"),
     ];
-    (paths != PathSigns::default()).then(|| sign::legend("lab-legend path-legend", &entries))
+    (paths != PathSigns::default()).then(|| symbols::legend("lab-legend path-legend", &entries))
 }

@@ -1,8 +1,8 @@
 //! Draws the matrix view, with one row per node and one column per member or write. Incorrect statuses are
 //! boxed.
 
+use crate::draw::labels::widest_px;
 use crate::draw::layout::Point;
-use crate::draw::names::widest_px;
 use crate::draw::nodes::{News, Node, State, nodes};
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use crate::format::seconds;

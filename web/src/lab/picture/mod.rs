@@ -1,10 +1,10 @@
 //! Draws the simulated cluster and manages its canvases.
 
 pub mod chart;
-pub mod cuts;
+pub mod partitions;
 pub mod input;
 pub mod lanes;
 pub mod legend;
 pub mod matrix_scene;
-pub mod stage;
+pub mod canvases;
 pub mod theory_line;

@@ -1,7 +1,7 @@
 //! Exports a run: its operations, node table, scenario file, and trace with hash. The trace is produced by
 //! replaying the run, because interactive runs do not hash and keep only recent records.
 
-use crate::lab::simulation::look;
+use crate::lab::simulation::frames;
 use crate::lab::simulation::run::Run;
 use crate::lab::simulation::timeline::Timeline;
 use crate::lab::wire::protocol::{Operation, Record, Retraced};
@@ -23,7 +23,7 @@ pub(in crate::lab) fn record(timeline: &Timeline) -> Record {
     Record {
         now_us: run.now_us(),
         log: timeline.log(),
-        rows: look::rows(run, 0, run.sim.nodes()),
+        rows: frames::rows(run, 0, run.sim.nodes()),
         scenario: yaml(&scenario),
     }
 }

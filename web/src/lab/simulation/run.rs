@@ -1,7 +1,7 @@
 //! A run's state at one time: the simulator and supplementary data. History and seeking are handled by the
 //! timeline.
 
-use crate::lab::simulation::why::Clues;
+use crate::lab::simulation::missing_write::Clues;
 use crate::lab::wire::operation::{act, split};
 use crate::lab::wire::protocol::{Operation, Sample, WRITES_MAX};
 use rumormill_core::Instant;

@@ -1,7 +1,7 @@
 //! The Lab's worker, which owns the simulation and executes commands. Its clock is injected, so it can be
 //! tested natively. Recordings are handled by `replay::worker`.
 
-use crate::lab::simulation::look;
+use crate::lab::simulation::frames;
 use crate::lab::simulation::record;
 use crate::lab::simulation::timeline::{Timeline, room_for_copies};
 use crate::lab::wire::protocol::{Command, Frame, Look, Report};
@@ -96,7 +96,7 @@ impl Machine {
 
     fn report(&mut self, look: &Look, started_ms: f64) -> Report {
         let Some(timeline) = &mut self.timeline else { return Report::Idle };
-        let mut frame: Frame = look::frame(timeline, look);
+        let mut frame: Frame = frames::frame(timeline, look);
         frame.took_us = (((self.clock)() - started_ms) * 1_000.0) as u32;
         Report::Frame(Box::new(frame))
     }

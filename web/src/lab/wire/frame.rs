@@ -1,10 +1,10 @@
 //! The frame types that the worker sends to the UI. Times are microseconds of simulated time.
 
 use crate::draw::nodes::News;
-use crate::lab::wire::insight::{Opinion, Timers, Why};
+use crate::lab::wire::diagnostics::{Opinion, Timers, Why};
 use crate::lab::wire::paths::{Path, Trouble};
 use crate::lab::wire::protocol::Operation;
-use crate::ui::sentences::Line;
+use crate::ui::event_text::Line;
 use rumormill_core::event::Fate;
 use rumormill_core::{Cause, Generation, Incarnation, LimiterConfig, MessageKind, NodeId, Status};
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 pub mod operation;
 pub mod frame;
-pub mod insight;
+pub mod diagnostics;
 pub mod paths;
 pub mod protocol;
 pub mod series;

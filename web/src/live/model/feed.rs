@@ -1,7 +1,7 @@
 //! What happened lately at the observed node: the newest records of its trace, and how many were not told. It keeps
 //! and picks; it neither words nor draws them.
 
-use crate::ui::sentences::{self, Filter};
+use crate::ui::event_text::{self, Filter};
 use rumormill_core::{NodeId, TraceRecord};
 use std::{collections::VecDeque, rc::Rc};
 
@@ -180,9 +180,9 @@ impl Feed {
     /// where the feed begins.
     pub fn newest(&self, earlier: &[Rc<Line>], filter: &Filter, most: usize) -> Vec<Rc<Line>> {
         // Sentences are made only for a search.
-        let is_found = |record: &_| filter.words.is_empty() || filter.finds(&sentences::line(record).text);
+        let is_found = |record: &_| filter.words.is_empty() || filter.finds(&event_text::line(record).text);
         let is_wanted =
-            |record: &TraceRecord| filter.shows(sentences::topic(&record.event)) && is_found(record);
+            |record: &TraceRecord| filter.shows(event_text::topic(&record.event)) && is_found(record);
         let wanted = |line: &&Rc<Line>| line.record().is_none_or(is_wanted);
         let first = self.lines.iter().find_map(|line| line.record()).map(|record| record.at);
         let is_before = |line: &&Rc<Line>| {
@@ -216,7 +216,7 @@ impl Feed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ui::sentences::Topic;
+    use crate::ui::event_text::Topic;
     use rumormill_core::{Event, Instant, TraceEvent};
 
     fn round(number: u64) -> TraceRecord {

@@ -2,9 +2,9 @@
 //! Put together from the lines of events. Pure: it reads no clock and draws nothing.
 
 use crate::draw::{
-    names::cut,
+    labels::cut,
     nodes::{News, State},
-    space_time::{self, Diagram, Lane, Phase},
+    sequence_diagram::{self, Diagram, Lane, Phase},
 };
 use crate::format::counted;
 use crate::live::model::feed::What;
@@ -248,7 +248,7 @@ impl Lanes {
             let row = rows.binary_search_by(|row| row.id.cmp(id)).ok().map(|at| &rows[at]);
             Lane { name, phases: self.with_outages(at, self.phases(at, row)), end: None }
         };
-        let message = |(id, talk): (u64, &Talk)| space_time::Message {
+        let message = |(id, talk): (u64, &Talk)| sequence_diagram::Message {
             id,
             lanes: talk.lanes,
             sent_us: talk.sent_us,

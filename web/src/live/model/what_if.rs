@@ -2,7 +2,7 @@
 //! holds, and messages that travel as long as they were seen to. Pure. It is a model: real networks do not keep to it.
 
 use crate::format::counted;
-use crate::lab::model::handover::Handover;
+use crate::lab::model::handoff::Handover;
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Field, NODES_MAX, Setup, Variation};
 use crate::live::model::state::{SeenMember, View};

@@ -3,7 +3,7 @@
 
 use crate::format::counted;
 use crate::live::model::feed::{Line, What};
-use crate::ui::sentences;
+use crate::ui::event_text;
 use rumormill_core::Kind;
 
 /// A member's name where there is little room. Long names differ at their ends.
@@ -30,7 +30,7 @@ pub fn kind(kind: Kind) -> &'static str {
 /// A line of the feed, without its time.
 pub fn line(line: &Line) -> String {
     match &line.what {
-        What::Record(record) => sentences::line(record).text,
+        What::Record(record) => event_text::line(record).text,
         What::Dropped(count) => format!(
             "{} dropped at source: the node had too many to tell",
             counted(usize::try_from(*count).unwrap_or(usize::MAX), "event", "events")

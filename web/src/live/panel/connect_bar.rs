@@ -1,10 +1,10 @@
 //! Through which node the user looks: an address that is typed, or one of the members. It passes on what was said and
 //! judges nothing.
 
+use crate::live::component::Live;
 use crate::live::model::words::short;
 use crate::live::msg::Msg;
 use crate::live::panel::status::is_wanted;
-use crate::live::place::Live;
 use crate::{
     browser::element,
     ui::{Button, ButtonKind, IconName, Select, close},

@@ -2,6 +2,7 @@
 //! feed keeps them.
 
 use crate::format::{age, counted, group, listed, time_of_day, when};
+use crate::live::component::Live;
 use crate::live::model::feed::{Feed, LINES_MAX, Line, What};
 use crate::live::model::message::Message;
 use crate::live::model::state::View;
@@ -9,9 +10,8 @@ use crate::live::model::time::Turn;
 use crate::live::model::words;
 use crate::live::msg::Msg;
 use crate::live::panel::message_panel::message;
-use crate::live::place::Live;
+use crate::ui::event_text::{self, Filter, FilterEdit, Topic};
 use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
-use crate::ui::sentences::{self, Filter, FilterEdit, Topic};
 use crate::ui::{Button, ButtonKind, IconName};
 use rumormill_core::{Event, TraceEvent};
 use std::rc::Rc;
@@ -158,7 +158,7 @@ fn line_row(line: &Line, count: u32, on_message: &Callback<Option<Message>>) -> 
     let Some(record) = line.record() else { return row(line.number, "break", String::new(), text, None) };
     let text = if count > 1 { format!("{text} · {count} times") } else { text };
     let inspect = Message::of(record).map(|message| on_message.reform(move |_| Some(message.clone())));
-    row(line.number, sentences::topic(&record.event).as_str(), time_of_day(record.at), text, inspect)
+    row(line.number, event_text::topic(&record.event).as_str(), time_of_day(record.at), text, inspect)
 }
 
 #[cfg(test)]

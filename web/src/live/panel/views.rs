@@ -3,13 +3,13 @@
 
 use crate::lab::model::view_kind::ViewKind;
 use crate::lab::panel::view_options::{views, who_has, window};
+use crate::live::component::Live;
 use crate::live::model::state::{Revisions, View};
 use crate::live::msg::Msg;
 use crate::live::panel::beliefs::BeliefsMatrix;
 use crate::live::panel::connect_bar::seen_from;
 use crate::live::panel::members::MembersTable;
 use crate::live::picture::{input::tree_of_strategy, view::PictureView};
-use crate::live::place::Live;
 use crate::live::session::Model;
 use crate::ui::{Check, in_parts};
 use rumormill_core::sort::sort;

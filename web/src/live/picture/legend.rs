@@ -3,7 +3,7 @@
 use crate::draw::{
     nodes::{News, State},
     shapes::{Color, Ink},
-    sign::{LegendEntry, Sign, legend, node_sign},
+    symbols::{LegendEntry, Sign, legend, node_sign},
 };
 use crate::live::model::knowledge::{Health, MemberRow};
 use yew::prelude::*;

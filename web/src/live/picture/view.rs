@@ -7,7 +7,7 @@ use crate::browser::time::{Frames, now_ms};
 use crate::browser::{Listener, canvas::place_of, page};
 use crate::draw::figure::Figure;
 use crate::draw::scene::{Hit, Scene};
-use crate::draw::space_time::{Clock, Diagram};
+use crate::draw::sequence_diagram::{Clock, Diagram};
 use crate::draw::{layout::Point, painter::Painter, shapes::Layer, views::ViewKind};
 use crate::format::{counted, span};
 use crate::live::model::knowledge::{self, MemberRow};

@@ -3,8 +3,8 @@
 
 use crate::draw::layout_rows::parents_over;
 use crate::format::seconds;
-use crate::lab::simulation::look_views::links;
-use crate::lab::wire::insight::{Reason, Why};
+use crate::lab::simulation::view_data::links;
+use crate::lab::wire::diagnostics::{Reason, Why};
 use rumormill_core::event::{Fate, TraceEvent};
 use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy, TraceRecord};
 use rumormill_sim::{InFlight, Sim, Watch};
@@ -337,5 +337,5 @@ fn senders(sim: &Sim, writer: u32) -> Option<Vec<Option<u32>>> {
 }
 
 #[cfg(test)]
-#[path = "why_tests.rs"]
+#[path = "missing_write_tests.rs"]
 mod tests;

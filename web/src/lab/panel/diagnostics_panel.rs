@@ -2,7 +2,7 @@
 
 use crate::format::{group, seconds};
 use crate::lab::panel::inspector::belief_cell;
-use crate::lab::wire::insight::{AwaitedLine, DoubtLine, Opinion, Timers};
+use crate::lab::wire::diagnostics::{AwaitedLine, DoubtLine, Opinion, Timers};
 use rumormill_core::NodeId;
 use yew::prelude::*;
 

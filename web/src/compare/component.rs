@@ -1,12 +1,12 @@
 //! The Compare component: the recommendation, the cluster settings and the result table. Clicking a cell
 //! plays it in the Lab.
 
-use super::answer::{Cell, Cells, answer, cells};
 use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, plans, read, write};
 use super::cell::{curve, end_us, took, worst};
+use super::summary::{Cell, Cells, answer, cells};
 use crate::browser::page;
 use crate::format::{bytes, span};
-use crate::lab::model::handover::Handover;
+use crate::lab::model::handoff::Handover;
 use crate::lab::wire::setup::{Errors, Field, Setup, Variation};
 use crate::runs::{Heard, Workers};
 use crate::ui::settings::{explained, number, title};

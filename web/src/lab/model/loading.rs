@@ -2,7 +2,7 @@
 
 use crate::browser::files::Given;
 use crate::lab::model::action::{Action, ViewKind};
-use crate::lab::model::handover::Handover;
+use crate::lab::model::handoff::Handover;
 use crate::lab::model::log::Log;
 use crate::lab::model::presets::{self, REAL_TIME};
 use crate::lab::model::state::View;

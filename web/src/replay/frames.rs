@@ -2,11 +2,11 @@
 
 use super::cluster::{CLOCKS_APART_US, Cluster, Written};
 use super::matching::Way;
+use super::missing_write;
 use super::recording::Recording;
-use super::why;
 use crate::draw::nodes::News;
-use crate::lab::simulation::look::{FLIGHTS_MAX, STATUSES, lines, most_suspected};
-use crate::lab::wire::insight::{Opinion, counted};
+use crate::lab::simulation::frames::{FLIGHTS_MAX, STATUSES, lines, most_suspected};
+use crate::lab::wire::diagnostics::{Opinion, counted};
 use crate::lab::wire::paths::{Few, PATHS_MAX, Trouble};
 use crate::lab::wire::protocol::Record;
 use crate::lab::wire::protocol::{
@@ -233,7 +233,7 @@ impl Recording {
             trouble: self.trouble(node),
             learned: learned.map(|learned| (learned.at_us, learned.hops)),
             path: self.write(look).map(|write| path(write, node, &self.ways.ways)).unwrap_or_default(),
-            why: self.write(look).and_then(|write| why::why(self, write, node)),
+            why: self.write(look).and_then(|write| missing_write::why(self, write, node)),
             inside: self.cast.tells_of(node, self.now_us).then(|| self.inside(node)),
             opinions: self.opinions(node),
         }

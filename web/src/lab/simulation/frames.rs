@@ -1,17 +1,17 @@
 //! Builds frames, table rows and node details from the simulator. Its only side effect is draining pending
-//! updates into the frame. View-specific data is in `look_views`.
+//! updates into the frame. View-specific data is in `view_data`.
 
-use crate::lab::simulation::look_views;
+use crate::lab::simulation::missing_write;
 use crate::lab::simulation::run::Run;
 use crate::lab::simulation::timeline::Timeline;
-use crate::lab::simulation::why;
-use crate::lab::wire::insight;
+use crate::lab::simulation::view_data;
+use crate::lab::wire::diagnostics;
 use crate::lab::wire::paths::{Few, PATHS_MAX, Path, PathState, Trouble, cut_paths};
 use crate::lab::wire::protocol::{
     Course, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, Inside, Look, MEMBERS_SHOWN_MAX, Mark, MemberLine,
     NodeState, Row, Spread, Text, Totals,
 };
-use crate::ui::sentences::{self, Line, Topic};
+use crate::ui::event_text::{self, Line, Topic};
 use rumormill_core::ordered::Set;
 use rumormill_core::store::{Entry, Reading};
 use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
@@ -36,13 +36,13 @@ pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
     let (samples, done) = if course.is_some() { Default::default() } else { (news.samples, news.done) };
     let run = &timeline.run;
     let sim = &run.sim;
-    let watch = look_views::watch(sim, look);
+    let watch = view_data::watch(sim, look);
     let cut = cut_by_themselves(sim);
     let under_way = sim.in_flight().count();
     let flights = sim
         .in_flight()
         .skip(under_way.saturating_sub(FLIGHTS_MAX))
-        .map(|flight| look_views::flight(&flight))
+        .map(|flight| view_data::flight(&flight))
         .collect();
     let mut frame = Frame {
         run: timeline.number,
@@ -55,7 +55,7 @@ pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
         paths: paths(sim, &cut),
         flights,
         flights_unseen: under_way.saturating_sub(FLIGHTS_MAX) as u32,
-        landed: look_views::landed(sim, look),
+        landed: view_data::landed(sim, look),
         landed_from_us: run.landed_from_us(),
         spread: spread(run, cut.len() as u32),
         samples,
@@ -87,7 +87,7 @@ fn text(timeline: &mut Timeline, look: &Look) -> Text {
     timeline.run.clues.note(&timeline.run.sim, &records);
     let run = &timeline.run;
     let sim = &run.sim;
-    let watch = look_views::watch(sim, look);
+    let watch = view_data::watch(sim, look);
     let totals = sim.totals();
     let node = look.node.filter(|node| *node < sim.nodes());
     let (first, count) = look.rows.unwrap_or((0, 0));
@@ -105,9 +105,9 @@ fn text(timeline: &mut Timeline, look: &Look) -> Text {
         suspect: most_suspected(&suspected).map(|(node, by)| (sim.node(node).id.clone(), by)),
         node: node.map(|node| Box::new(detail(run, &sim.node(node), watch))),
         lines: lines(&records),
-        writes: look_views::writes(sim),
-        shown: look_views::shown(sim, look),
-        message: look.message.and_then(|id| look_views::message(sim, id)).map(Box::new),
+        writes: view_data::writes(sim),
+        shown: view_data::shown(sim, look),
+        message: look.message.and_then(|id| view_data::message(sim, id)).map(Box::new),
     }
 }
 
@@ -119,7 +119,7 @@ pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
         .iter()
         .rev()
         .filter(|record| {
-            let topic = sentences::topic(&record.event);
+            let topic = event_text::topic(&record.event);
             let room = if topic.is_highlight() { &mut highlights[topic as usize] } else { &mut plain };
             let fits = *room > 0;
             *room -= usize::from(fits);
@@ -127,7 +127,7 @@ pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
         })
         .collect();
     kept.reverse();
-    kept.into_iter().map(sentences::line).collect()
+    kept.into_iter().map(event_text::line).collect()
 }
 
 fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
@@ -260,10 +260,10 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
         group: run.groups.get(view.index as usize).copied(),
         trouble: trouble(&run.sim, view),
         learned: learned.map(|learned| (learned.at.as_micros(), learned.hops)),
-        path: watch.map(|watch| look_views::path(watch, view.index)).unwrap_or_default(),
-        why: watch.and_then(|watch| why::why(&run.sim, &run.clues, watch, view.index)),
+        path: watch.map(|watch| view_data::path(watch, view.index)).unwrap_or_default(),
+        why: watch.and_then(|watch| missing_write::why(&run.sim, &run.clues, watch, view.index)),
         inside: view.engine.map(|engine| inside(&run.sim, engine, view.clock)),
-        opinions: insight::opinions(&run.sim, view),
+        opinions: diagnostics::opinions(&run.sim, view),
     }
 }
 
@@ -285,7 +285,7 @@ fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Inside {
         owed: engine.pending_peers(),
         linked: engine.linked_peers().iter().filter_map(|id| sim.index_of(id)).collect(),
         rounds: engine.stats().rounds,
-        timers: Some(insight::timers(engine, now)),
+        timers: Some(diagnostics::timers(engine, now)),
         messages: [sent.messages, received.messages],
         bytes: [sent.bytes, received.bytes],
     }

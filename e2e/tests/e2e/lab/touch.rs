@@ -1,7 +1,7 @@
 //! The Lab on a phone with a touch screen.
 
 use super::page::{LIMIT, by_testid, click, lab_as, open_acts, ring};
-use crate::looks::check_size;
+use crate::page_checks::check_size;
 use fantoccini::Locator;
 use rumormill_e2e::{Browser, Look, until};
 use serde_json::json;

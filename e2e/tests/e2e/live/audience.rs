@@ -1,7 +1,7 @@
 //! Audience mode (`demo --room`), in which phones join the cluster with a restricted token.
 
 use super::page::{LIMIT, open_again, there_is};
-use crate::looks::{check, with_axe};
+use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, Cluster, until};
 
 #[tokio::test]

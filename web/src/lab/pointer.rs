@@ -1,9 +1,9 @@
 //! Pointer handling: clicks select items, and nodes can be dragged in the zone view.
 
 use crate::draw::{layout::Point, scene::Hit};
+use crate::lab::component::Lab;
 use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::panel::picture_panel::Pointer;
-use crate::lab::place::Lab;
 use crate::lab::wire::protocol::MessageRef;
 use yew::prelude::*;
 

@@ -2,7 +2,7 @@
 //! frozen tab, blocked storage and long sessions. The page must report the problem, keep its data and
 //! continue to work.
 
-use super::fake::{Behaviour, FIRST_SECOND, Fake};
+use super::mock_node::{Behaviour, FIRST_SECOND, Fake};
 use super::page::{
     LIMIT, beside, choose, connect_to, count, fill, is_in_state, is_seen_by, set_in_page, show_address,
     show_table, there_is,

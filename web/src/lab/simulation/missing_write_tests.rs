@@ -141,12 +141,12 @@ fn write_path_survives_writer_crash() {
     played.write(0);
     played.run(1_000);
     let look = Look { view: Asked::Way, ..Look::default() };
-    let before = crate::lab::simulation::look_views::shown(&played.sim, &look);
+    let before = crate::lab::simulation::view_data::shown(&played.sim, &look);
     played.act(Act::Crash { node: 0 });
-    assert_eq!(crate::lab::simulation::look_views::shown(&played.sim, &look), before);
+    assert_eq!(crate::lab::simulation::view_data::shown(&played.sim, &look), before);
     played.act(Act::Restart { node: 0, data: false, moved: false });
     played.run(5_000);
-    assert_eq!(crate::lab::simulation::look_views::shown(&played.sim, &look), before);
+    assert_eq!(crate::lab::simulation::view_data::shown(&played.sim, &look), before);
 }
 
 #[test]

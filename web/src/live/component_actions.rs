@@ -1,13 +1,13 @@
 //! What the Live place does when it is asked to: dial, join, write, answer to keys, remember. When that is, the place
 //! decides; what comes of it shows in the session.
 
+use super::component::Live;
 use super::dial::{read, recents};
 use super::model::around;
 use super::model::shortcuts::{self, Intent, SEARCH_ID, WRITE_ID};
 use super::model::time::Turn;
 use super::msg::{Beside, Msg};
 use super::panel::status;
-use super::place::Live;
 use crate::browser::{Listener, page};
 use rumormill_api::exact::{Command, Reply};
 use rumormill_core::{NodeId, sort::sort_by};

@@ -1,10 +1,10 @@
 //! The Lab's per-frame loop: requests simulated time from the worker, applies its reports and paints.
 
+use super::component::Lab;
 use super::model::pace::legible_speed;
 use super::model::state::View;
-use super::picture::stage::Light;
+use super::picture::canvases::Light;
 use super::picture::theory_line;
-use super::place::Lab;
 use super::wire::protocol::{self, Command, Frame, Report};
 use crate::browser::math::pow;
 use crate::browser::time::now_ms;

@@ -1,15 +1,15 @@
 //! The Lab component. It connects the state, worker, canvases and panels.
 
 use super::model::action::{Action, Side, ViewKind, ViewQuery};
-use super::model::handover::Handover;
+use super::model::handoff::Handover;
 use super::model::keys::{self, Intent, OTHER_ID, RING_ID, SEARCH_ID};
+use super::model::loading::LinkNote;
 use super::model::meter::Meter;
-use super::model::opening::LinkNote;
 use super::model::pace::Pace;
 use super::model::state::View;
 use super::model::story::Move;
 use super::panel::picture_panel::Pointer;
-use super::picture::stage::Stage;
+use super::picture::canvases::Stage;
 use super::picture::theory_line::TheoryLine;
 use super::sharing::{ShareMsg, Sharing};
 use super::wire::protocol::{self, Command, Frame};
@@ -21,7 +21,7 @@ use crate::draw::layout::Point;
 use crate::replay::file::BYTES_MAX;
 use crate::runs::Band;
 use crate::share::link;
-use crate::share::saved::{self, Changed};
+use crate::share::scenario_file::{self, Changed};
 use std::{
     cell::{Cell, RefCell},
     rc::Rc,
@@ -321,7 +321,7 @@ impl Lab {
     /// Handles an action. Returns `false` if no render is needed.
     pub(super) fn on_act(&mut self, ctx: &Context<Self>, mut action: Action) -> bool {
         if let Action::OpenFile(given) = &mut action {
-            match given.bytes.as_ref().ok().and_then(|bytes| saved::run_in(bytes)) {
+            match given.bytes.as_ref().ok().and_then(|bytes| scenario_file::run_in(bytes)) {
                 Some(Ok(run)) => {
                     ctx.props().on_run.emit(AttrValue::from(run.to_owned()));
                     return false;

@@ -1,14 +1,14 @@
 //! Renders the Lab's state into its panels.
 
+use super::component::{Lab, Msg};
 use super::model::action::{Action, Side, ViewKind};
 use super::model::guide::guide;
-use super::model::opening::LinkNote;
+use super::model::loading::LinkNote;
 use super::model::presets;
-use super::model::standing::Standing;
 use super::model::state::View;
+use super::model::status::Standing;
 use super::model::views::no_write;
 use super::panel::events_panel::events;
-use super::panel::figures_panel::figures;
 use super::panel::help::help;
 use super::panel::home_panel::{HomePanel, ways};
 use super::panel::inspector::{inspector, state_word};
@@ -16,9 +16,9 @@ use super::panel::message_panel::message;
 use super::panel::node_table::node_table;
 use super::panel::picture_panel::PicturePanel;
 use super::panel::settings_panel::SettingsPanel;
+use super::panel::statistics_panel::figures;
 use super::panel::story_panel::story;
 use super::panel::time_bar::time_bar;
-use super::place::{Lab, Msg};
 use super::sharing::ShareMsg;
 use super::wire::paths::{PathSigns, paths_cut_words};
 use super::wire::protocol::Spread;

@@ -1,6 +1,7 @@
 //! The Live place: holds the session and the user's choices, and repaints its text at most ten times a second. What
 //! is known and when to dial is decided by the pure parts; what each panel shows, by the panels.
 
+use super::component_actions::{RECENTS_KEY, listen_to_keys};
 use super::dial::address::NodeAddress;
 use super::dial::fallback::Fallback;
 use super::dial::{pass, read, recents};
@@ -18,14 +19,13 @@ use super::panel::events::first_filter;
 use super::panel::help::help;
 use super::panel::status;
 use super::panel::views::PICTURE_ID;
-use super::place_acts::{RECENTS_KEY, listen_to_keys};
 use super::session::{Session, clock_ms};
 use super::sharing::{RECORDING, Sharing};
 use super::time_bar::Past;
 use crate::format::set_zone;
-use crate::lab::model::handover::Handover;
+use crate::lab::model::handoff::Handover;
 use crate::lab::model::view_kind::ViewKind;
-use crate::ui::sentences::Filter;
+use crate::ui::event_text::Filter;
 use crate::{
     browser::{
         Listener, files,

@@ -1,7 +1,7 @@
 //! A dashboard that is opened after an incident shows the incident and the stored keys.
 
 use super::page::{LIMIT, beside, count, fill, kill, quick_cluster};
-use crate::looks::{check, with_axe};
+use crate::page_checks::{check, with_axe};
 use reqwest::Method;
 use rumormill_e2e::{Browser, until};
 use serde_json::json;

@@ -4,7 +4,7 @@ use super::page::{
     self, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click, focus, focused,
     lab, lab_as, moment, number, open_acts, press, rounds, select, status, tab_to, text,
 };
-use crate::looks::{check, check_wording, with_axe};
+use crate::page_checks::{check, check_wording, with_axe};
 use rumormill_e2e::{Browser, Look, until};
 use serde_json::json;
 

@@ -3,11 +3,11 @@
 
 use crate::draw::scene::{Hit, Scene};
 use crate::draw::views::{Form, ViewKind};
-use crate::draw::{figure::Figure, layout::Point, names, painter::Painter, space_time::Diagram};
+use crate::draw::{figure::Figure, labels, layout::Point, painter::Painter, sequence_diagram::Diagram};
 use crate::lab::model::state::View;
 use crate::lab::picture::chart::{self, Chart};
 use crate::lab::picture::theory_line::TheoryLine;
-use crate::lab::picture::{cuts, input, lanes, matrix_scene::Board};
+use crate::lab::picture::{input, lanes, matrix_scene::Board, partitions};
 use crate::lab::wire::paths::Path;
 use crate::lab::wire::protocol::{Frame, Matrix, Operation, Shown};
 use crate::runs::Band;
@@ -103,7 +103,7 @@ impl Stage {
         if renew(&mut self.backdrop_of, (frame.groups.clone(), frame.paths.clone(), is_dark)) {
             let mut layers = self.figure.layers();
             if view.view_kind.has_places() {
-                layers.extend(cuts::layers(&self.figure.layout, frame));
+                layers.extend(partitions::layers(&self.figure.layout, frame));
             }
             self.painters[0].paint(layers, is_dark);
         }
@@ -132,7 +132,7 @@ impl Stage {
         }
         if renew(&mut self.names_of, (frame.run, frame.marks.len())) {
             self.whole_names = (0..frame.marks.len() as u32).map(|node| view.called(node)).collect();
-            self.names = names::cut(&self.whole_names, names::CHARS_MAX);
+            self.names = labels::cut(&self.whole_names, labels::CHARS_MAX);
             self.figure_of = None;
         }
         let view_kind = view.view_kind_shown();
