@@ -47,7 +47,7 @@ pub enum Scheme {
 
 /// The emulated viewport and user preferences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Look {
+pub struct Viewport {
     /// Viewport width in CSS pixels.
     pub width: u32,
     /// Viewport height in CSS pixels.
@@ -60,7 +60,7 @@ pub struct Look {
     pub mobile: bool,
 }
 
-impl Look {
+impl Viewport {
     /// A 1280 × 800 desktop window with the light scheme.
     pub const DESKTOP: Self =
         Self { width: 1280, height: 800, scheme: Scheme::Light, reduced_motion: false, mobile: false };
@@ -85,7 +85,7 @@ pub struct Message {
 }
 
 impl Browser {
-    /// Opens an empty page with the settings of [`Look::DESKTOP`].
+    /// Opens an empty page with the settings of [`Viewport::DESKTOP`].
     ///
     /// # Panics
     /// Panics if the driver or the browser cannot be started.
@@ -101,7 +101,7 @@ impl Browser {
     /// # Panics
     /// Panics if the browser has exited.
     #[must_use]
-    pub async fn pass_on(mut self) -> Self {
+    pub async fn into_next(mut self) -> Self {
         let instance = self.instance.take().expect("the instance is present until drop");
         let idle = Arc::clone(&self.idle);
         drop(self);
@@ -111,7 +111,7 @@ impl Browser {
     async fn open_in(instance: Instance, idle: Arc<Idle>) -> Self {
         let (client, context) = instance.open().await;
         let browser = Self { client, instance: Some(instance), idle, context };
-        browser.look(Look::DESKTOP).await;
+        browser.viewport(Viewport::DESKTOP).await;
         browser
     }
 
@@ -149,14 +149,14 @@ impl Browser {
     }
 
     /// Changes the viewport and preferences, with immediate effect.
-    pub async fn look(&self, look: Look) {
+    pub async fn viewport(&self, viewport: Viewport) {
         let metrics = json!({
-            "width": look.width, "height": look.height, "deviceScaleFactor": 1, "mobile": look.mobile,
+            "width": viewport.width, "height": viewport.height, "deviceScaleFactor": 1, "mobile": viewport.mobile,
         });
         self.devtools("Emulation.setDeviceMetricsOverride", metrics).await;
-        self.devtools("Emulation.setTouchEmulationEnabled", json!({ "enabled": look.mobile })).await;
-        let scheme = if look.scheme == Scheme::Dark { "dark" } else { "light" };
-        let motion = if look.reduced_motion { "reduce" } else { "no-preference" };
+        self.devtools("Emulation.setTouchEmulationEnabled", json!({ "enabled": viewport.mobile })).await;
+        let scheme = if viewport.scheme == Scheme::Dark { "dark" } else { "light" };
+        let motion = if viewport.reduced_motion { "reduce" } else { "no-preference" };
         let features = json!([
             { "name": "prefers-color-scheme", "value": scheme },
             { "name": "prefers-reduced-motion", "value": motion },
@@ -247,7 +247,7 @@ impl Browser {
     ///
     /// # Panics
     /// Panics if the browser rejects the command.
-    pub async fn save_in(&self, folder: &Path) {
+    pub async fn set_download_dir(&self, folder: &Path) {
         let allow =
             json!({ "behavior": "allow", "downloadPath": folder, "browserContextId": self.context.id });
         self.devtools("Browser.setDownloadBehavior", allow).await;

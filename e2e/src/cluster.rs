@@ -45,7 +45,7 @@ impl Cluster {
         timing::count();
         let first_port = consecutive_ports(nodes);
         let listen = format!("127.0.0.1:{first_port}");
-        let mut command = settings::node_program();
+        let mut command = settings::node_binary();
         command.args(["demo", "--no-open", "--nodes", &nodes.to_string(), "--listen", &listen]);
         command.env("RUMORMILL_PAGE", settings::dist());
         let guard = Guard::start("rumormill demo", command.args(arguments));

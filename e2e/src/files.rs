@@ -53,7 +53,7 @@ impl FileServer {
     /// # Panics
     /// Panics if no port is free.
     pub fn start_secure(folder: &Path, mount: &str) -> Self {
-        Self::start_with(folder, mount, "", Some(certified()))
+        Self::start_with(folder, mount, "", Some(tls_config()))
     }
 
     fn start_with(folder: &Path, mount: &str, headers: &str, tls: Option<Arc<ServerConfig>>) -> Self {
@@ -95,7 +95,7 @@ impl FileServer {
 ///
 /// # Panics
 /// Panics if it cannot be created.
-pub fn new_folder(what: &str) -> PathBuf {
+pub fn temp_dir(what: &str) -> PathBuf {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let number = COUNT.fetch_add(1, Ordering::Relaxed);
     let folder = env::temp_dir().join(format!("rumormill-e2e-{what}-{}-{number}", process::id()));
@@ -113,7 +113,7 @@ impl BundleCopy {
     /// # Panics
     /// Panics if the copy fails.
     pub fn new() -> Self {
-        let folder = new_folder("bundle");
+        let folder = temp_dir("bundle");
         copy(&settings::dist(), &folder).expect("failed to copy the bundle");
         Self(folder)
     }
@@ -169,7 +169,7 @@ impl Drop for FileServer {
 }
 
 /// Returns a TLS configuration with a new self-signed certificate for loopback.
-fn certified() -> Arc<ServerConfig> {
+fn tls_config() -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
         .expect("failed to generate a certificate");
     let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());

@@ -18,7 +18,7 @@ mod pool;
 mod timing;
 mod wait;
 
-pub use browser::{Browser, Look, Message, Scheme};
+pub use browser::{Browser, Message, Scheme, Viewport};
 pub use cluster::Cluster;
-pub use files::{BundleCopy, FileServer, new_folder};
+pub use files::{BundleCopy, FileServer, temp_dir};
 pub use wait::until;

@@ -2,7 +2,7 @@
 //! Each test has exclusive use of one, in a new browser context that shares no storage or cache with earlier
 //! tests.
 
-use crate::{child::Guard, driver, files::new_folder, settings, wait::until};
+use crate::{child::Guard, driver, files::temp_dir, settings, wait::until};
 use fantoccini::{Client, ClientBuilder, wd::Capabilities};
 use futures_util::{SinkExt, StreamExt};
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -97,7 +97,7 @@ type Socket = WebSocketStream<TcpStream>;
 impl Instance {
     async fn start() -> Self {
         let (driver, port) = driver::start(&settings::driver(), START_LIMIT).await;
-        let profile = new_folder("profile");
+        let profile = temp_dir("profile");
         let mut builder = ClientBuilder::new(HttpConnector::new());
         let url = format!("http://127.0.0.1:{port}");
         let client = builder.capabilities(capabilities(&profile)).connect(&url);

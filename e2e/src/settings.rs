@@ -8,7 +8,7 @@ use std::{
 
 /// Returns a command for the `rumormill` binary: `E2E_BIN`, or the release build. Keys that it generates are
 /// stored in cargo's target directory, not in the user's configuration.
-pub fn node_program() -> Command {
+pub fn node_binary() -> Command {
     let program = from_env("E2E_BIN")
         .unwrap_or_else(|| target().join("release").join(format!("rumormill{}", env::consts::EXE_SUFFIX)));
     let mut command = Command::new(program);

@@ -6,14 +6,14 @@ use tokio::time::{Instant, sleep};
 /// The polling interval.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Calls `look` until it returns a value, and returns that value.
+/// Calls `viewport` until it returns a value, and returns that value.
 ///
 /// # Panics
 /// Panics with a message that includes `what` when `limit` has elapsed.
-pub async fn until<T>(what: &str, limit: Duration, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+pub async fn until<T>(what: &str, limit: Duration, mut viewport: impl AsyncFnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + limit;
     loop {
-        if let Some(value) = look().await {
+        if let Some(value) = viewport().await {
             return value;
         }
         assert!(Instant::now() < deadline, "timed out after {limit:?} waiting for: {what}");

@@ -1,4 +1,4 @@
-//! The application shell: top bar, theme and routing. Each place (a top-level section) is mounted when first
+//! The application shell: top bar, theme and routing. Each top-level section is mounted when first
 //! shown and keeps its state afterwards.
 
 use crate::{
@@ -7,9 +7,9 @@ use crate::{
         page,
     },
     compare::Compare,
-    lab::{Handed, Lab, model::story},
+    lab::{Lab, LabInput, model::story},
     live::{Link, Live, dial::pass},
-    route::{Place, Route},
+    route::{Route, Section},
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
 };
@@ -24,19 +24,19 @@ const THEME_KEY: &str = "rumormill.theme";
 pub struct App {
     /// The current route.
     route: Route,
-    /// The last query of each place, in the order of [`Place::ALL`]; `None` until the place is visited.
+    /// The last query of each section, in the order of [`Section::ALL`]; `None` until the section is visited.
     visited: [Option<AttrValue>; 4],
-    /// The file most recently dropped or created by a place.
+    /// The file most recently dropped or created by a section.
     dropped: Option<File>,
     /// Whether a file is being dragged over the page.
     is_dragging: bool,
     /// The node that served the dashboard, if any, as `ws://host:port`.
     own_node: Option<AttrValue>,
     /// The number of handoffs to the Lab, and the latest one.
-    handed: Option<(u32, Handed)>,
+    input: Option<(u32, LabInput)>,
     theme: Theme,
     /// Whether to warn that storage is unavailable.
-    says_unstored: bool,
+    warns_no_storage: bool,
     system_is_dark: bool,
     _hash_listener: crate::browser::Listener,
     _dark_listener: Option<crate::browser::Listener>,
@@ -52,11 +52,11 @@ pub enum Msg {
     SystemDark(bool),
     /// The theme toggle was pressed.
     NextTheme,
-    /// A place changed its query; `true` adds a history entry.
-    Query(Place, AttrValue, bool),
-    /// A place hands data to the Lab.
-    ToLab(Handed),
-    /// A place created a recording to play.
+    /// A section changed its query; `true` adds a history entry.
+    Query(Section, AttrValue, bool),
+    /// A section hands data to the Lab.
+    ToLab(LabInput),
+    /// A section created a recording to play.
     Play(File),
     /// A file was dragged or dropped.
     Dragged(Dragged),
@@ -75,20 +75,20 @@ impl Component for App {
         let on_dark = ctx.link().callback(Msg::SystemDark);
         let on_drag = ctx.link().callback(Msg::Dragged);
         let mut app = Self {
-            route: Route::to(Place::Lab, ""),
+            route: Route::to(Section::Lab, ""),
             visited: Default::default(),
             dropped: None,
             is_dragging: false,
             own_node: page::own_node().map(AttrValue::from),
-            handed: None,
+            input: None,
             theme,
-            says_unstored: !page::can_store(),
+            warns_no_storage: !page::can_store(),
             system_is_dark: page::matches(page::DARK),
             _hash_listener: page::on_hash_change(move |hash| on_hash.emit(hash)),
             _dark_listener: page::on_media_change(page::DARK, move |dark| on_dark.emit(dark)),
             _drop_listeners: files::on_drop(move |dragged| on_drag.emit(dragged)),
         };
-        app.follow(&pass::take(page::hash()));
+        app.navigate(&pass::take(page::hash()));
         app
     }
 
@@ -102,13 +102,13 @@ impl Component for App {
                 self.play(file);
             }
             Msg::Play(file) => self.play(file),
-            Msg::Query(place, query, is_step) => self.tell(Route::to(place, &query), is_step),
-            Msg::ToLab(handed) => {
-                self.handed = Some((self.handed.as_ref().map_or(1, |(number, _)| number + 1), handed));
+            Msg::Query(section, query, is_step) => self.set_route(Route::to(section, &query), is_step),
+            Msg::ToLab(input) => {
+                self.input = Some((self.input.as_ref().map_or(1, |(number, _)| number + 1), input));
                 self.show_lab();
             }
-            Msg::Hash(hash) => self.follow(&pass::take(hash)),
-            Msg::Unstored => self.says_unstored = false,
+            Msg::Hash(hash) => self.navigate(&pass::take(hash)),
+            Msg::Unstored => self.warns_no_storage = false,
             Msg::SystemDark(dark) => self.system_is_dark = dark,
             Msg::NextTheme => {
                 self.theme = self.theme.next();
@@ -126,26 +126,27 @@ impl Component for App {
             Theme::Light => (IconName::Sun, "Theme: light", "Switch to the dark theme"),
             Theme::Dark => (IconName::Moon, "Theme: dark", "Switch to the system theme"),
         };
-        let to_place = Callback::from(|_: MouseEvent| page::focus("place"));
-        let (replay, compare) = (self.last(Place::Replay).to_string(), self.last(Place::Compare).to_string());
+        let to_section = Callback::from(|_: MouseEvent| page::focus("place"));
+        let (replay, compare) =
+            (self.last(Section::Replay).to_string(), self.last(Section::Compare).to_string());
         html! {
             <div class={classes!("shell", page::is_embedded().then_some("is-embedded"))}>
                 <a class="button skip" href="#place" onclick={Callback::from(skip)}>{ "Skip to content" }</a>
                 <header class="topbar">
                     <h1 class="brand">{ mark() }<span>{ "Rumormill" }</span></h1>
                     <nav class="places" aria-label="Sections">
-                        { for Place::ALL.into_iter().filter(|it| it.is_main() || self.is_in_sight(*it)).map(|it| self.tab(it)) }
+                        { for Section::ALL.into_iter().filter(|it| it.is_main() || self.is_visible(*it)).map(|it| self.tab(it)) }
                     </nav>
                     // The key remounts the menu on navigation, which closes it.
                     <Menu key={self.route.to_string()} label="More" id="more">
-                        <a class="way" href={story::address()} onclick={&to_place} data-testid="to-story">{ "How gossip works" }</a>
-                        <a class="way" href={replay} onclick={&to_place} data-testid="to-replay">{ "Open a recording" }</a>
-                        <a class="way" href={compare} onclick={&to_place} data-testid="to-compare-all">{ "Compare strategies" }</a>
+                        <a class="way" href={story::address()} onclick={&to_section} data-testid="to-story">{ "How gossip works" }</a>
+                        <a class="way" href={replay} onclick={&to_section} data-testid="to-replay">{ "Open a recording" }</a>
+                        <a class="way" href={compare} onclick={&to_section} data-testid="to-compare-all">{ "Compare strategies" }</a>
                         <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}
                             onclick={ctx.link().callback(|()| Msg::NextTheme)} />
                     </Menu>
                 </header>
-                if self.says_unstored {
+                if self.warns_no_storage {
                     <div class="unstored">
                         <Notice tone={Tone::Still} title="Browser storage is unavailable" testid="unstored"
                             onclose={ctx.link().callback(|()| Msg::Unstored)}>
@@ -154,7 +155,7 @@ impl Component for App {
                     </div>
                 }
                 <main class="place-root" id="place" tabindex="-1" data-testid="place">
-                    { for Place::ALL.into_iter().filter_map(|place| self.place(ctx, place)) }
+                    { for Section::ALL.into_iter().filter_map(|section| self.section(ctx, section)) }
                 </main>
                 if self.is_dragging {
                     <div class="drop-here" data-testid="drop-here"><p>{ "Drop a recording or a scenario file to open it" }</p></div>
@@ -165,16 +166,16 @@ impl Component for App {
 }
 
 impl App {
-    /// Returns the last route of `place`.
-    fn last(&self, place: Place) -> Route {
-        let query = self.visited[place as usize].as_deref().filter(|_| keeps_query(place));
-        Route::to(place, query.unwrap_or_default())
+    /// Returns the last route of `section`.
+    fn last(&self, section: Section) -> Route {
+        let query = self.visited[section as usize].as_deref().filter(|_| keeps_query(section));
+        Route::to(section, query.unwrap_or_default())
     }
 
-    /// Records a place's route, and updates the URL if that place is visible.
-    fn tell(&mut self, route: Route, is_step: bool) {
-        self.visited[route.place as usize] = Some(route.query.clone().into());
-        if self.route.place == route.place && self.route != route {
+    /// Records a section's route, and updates the URL if that section is visible.
+    fn set_route(&mut self, route: Route, is_step: bool) {
+        self.visited[route.section as usize] = Some(route.query.clone().into());
+        if self.route.section == route.section && self.route != route {
             // An iframe shares its history with the embedding page.
             let go = if is_step && !page::is_embedded() { page::set_hash } else { page::replace_hash };
             go(&route.to_string());
@@ -185,30 +186,30 @@ impl App {
     /// Opens `file` in Replay.
     fn play(&mut self, file: File) {
         self.dropped = Some(file);
-        if !self.is_in_sight(Place::Replay) {
-            page::set_hash(&self.last(Place::Replay).to_string());
+        if !self.is_visible(Section::Replay) {
+            page::set_hash(&self.last(Section::Replay).to_string());
         }
     }
 
     /// Navigates to the Lab, which processes the handoff.
     fn show_lab(&mut self) {
-        let lab = Route::to(Place::Lab, "");
+        let lab = Route::to(Section::Lab, "");
         page::set_hash(&lab.to_string());
         // Switch immediately, so that the Lab's next query update applies to this route.
         self.go(lab);
     }
 
     /// Navigates to `hash`. An unknown route opens Live if a node served the dashboard, otherwise the Lab.
-    fn follow(&mut self, hash: &str) {
+    fn navigate(&mut self, hash: &str) {
         let asked = Route::parse(hash);
-        let first = if self.own_node.is_some() { Place::Live } else { Place::Lab };
-        let is_new = asked.is_none() || self.visited[Place::Live as usize].is_none();
+        let first = if self.own_node.is_some() { Section::Live } else { Section::Lab };
+        let is_new = asked.is_none() || self.visited[Section::Live as usize].is_none();
         let mut route = asked.unwrap_or_else(|| Route::to(first, ""));
         // Live defaults to the node that served the dashboard.
-        if let Some(own) = self.own_node.as_ref().filter(|_| route.place == Place::Live && is_new) {
+        if let Some(own) = self.own_node.as_ref().filter(|_| route.section == Section::Live && is_new) {
             let link = Link::parse(&route.query);
             if link.node.is_none() {
-                route = Route::to(Place::Live, &Link { node: Some(own.to_string()), ..link }.to_string());
+                route = Route::to(Section::Live, &Link { node: Some(own.to_string()), ..link }.to_string());
             }
         }
         if route.to_string() != hash {
@@ -218,60 +219,60 @@ impl App {
     }
 
     fn go(&mut self, route: Route) {
-        if self.route.place != route.place {
+        if self.route.section != route.section {
             page::to_top();
         }
-        self.visited[route.place as usize] = Some(route.query.clone().into());
-        page::set_title(&format!("{} · Rumormill", route.place.name()));
+        self.visited[route.section as usize] = Some(route.query.clone().into());
+        page::set_title(&format!("{} · Rumormill", route.section.name()));
         self.route = route;
     }
 
-    /// Renders a tab that links to the place's last route.
-    fn tab(&self, place: Place) -> Html {
-        let is_current = self.is_in_sight(place);
+    /// Renders a tab that links to the section's last route.
+    fn tab(&self, section: Section) -> Html {
+        let is_current = self.is_visible(section);
         html! {
-            <a class="place" href={self.last(place).to_string()} aria-current={is_current.then_some("page")}
-                data-testid={format!("place-{}", place.as_str())}>
-                { place.name() }
+            <a class="place" href={self.last(section).to_string()} aria-current={is_current.then_some("page")}
+                data-testid={format!("place-{}", section.as_str())}>
+                { section.name() }
             </a>
         }
     }
 
-    fn is_in_sight(&self, place: Place) -> bool {
-        self.route.place == place
+    fn is_visible(&self, section: Section) -> bool {
+        self.route.section == section
     }
 
-    /// Renders a place, or returns `None` if it has not been visited.
-    fn place(&self, ctx: &Context<Self>, place: Place) -> Option<Html> {
+    /// Renders a section, or returns `None` if it has not been visited.
+    fn section(&self, ctx: &Context<Self>, section: Section) -> Option<Html> {
         let link = ctx.link();
-        let active = self.is_in_sight(place);
+        let active = self.is_visible(section);
         let is_dark = self.theme.is_dark(self.system_is_dark);
-        let query = self.visited[place as usize].clone()?;
-        let query = if active || keeps_query(place) { query } else { AttrValue::default() };
-        let on_query = link.callback(move |(query, is_step)| Msg::Query(place, query, is_step));
-        let on_run = link.callback(|run| Msg::ToLab(Handed::Run(run)));
-        let on_cluster = link.callback(|cluster| Msg::ToLab(Handed::Cluster(cluster)));
-        let content = match place {
-            Place::Lab => html! {
-                <Lab {active} {is_dark} {query} {on_query} {on_run} handed={self.handed.clone()} />
+        let query = self.visited[section as usize].clone()?;
+        let query = if active || keeps_query(section) { query } else { AttrValue::default() };
+        let on_query = link.callback(move |(query, is_step)| Msg::Query(section, query, is_step));
+        let on_run = link.callback(|run| Msg::ToLab(LabInput::Run(run)));
+        let on_cluster = link.callback(|cluster| Msg::ToLab(LabInput::Cluster(cluster)));
+        let content = match section {
+            Section::Lab => html! {
+                <Lab {active} {is_dark} {query} {on_query} {on_run} input={self.input.clone()} />
             },
-            Place::Replay => html! {
+            Section::Replay => html! {
                 <Lab {active} {is_dark} {query} {on_query} {on_run} is_replay=true file={self.dropped.clone()} />
             },
-            Place::Compare => html! { <Compare {active} {query} {on_query} on_play={on_cluster} /> },
-            Place::Live => html! {
+            Section::Compare => html! { <Compare {active} {query} {on_query} on_play={on_cluster} /> },
+            Section::Live => html! {
                 <Live {active} {is_dark} {query} {on_query} own_node={self.own_node.clone()} on_what_if={on_cluster}
                     on_file={link.callback(Msg::Play)} />
             },
         };
-        Some(html! { <div key={place.as_str()} class="place-root" hidden={!active}>{ content }</div> })
+        Some(html! { <div key={section.as_str()} class="place-root" hidden={!active}>{ content }</div> })
     }
 }
 
-/// Returns `true` if a hidden place keeps its query. Live does not: its query is a request to connect, which
+/// Returns `true` if a hidden section keeps its query. Live does not: its query is a request to connect, which
 /// must take effect each time the link is followed.
-fn keeps_query(place: Place) -> bool {
-    place != Place::Live
+fn keeps_query(section: Section) -> bool {
+    section != Section::Live
 }
 
 /// Renders the logo.

@@ -6,7 +6,7 @@ use rumormill_web::app::App;
 use rumormill_web::browser::{Job, device, scope, time::now_ms};
 use rumormill_web::live::member::driver;
 use rumormill_web::live::member::room::{self, Room};
-use rumormill_web::{lab::simulation::worker::Machine, replay::worker::Player};
+use rumormill_web::{lab::simulation::worker::SimWorker, replay::worker::Player};
 
 fn main() {
     if web_sys::window().is_none() {
@@ -21,12 +21,12 @@ fn main() {
 fn work(job: Job) {
     match job {
         Job::Simulate => {
-            let mut machine = Machine::new(now_ms).on_device(device::memory_bytes());
-            scope::serve(move |bytes| machine.answer(&bytes));
+            let mut machine = SimWorker::new(now_ms).on_device(device::memory_bytes());
+            scope::serve(move |bytes| machine.respond(&bytes));
         }
         Job::Replay => {
             let mut player = Player::new(now_ms);
-            scope::serve(move |bytes| player.answer(&bytes));
+            scope::serve(move |bytes| player.respond(&bytes));
         }
         Job::Join => driver::run(),
     }

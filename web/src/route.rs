@@ -1,10 +1,10 @@
-//! Parses and formats routes. A route is a URL hash with a place and a place-specific query, such as `#/lab`
+//! Parses and formats routes. A route is a URL hash with a section and a section-specific query, such as `#/lab`
 //! or `#/live?node=ws://…`.
 
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Section {
     /// A view of real nodes.
     Live,
     /// A cluster simulated in this tab.
@@ -14,11 +14,11 @@ pub enum Place {
     Replay,
 }
 
-impl Place {
-    /// All places, in display order.
+impl Section {
+    /// All sections, in display order.
     pub const ALL: [Self; 4] = [Self::Live, Self::Lab, Self::Compare, Self::Replay];
 
-    /// Returns `true` if the place always has a tab. The others are reached through links.
+    /// Returns `true` if the section always has a tab. The others are reached through links.
     pub fn is_main(self) -> bool {
         matches!(self, Self::Live | Self::Lab)
     }
@@ -43,36 +43,36 @@ impl Place {
     }
 }
 
-/// A place and its query.
+/// A section and its query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
-    pub place: Place,
-    /// The place-specific query; empty to keep the current state.
+    pub section: Section,
+    /// The section-specific query; empty to keep the current state.
     pub query: String,
 }
 
 impl Route {
-    /// Parses a URL hash, with or without `#`. Returns `None` if it does not name a place.
+    /// Parses a URL hash, with or without `#`. Returns `None` if it does not name a section.
     pub fn parse(hash: &str) -> Option<Self> {
         let hash = hash.strip_prefix('#').unwrap_or(hash);
         let (path, query) = hash.split_once('?').unwrap_or((hash, ""));
         let name = path.strip_prefix('/')?;
-        let place = Place::ALL.into_iter().find(|place| place.as_str() == name)?;
-        Some(Self::to(place, query))
+        let section = Section::ALL.into_iter().find(|section| section.as_str() == name)?;
+        Some(Self::to(section, query))
     }
 
-    /// Creates a route to `place`.
-    pub fn to(place: Place, query: &str) -> Self {
-        Self { place, query: query.to_owned() }
+    /// Creates a route to `section`.
+    pub fn to(section: Section, query: &str) -> Self {
+        Self { section, query: query.to_owned() }
     }
 }
 
 /// Formats the route as a URL hash, including `#`.
 impl fmt::Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { place, query } = self;
+        let Self { section, query } = self;
         let mark = if query.is_empty() { "" } else { "?" };
-        write!(f, "#/{}{mark}{query}", place.as_str())
+        write!(f, "#/{}{mark}{query}", section.as_str())
     }
 }
 
@@ -124,16 +124,16 @@ mod tests {
             assert_eq!(Route::parse(nowhere), None, "{nowhere}");
         }
         for hash in ["#/lab", "/lab", "#/lab?"] {
-            assert_eq!(Route::parse(hash), Some(Route::to(Place::Lab, "")), "{hash}");
+            assert_eq!(Route::parse(hash), Some(Route::to(Section::Lab, "")), "{hash}");
         }
-        assert_eq!(Route::parse("#/compare?later=1"), Some(Route::to(Place::Compare, "later=1")));
+        assert_eq!(Route::parse("#/compare?later=1"), Some(Route::to(Section::Compare, "later=1")));
     }
 
     #[test]
     fn route_round_trips() {
-        for place in Place::ALL {
+        for section in Section::ALL {
             for query in ["", "view=grid&sel=3"] {
-                let route = Route::to(place, query);
+                let route = Route::to(section, query);
                 assert_eq!(Route::parse(&route.to_string()), Some(route));
             }
         }

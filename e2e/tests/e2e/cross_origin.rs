@@ -1,7 +1,7 @@
 //! Access to a local node from web pages. The tests make the same requests from different origins. The node's
 //! own page serves as a control, for which every request must succeed.
 
-use rumormill_e2e::{Browser, Cluster, FileServer, new_folder, until};
+use rumormill_e2e::{Browser, Cluster, FileServer, temp_dir, until};
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
 
@@ -55,7 +55,7 @@ fn each(got: bool) -> Value {
 }
 
 fn foreign_page() -> FileServer {
-    let folder = new_folder("foreign");
+    let folder = temp_dir("foreign");
     fs::write(folder.join("index.html"), "<!doctype html><title>Elsewhere</title><body>")
         .expect("failed to write the page");
     FileServer::start(&folder, "/")

@@ -1,6 +1,6 @@
 //! Tests of the test harness itself.
 
-use rumormill_e2e::{Browser, FileServer, Look, settings, until};
+use rumormill_e2e::{Browser, FileServer, Viewport, settings, until};
 use serde_json::json;
 use std::{fs, time::Duration};
 
@@ -36,7 +36,7 @@ async fn emulation_applies_and_screenshots_are_png() {
     let seen = "return [innerWidth, innerHeight, matchMedia('(prefers-color-scheme: dark)').matches,
         matchMedia('(prefers-reduced-motion: reduce)').matches, navigator.maxTouchPoints > 0]";
     assert_eq!(browser.script(seen, vec![]).await, json!([1280, 800, false, false, false]));
-    browser.look(Look { reduced_motion: true, ..Look::PHONE.dark() }).await;
+    browser.viewport(Viewport { reduced_motion: true, ..Viewport::PHONE.dark() }).await;
     assert_eq!(browser.script(seen, vec![]).await, json!([390, 844, true, true, true]));
     let file = browser.screenshot("harness").await;
     let bytes = fs::read(&file).expect("failed to read the screenshot");
@@ -59,14 +59,14 @@ async fn open_waits_for_a_slow_start() {
 async fn reused_browser_keeps_no_state() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
-    browser.look(Look::PHONE.dark()).await;
+    browser.viewport(Viewport::PHONE.dark()).await;
     browser.open(&server.url()).await;
     let leave = "localStorage.setItem('left', 'behind'); document.cookie = 'left=behind';
         setInterval(() => console.error('left behind'), 1);
         return [localStorage.length, document.cookie]";
     assert_eq!(browser.script(leave, vec![]).await, json!([1, "left=behind"]));
 
-    let browser = browser.pass_on().await;
+    let browser = browser.into_next().await;
     browser.open(&server.url()).await;
     let found = "return [localStorage.length, document.cookie, innerWidth]";
     assert_eq!(browser.script(found, vec![]).await, json!([0, "", 1280]));

@@ -17,9 +17,9 @@ mod lab_model;
 
 use crate::page_checks::{check, with_axe};
 use page::{
-    LIMIT, Running, Stopped, address, all_answer, answering, assert_quiet_but_for, choose, cluster_and_page,
-    connect_to, count, fill, has_members, is_in_state, is_seen_by, kill, pid, see_through, see_through_says,
-    set_in_page, show_table, there_is,
+    LIMIT, Running, Stopped, address, assert_quiet_console_except, choose, cluster_and_page, connect_to,
+    count, fill, kill, observe_node, pid, serve_response, set_in_page, show_table, wait_for_all_nodes,
+    wait_for_element, wait_for_members, wait_for_node_selector, wait_for_observed_node, wait_for_state,
 };
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
@@ -54,9 +54,9 @@ async fn edits_preserve_numbers_and_detect_concurrent_changes() {
     assert!(entry.contains(exact), "{entry}");
 
     browser.click("[data-testid=live-delete-k]").await;
-    there_is(&browser, "[data-testid=live-delete-sure]:enabled").await;
+    wait_for_element(&browser, "[data-testid=live-delete-sure]:enabled").await;
     cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "theirs" })).await;
-    there_is(&browser, "[data-testid=live-delete-sure]:disabled").await;
+    wait_for_element(&browser, "[data-testid=live-delete-sure]:disabled").await;
     browser.text("[data-testid=live-entry-whole]", |text| text.starts_with("It has changed meanwhile")).await;
 
     // The form still contains the old value. Neither changing the kind of write nor a double click bypasses
@@ -80,15 +80,15 @@ async fn edits_preserve_numbers_and_detect_concurrent_changes() {
 async fn dashboard_writes_reach_all_nodes() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     show_table(&browser).await;
-    has_members(&browser, "alive", NODES.into()).await;
+    wait_for_members(&browser, "alive", NODES.into()).await;
 
     set_in_page(&browser, "config/color", "teal").await;
-    there_is(&browser, "[data-testid=live-fate][data-fate=done]").await;
-    all_answer(&cluster, "keys/config%2Fcolor", "value", json!("teal")).await;
+    wait_for_element(&browser, "[data-testid=live-fate][data-fate=done]").await;
+    wait_for_all_nodes(&cluster, "keys/config%2Fcolor", "value", json!("teal")).await;
     set_in_page(&browser, "config/limits", r#"{"rate": 12}"#).await;
-    all_answer(&cluster, "keys/config%2Flimits", "value", json!({ "rate": 12 })).await;
+    wait_for_all_nodes(&cluster, "keys/config%2Flimits", "value", json!({ "rate": 12 })).await;
     browser.script(TYPE_AND_SEND, vec![json!("quick"), json!("as typed")]).await;
-    all_answer(&cluster, "keys/quick", "value", json!("as typed")).await;
+    wait_for_all_nodes(&cluster, "keys/quick", "value", json!("as typed")).await;
 
     choose(&browser, "[data-testid=live-write-add]").await;
     fill(&browser, "[data-testid=live-key]", "visits").await;
@@ -97,7 +97,7 @@ async fn dashboard_writes_reach_all_nodes() {
     browser.text("[data-testid=live-value-visits]", |text| text == "3").await;
     browser.click("[data-testid=live-add-visits]").await;
     browser.text("[data-testid=live-value-visits]", |text| text == "4").await;
-    all_answer(&cluster, "counters/visits", "value", json!(4)).await;
+    wait_for_all_nodes(&cluster, "counters/visits", "value", json!(4)).await;
 
     let (status, _) = cluster.send(3, Method::PUT, "keys/from-elsewhere", &json!({ "value": "hello" })).await;
     assert_eq!(status, 200);
@@ -114,7 +114,7 @@ async fn dashboard_writes_reach_all_nodes() {
     .await;
 
     kill(&cluster, 4).await;
-    has_members(&browser, "down", 1).await;
+    wait_for_members(&browser, "down", 1).await;
     let first = "return document.querySelector('[data-testid=live-member]').dataset.member";
     assert_eq!(browser.script(first, vec![]).await, "n5", "unhealthy members are listed first");
     browser.text("[data-testid=status-chip]", |text| text.contains("n5 is down")).await;
@@ -153,19 +153,19 @@ async fn dashboard_resolves_conflicts_edits_sets_and_configures_members() {
     .await;
     browser.text("[data-testid=live-conflict-owner]", |text| text == "conflict: 2 values").await;
     browser.click("[data-testid=live-part-owner-1]").await;
-    all_answer(&cluster, "keys/owner", "value", json!([format!("bob {tries}")])).await;
+    wait_for_all_nodes(&cluster, "keys/owner", "value", json!([format!("bob {tries}")])).await;
 
     choose(&browser, "[data-testid=live-write-insert]").await;
     fill(&browser, "[data-testid=live-key]", "tags").await;
     fill(&browser, "[data-testid=live-content]", "blue").await;
     browser.click("[data-testid=live-write-send]").await;
-    all_answer(&cluster, "sets/tags", "elements", json!(["blue"])).await;
+    wait_for_all_nodes(&cluster, "sets/tags", "elements", json!(["blue"])).await;
 
     browser.click("[data-testid=live-configure-open]").await;
     choose(&browser, "[data-testid=live-config-everywhere]").await;
     fill(&browser, "[data-testid=live-config-fanout]", "2").await;
     browser.click("[data-testid=live-config-apply]").await;
-    all_answer(&cluster, "config", "fanout", json!(2)).await;
+    wait_for_all_nodes(&cluster, "config", "fanout", json!(2)).await;
     fill(&browser, "[data-testid=live-config-fanout]", "9999").await;
     browser.click("[data-testid=live-config-apply]").await;
     browser.text("[data-testid=live-config-error]", |text| text.contains("0 to 64")).await;
@@ -197,21 +197,21 @@ async fn connection_failures_have_distinct_messages() {
     let mut refusing = Vec::new();
     for (at, words) in [
         (nobody, "Refused"),
-        (answering("200 OK", "", "hi"), "Closed to this page"),
-        (answering("200 OK", open, "hello there"), "“hello there”"),
-        (answering("200 OK", open, r#"{"node":"old","version":"9.9.9"}"#), "9.9.9"),
-        (answering("401 Unauthorized", open, "<h1>Log in first</h1>"), "(HTTP 401): Log in first"),
+        (serve_response("200 OK", "", "hi"), "Closed to this page"),
+        (serve_response("200 OK", open, "hello there"), "“hello there”"),
+        (serve_response("200 OK", open, r#"{"node":"old","version":"9.9.9"}"#), "9.9.9"),
+        (serve_response("401 Unauthorized", open, "<h1>Log in first</h1>"), "(HTTP 401): Log in first"),
     ] {
         connect_to(&browser, &at.to_string()).await;
         browser
             .text("[data-testid=live-trouble]", |text| text.contains(words) && text.contains(&at.to_string()))
             .await;
         refusing.push(at.to_string());
-        assert_quiet_but_for(&browser, &refusing).await;
+        assert_quiet_console_except(&browser, &refusing).await;
     }
     browser.screenshot("live-trouble").await;
     browser.click("[data-testid=live-disconnect]").await;
-    is_in_state(&browser, "idle").await;
+    wait_for_state(&browser, "idle").await;
 }
 
 #[tokio::test]
@@ -219,34 +219,34 @@ async fn link_without_node_connects_to_the_serving_node() {
     let cluster = Cluster::demo(1, &[]).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live?view=zones", cluster.url(0))).await;
-    is_seen_by(&browser, "n1").await;
+    wait_for_observed_node(&browser, "n1").await;
     assert_eq!(browser.script("return location.hash.endsWith('&view=zones')", vec![]).await, true);
 }
 
 #[tokio::test]
 async fn dashboard_switches_to_another_node() {
     let (cluster, browser) = cluster_and_page(NODES).await;
-    see_through_says(&browser, "n1").await;
+    wait_for_node_selector(&browser, "n1").await;
     connect_to(&browser, &address(&cluster, 1)).await;
-    is_seen_by(&browser, "n2").await;
-    see_through_says(&browser, "n2").await;
+    wait_for_observed_node(&browser, "n2").await;
+    wait_for_node_selector(&browser, "n2").await;
     let hash = browser.script("return location.hash", vec![]).await;
     assert!(hash.as_str().is_some_and(|hash| hash.contains(&address(&cluster, 1))), "{hash}");
 
-    see_through(&browser, "n3").await;
-    is_seen_by(&browser, "n3").await;
-    see_through_says(&browser, "n3").await;
+    observe_node(&browser, "n3").await;
+    wait_for_observed_node(&browser, "n3").await;
+    wait_for_node_selector(&browser, "n3").await;
     browser.screenshot("live-see-through").await;
 
     show_table(&browser).await;
     browser.click("[data-testid=live-member-n5]").await;
     browser.click("[data-testid=live-see-through]").await;
-    is_seen_by(&browser, "n5").await;
-    see_through_says(&browser, "n5").await;
+    wait_for_observed_node(&browser, "n5").await;
+    wait_for_node_selector(&browser, "n5").await;
 
     browser.client().back().await.expect("failed to navigate back");
-    is_seen_by(&browser, "n3").await;
-    see_through_says(&browser, "n3").await;
+    wait_for_observed_node(&browser, "n3").await;
+    wait_for_node_selector(&browser, "n3").await;
     let recent = browser.script("return localStorage.getItem('rumormill.live.recent')", vec![]).await;
     assert!(recent.as_str().is_some_and(|recent| recent.contains(&address(&cluster, 4))), "{recent}");
     browser.assert_quiet_console().await;
@@ -265,7 +265,7 @@ async fn suspended_page_does_not_fail_over() {
         // The page would have failed over within two keep-alive intervals.
         sleep(Duration::from_secs(2)).await;
         assert_eq!(count(&browser, "[data-testid=live-moved]").await, 0, "busy for {busy_ms} ms");
-        is_seen_by(&browser, "n1").await;
+        wait_for_observed_node(&browser, "n1").await;
     }
 }
 
@@ -274,48 +274,48 @@ async fn dashboard_fails_over_when_its_node_crashes() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     show_table(&browser).await;
     set_in_page(&browser, "kept", "yes").await;
-    all_answer(&cluster, "keys/kept", "value", json!("yes")).await;
+    wait_for_all_nodes(&cluster, "keys/kept", "value", json!("yes")).await;
     kill(&cluster, 0).await;
-    there_is(&browser, ".live-body.is-stale").await;
+    wait_for_element(&browser, ".live-body.is-stale").await;
     browser.text("[data-testid=live-value-kept]", |text| text == "yes").await;
     assert_eq!(count(&browser, "[data-testid=live-member]").await, u64::from(NODES), "the last data is kept");
     browser.text("[data-testid=live-moved]", |text| text.contains("n1 does not answer")).await;
-    is_seen_by(&browser, "n2").await;
-    there_is(&browser, "[data-testid=live-spread-body][data-key=kept]").await;
+    wait_for_observed_node(&browser, "n2").await;
+    wait_for_element(&browser, "[data-testid=live-spread-body][data-key=kept]").await;
     browser.screenshot("live-moved").await;
     browser.click("[data-testid=live-moved-close]").await;
-    has_members(&browser, "down", 1).await;
+    wait_for_members(&browser, "down", 1).await;
 
     let _reborn = Running::node("n1", &address(&cluster, 0), &address(&cluster, 1));
-    has_members(&browser, "alive", NODES.into()).await;
+    wait_for_members(&browser, "alive", NODES.into()).await;
     browser.text("[data-testid=live-value-kept]", |text| text == "yes").await;
     assert_eq!(count(&browser, ".is-stale").await, 0);
-    assert_quiet_but_for(&browser, &[address(&cluster, 0)]).await;
+    assert_quiet_console_except(&browser, &[address(&cluster, 0)]).await;
 }
 
 #[tokio::test]
 async fn write_delayed_at_frozen_node_does_not_replace_newer_write() {
     let (cluster, browser) = cluster_and_page(2).await;
     set_in_page(&browser, "k", "old").await;
-    all_answer(&cluster, "keys/k", "value", json!("old")).await;
+    wait_for_all_nodes(&cluster, "keys/k", "value", json!("old")).await;
     let frozen = Stopped::new(&pid(&cluster, 0).await);
     browser.script(TYPE_AND_SEND, vec![json!("k"), json!("late")]).await;
-    is_seen_by(&browser, "n2").await;
-    there_is(&browser, "[data-testid=live-fate][data-fate=unknown]").await;
+    wait_for_observed_node(&browser, "n2").await;
+    wait_for_element(&browser, "[data-testid=live-fate][data-fate=unknown]").await;
     cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "newer" })).await;
     // Waits for the write's deadline to pass.
     sleep(Duration::from_secs(5)).await;
     drop(frozen);
-    all_answer(&cluster, "keys/k", "value", json!("newer")).await;
+    wait_for_all_nodes(&cluster, "keys/k", "value", json!("newer")).await;
 }
 
 #[tokio::test]
 async fn unreplicated_write_is_reported_as_lost_after_crash() {
     let (cluster, browser) = cluster_and_page(2).await;
     show_table(&browser).await;
-    has_members(&browser, "alive", 2).await;
+    wait_for_members(&browser, "alive", 2).await;
     let frozen = Stopped::new(&pid(&cluster, 1).await);
-    has_members(&browser, "down", 1).await;
+    wait_for_members(&browser, "down", 1).await;
     set_in_page(&browser, "only-here", "yes").await;
     browser.text("[data-testid=live-caption]", |text| text.contains("only-here")).await;
     kill(&cluster, 0).await;

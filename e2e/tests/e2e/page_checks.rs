@@ -1,7 +1,7 @@
 //! Checks that apply to every page at every size: accessibility (axe-core), horizontal overflow, and the size
 //! of touch targets.
 
-use rumormill_e2e::{Browser, Look, settings, until};
+use rumormill_e2e::{Browser, Viewport, settings, until};
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
 
@@ -9,7 +9,7 @@ use std::{fs, time::Duration};
 const LIMIT: Duration = Duration::from_secs(20);
 
 /// The configurations that are checked: a desktop with the light scheme and a phone with the dark scheme.
-const LOOKS: [(Look, &str); 2] = [(Look::DESKTOP, "desktop"), (Look::PHONE.dark(), "phone")];
+const VIEWPORTS: [(Viewport, &str); 2] = [(Viewport::DESKTOP, "desktop"), (Viewport::PHONE.dark(), "phone")];
 
 /// Runs axe-core and returns the violations. The target size rule of WCAG 2.2 is off by default, so it is
 /// enabled here.
@@ -92,9 +92,9 @@ pub(crate) async fn with_axe(browser: &Browser) {
 /// Checks accessibility and layout in each configuration, and takes screenshots. Call [`with_axe`] first.
 /// Leaves the browser in the desktop configuration.
 pub(crate) async fn check(browser: &Browser, name: &str) {
-    for (look, place) in LOOKS {
+    for (viewport, place) in VIEWPORTS {
         let name = format!("{name}-{place}");
-        browser.look(look).await;
+        browser.viewport(viewport).await;
         until("animations to finish", LIMIT, async || {
             let running = "return document.getAnimations().filter(a => a.playState === 'running').length";
             (browser.script(running, vec![]).await == json!(0)).then_some(())
@@ -102,21 +102,21 @@ pub(crate) async fn check(browser: &Browser, name: &str) {
         .await;
         let found = browser.client().execute_async(CHECK, vec![]).await.expect("failed to run axe-core");
         assert_eq!(found, Value::Array(Vec::new()), "{name}");
-        check_size(browser, look, &name).await;
+        check_size(browser, viewport, &name).await;
         browser.screenshot(&name).await;
     }
-    browser.look(Look::DESKTOP).await;
+    browser.viewport(Viewport::DESKTOP).await;
 }
 
 /// Checks that nothing overflows and that, on a phone, each visible control is at least 44 pixels in size
 /// (WCAG 2.2, 2.5.5). Repeats both checks with narrower and wider text. axe-core checks the 24-pixel minimum
 /// for a mouse, with its exceptions (2.5.8).
-pub(crate) async fn check_size(browser: &Browser, look: Look, what: &str) {
+pub(crate) async fn check_size(browser: &Browser, viewport: Viewport, what: &str) {
     for spacing in LETTER_SPACINGS {
         let what = format!("{what}, letter spacing {spacing}");
         browser.script(SET_LETTER_SPACING, vec![json!(spacing)]).await;
         assert_eq!(browser.script(OVERFLOW, vec![]).await, json!([]), "{what}: horizontal overflow");
-        if look.mobile {
+        if viewport.mobile {
             assert_eq!(browser.script(SMALL, vec![]).await, json!([]), "{what}: touch targets are too small");
         }
     }

@@ -36,7 +36,7 @@ pub const STRATEGIES: [Strategy; 4] =
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Case {
     /// No fault.
-    Calm,
+    Baseline,
     /// Message loss at the configured rate, or 10%.
     Loss,
     /// One node in ten crashes just before the write, too late to be detected.
@@ -47,12 +47,12 @@ pub enum Case {
 
 impl Case {
     /// All cases in display order.
-    pub const ALL: [Self; 4] = [Self::Calm, Self::Loss, Self::Crashes, Self::Cut];
+    pub const ALL: [Self; 4] = [Self::Baseline, Self::Loss, Self::Crashes, Self::Cut];
 
     /// Returns the name used in test IDs.
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Calm => "calm",
+            Self::Baseline => "calm",
             Self::Loss => "loss",
             Self::Crashes => "crashes",
             Self::Cut => "cut",
@@ -62,7 +62,7 @@ impl Case {
     /// Returns the case's title for `setup`.
     pub fn title(self, setup: &Setup) -> String {
         match self {
-            Self::Calm => "Baseline".to_owned(),
+            Self::Baseline => "Baseline".to_owned(),
             Self::Loss => format!("{}% loss", self.setup(setup, Strategy::Tree).text(Field::Loss)),
             Self::Crashes => "10% of nodes crash".to_owned(),
             Self::Cut => "Partition (4 s)".to_owned(),
@@ -104,7 +104,7 @@ impl Case {
                 (WRITE_US - 100_000, Operation::Cut((nodes / 2..nodes).collect())),
                 (WRITE_US + CUT_US, Operation::Heal),
             ],
-            Self::Calm | Self::Loss | Self::Cut => Vec::new(),
+            Self::Baseline | Self::Loss | Self::Cut => Vec::new(),
         };
         let write = |key: &str| Operation::Write { node: 0, key: key.into(), value: "true".into() };
         script.push((WRITE_US, write("rumor")));
@@ -159,13 +159,13 @@ mod tests {
             [Setup::default(), lossy.clone()].map(|it| Case::Loss.title(&it)),
             ["10% loss", "20% loss"]
         );
-        assert_eq!(Case::Calm.setup(&lossy, Strategy::Tree).text(Field::Loss), "0");
+        assert_eq!(Case::Baseline.setup(&lossy, Strategy::Tree).text(Field::Loss), "0");
     }
 
     #[test]
     fn hybrid_is_near_fastest_and_cheapest_with_repair() {
         let mut queue = Queue::default();
-        queue.aim_at(plans(&Setup::default()).expect("a valid setup"), 10);
+        queue.schedule(plans(&Setup::default()).expect("a valid setup"), 10);
         work(&mut queue, 1);
         let cells: Vec<_> =
             cells(&queue).into_iter().map(|cell| cell.expect("every cell has a result")).collect();

@@ -7,10 +7,8 @@ use yew::prelude::*;
 
 /// Returns the end of the time axis shared by `cells`.
 pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Option<u64> {
-    let took = cells
-        .clone()
-        .filter_map(|cell| cell.band.unluckiest.1.or(cell.band.took_us.map(|[.., us]| us)))
-        .max();
+    let took =
+        cells.clone().filter_map(|cell| cell.band.worst_run.1.or(cell.band.took_us.map(|[.., us]| us))).max();
     took.or_else(|| cells.filter_map(|cell| cell.band.points.last()).map(|(end_us, _)| *end_us).max())
 }
 
@@ -18,7 +16,7 @@ pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
     let plot = Plot::in_svg(end_us.unwrap_or(1));
     let [band, median] = cell.band.paths(&plot);
     // Mark the worst run's end, because a wait for one last node is hidden behind the median line.
-    let worst = cell.band.unluckiest.1.map(|us| path(&<[_; 2]>::from(plot.span(us, us)))).unwrap_or_default();
+    let worst = cell.band.worst_run.1.map(|us| path(&<[_; 2]>::from(plot.span(us, us)))).unwrap_or_default();
     html! { <i>{ svg(&[("compare-band", &band), ("compare-end", &worst), ("compare-line", &median)], None) }</i> }
 }
 
@@ -28,7 +26,7 @@ pub(super) fn took(cell: &Cell) -> String {
 
 /// Renders the result of the cell's worst run.
 pub(super) fn worst(cell: &Cell) -> Html {
-    let words = match (cell.band.unluckiest.1, cell.runs - cell.complete) {
+    let words = match (cell.band.worst_run.1, cell.runs - cell.complete) {
         (Some(us), _) => format!("worst {}", span(us)),
         (None, all) if all == cell.runs => format!("Missed up to {} of {}", cell.missed, nodes(cell.up)),
         (None, some) => format!("{some} of {} runs missed up to {}", cell.runs, nodes(cell.missed as u32)),

@@ -3,12 +3,12 @@
 
 use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, plans, read, write};
 use super::cell::{curve, end_us, took, worst};
-use super::summary::{Cell, Cells, answer, cells};
+use super::summary::{Cell, Cells, cells, recommendation};
 use crate::browser::page;
 use crate::format::{bytes, span};
-use crate::lab::model::handoff::Handover;
+use crate::lab::model::handoff::Handoff;
 use crate::lab::wire::setup::{Errors, Field, Setup, Variation};
-use crate::runs::{Heard, Workers};
+use crate::runs::{WorkerEvent, Workers};
 use crate::ui::settings::{explained, number, title};
 use crate::ui::{Announcer, Button, Notice, Tone};
 use rumormill_core::Strategy;
@@ -24,17 +24,17 @@ pub struct CompareProps {
     pub query: AttrValue,
     /// Updates the URL query.
     pub on_query: Callback<(AttrValue, bool)>,
-    /// Whether the place is visible. Nothing is computed while it is hidden.
+    /// Whether the section is visible. Nothing is computed while it is hidden.
     pub active: bool,
     /// Plays a run in the Lab.
-    pub on_play: Callback<Rc<Handover>>,
+    pub on_play: Callback<Rc<Handoff>>,
 }
 
 #[derive(Debug)]
 pub enum Msg {
     /// A field was edited.
     Type(Field, String),
-    Heard(Heard),
+    WorkerEvent(WorkerEvent),
     /// Restarts the workers.
     Again,
     /// Plays a strategy, case and seed.
@@ -62,12 +62,12 @@ impl Component for Compare {
             setup,
             is_damaged,
             errors: Errors::new(),
-            workers: Workers::new(ctx.link().callback(Msg::Heard)),
+            workers: Workers::new(ctx.link().callback(Msg::WorkerEvent)),
             cells: Cells::new(),
             failed: None,
         };
-        place.aim();
-        place.go_on(ctx);
+        place.schedule_runs();
+        place.assign_work(ctx);
         place
     }
 
@@ -75,13 +75,13 @@ impl Component for Compare {
         let query = &ctx.props().query;
         if *query != old.query && !query.is_empty() && *query != write(&self.setup) {
             (self.setup, self.is_damaged) = read(query);
-            self.aim();
+            self.schedule_runs();
         }
         if !ctx.props().active {
             // Free the workers' memory.
             self.workers.end();
         }
-        self.go_on(ctx);
+        self.assign_work(ctx);
         true
     }
 
@@ -89,13 +89,13 @@ impl Component for Compare {
         match message {
             Msg::Type(field, text) => {
                 self.setup = self.setup.clone().with(field, text);
-                self.aim();
+                self.schedule_runs();
                 ctx.props().on_query.emit((write(&self.setup).into(), false));
             }
-            Msg::Heard(heard) => match self.workers.hear(heard) {
+            Msg::WorkerEvent(event) => match self.workers.handle(event) {
                 Ok(true) => self.cells = cells(self.workers.queue()),
                 Ok(false) => {
-                    self.go_on(ctx);
+                    self.assign_work(ctx);
                     return false;
                 }
                 Err(why) => self.failed = Some(why),
@@ -106,7 +106,7 @@ impl Component for Compare {
                 let script = case.script(setup.scenario().map_or(0, |scenario| scenario.nodes));
                 let name =
                     format!("{}: {}", title(strategy.as_str()), case.title(&self.setup).to_lowercase());
-                ctx.props().on_play.emit(Rc::new(Handover {
+                ctx.props().on_play.emit(Rc::new(Handoff {
                     name,
                     setup,
                     script,
@@ -116,15 +116,15 @@ impl Component for Compare {
                 return false;
             }
         }
-        self.go_on(ctx);
+        self.assign_work(ctx);
         true
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
         let (done, all) = self.workers.queue().progress();
-        let answer = answer(&self.cells);
+        let recommendation = recommendation(&self.cells);
         let so_far = if done < all { "Preliminary: " } else { "" };
-        let said = answer.clone().filter(|_| done == all).unwrap_or_default();
+        let message_text = recommendation.clone().filter(|_| done == all).unwrap_or_default();
         let varies = if self.setup.variation == Variation::Fixed { "fixed" } else { "variable" };
         let on = ctx.link();
         let field =
@@ -134,7 +134,7 @@ impl Component for Compare {
                 <header class="compare-head">
                     <h2>{ "Strategy comparison" }</h2>
                     <p class="compare-answer" data-testid="compare-answer">
-                        { answer.map_or_else(|| "Running simulations…".to_owned(), |answer| [so_far, &answer].concat()) }
+                        { recommendation.map_or_else(|| "Running simulations…".to_owned(), |recommendation| [so_far, &recommendation].concat()) }
                     </p>
                     <div class="compare-setup">
                         { field(Field::Nodes) }
@@ -165,7 +165,7 @@ impl Component for Compare {
                     </Notice>
                 }
                 { self.table(ctx) }
-                <Announcer text={said} />
+                <Announcer text={message_text} />
             </div>
         }
     }
@@ -173,11 +173,11 @@ impl Component for Compare {
 
 impl Compare {
     /// Schedules runs for the current setup. If it is invalid, the previous results remain.
-    fn aim(&mut self) {
+    fn schedule_runs(&mut self) {
         match plans(&self.setup) {
             Ok(plans) => {
                 self.errors = Errors::new();
-                if self.workers.aim_at(plans, SEEDS) {
+                if self.workers.schedule(plans, SEEDS) {
                     self.failed = None;
                     self.cells = cells(self.workers.queue());
                 }
@@ -186,10 +186,10 @@ impl Compare {
         }
     }
 
-    fn go_on(&mut self, ctx: &Context<Self>) {
+    fn assign_work(&mut self, ctx: &Context<Self>) {
         let most = page::cores().saturating_sub(1).clamp(1, WORKERS_MAX);
         if ctx.props().active && self.failed.is_none() {
-            self.failed = self.workers.go_on(most).err();
+            self.failed = self.workers.assign_work(most).err();
         }
     }
 

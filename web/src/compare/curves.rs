@@ -5,7 +5,7 @@ use super::cases::{Case, SEEDS};
 use super::cell::{curve, end_us, took, worst};
 use super::summary::cell;
 use crate::lab::wire::setup::Setup;
-use crate::runs::{Heard, Workers};
+use crate::runs::{WorkerEvent, Workers};
 use rumormill_core::Strategy;
 use yew::prelude::*;
 
@@ -24,20 +24,20 @@ pub struct Curves {
 }
 
 impl Component for Curves {
-    type Message = Heard;
+    type Message = WorkerEvent;
     type Properties = ();
 
     fn create(ctx: &Context<Self>) -> Self {
-        let mut workers = Workers::new(ctx.link().callback(|heard| heard));
+        let mut workers = Workers::new(ctx.link().callback(|event| event));
         let plans = SHOWN.iter().filter_map(|(strategy, _)| CASE.plan(&Setup::default(), *strategy).ok());
-        workers.aim_at(plans.collect(), SEEDS);
-        Self { failed: workers.go_on(1).err(), workers }
+        workers.schedule(plans.collect(), SEEDS);
+        Self { failed: workers.assign_work(1).err(), workers }
     }
 
-    fn update(&mut self, _: &Context<Self>, heard: Heard) -> bool {
-        let heard = self.workers.hear(heard);
-        self.failed = heard.clone().and_then(|_| self.workers.go_on(1)).err();
-        heard != Ok(false)
+    fn update(&mut self, _: &Context<Self>, event: WorkerEvent) -> bool {
+        let event = self.workers.handle(event);
+        self.failed = event.clone().and_then(|_| self.workers.assign_work(1)).err();
+        event != Ok(false)
     }
 
     fn view(&self, _: &Context<Self>) -> Html {

@@ -59,7 +59,7 @@ pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
 }
 
 /// Returns the recommendation, or `None` until every cell has a result.
-pub fn answer(cells: &Cells) -> Option<String> {
+pub fn recommendation(cells: &Cells) -> Option<String> {
     let all: Vec<&Cell> = cells.iter().map(Option::as_ref).collect::<Option<_>>()?;
     all.first()?;
     let rows = || STRATEGIES.into_iter().zip(all.chunks(Case::ALL.len()));
@@ -69,19 +69,19 @@ pub fn answer(cells: &Cells) -> Option<String> {
     let sure = || rows().filter(|(strategy, row)| *strategy != Strategy::Tree && is_sure(row));
     let quickest = sure().min_by_key(|(_, row)| calm_us(row));
     let cheapest = sure().min_by_key(|(_, row)| row[0].bytes);
-    let mut said = match (quickest, cheapest) {
+    let mut summary = match (quickest, cheapest) {
         (Some((_, quick)), Some((cheap, row))) if span(calm_us(quick)) == span(calm_us(row)) => {
             let (took, cost) = (span(calm_us(row)), bytes(row[0].bytes));
             format!(
                 "Use {}: without faults, no strategy with anti-entropy sends less ({cost}) or is faster ({took}).",
-                called(cheap)
+                display_name(cheap)
             )
         }
         (Some((quick, row)), Some((cheap, other))) => format!(
             "Use {} for the least traffic ({} per write), or {} for the lowest latency ({}).",
-            called(cheap),
+            display_name(cheap),
             bytes(other[0].bytes),
-            called(quick),
+            display_name(quick),
             span(calm_us(row))
         ),
         _ => "No strategy with anti-entropy reached all nodes in every run.".to_owned(),
@@ -90,29 +90,29 @@ pub fn answer(cells: &Cells) -> Option<String> {
         let part = |cell: &Cell| cell.missed * 1_000 / u64::from(cell.up.max(1));
         if let Some((cell, case)) = row.iter().zip(Case::ALL).max_by_key(|(cell, _)| part(cell)) {
             let when = match case {
-                Case::Calm => "without faults",
+                Case::Baseline => "without faults",
                 Case::Loss => "under packet loss",
                 Case::Crashes => "when nodes crash",
                 Case::Cut => "after a partition",
             };
             let name = title(strategy.as_str());
-            said += &format!(" {name} missed up to {} of {} nodes {when}.", cell.missed, cell.up);
+            summary += &format!(" {name} missed up to {} of {} nodes {when}.", cell.missed, cell.up);
         }
     }
     if let Some((_, row)) = rows().find(|(strategy, row)| *strategy == Strategy::Tree && is_sure(row)) {
         let lossy = row.iter().zip(Case::ALL).find(|(_, case)| *case == Case::Loss);
         if let Some([.., longest_us]) = lossy.and_then(|(cell, _)| cell.band.took_us) {
-            said += &format!(
+            summary += &format!(
                 " Tree also reached all nodes, but has no anti-entropy: under packet loss, a slow run took {}.",
                 span(longest_us)
             );
         }
     }
-    Some(said)
+    Some(summary)
 }
 
 /// Returns a strategy's name for use in a sentence.
-fn called(strategy: Strategy) -> String {
+fn display_name(strategy: Strategy) -> String {
     match strategy {
         Strategy::Random => "random push-pull".to_owned(),
         strategy => strategy.as_str().to_owned(),
@@ -139,7 +139,7 @@ mod tests {
         let tree = [(Some(9_000), 0), (None, 14), (Some(9_000), 0), (None, 9)];
         let tree = tree.map(|(took_us, missed)| outcome(took_us, missed, 100));
         let rows = [all(600_000, hybrid_bytes), row(tree), all(4_000_000, 8_000), all(300_000, 9_500)];
-        assert_eq!(answer(&rows.concat()).as_deref(), Some(expected));
+        assert_eq!(recommendation(&rows.concat()).as_deref(), Some(expected));
     }
 
     #[test]
@@ -160,16 +160,16 @@ mod tests {
             ),
         );
         let tied = [9_000, 1, 8_000, 500].map(|bytes| row([0; 4].map(|_| outcome(Some(200_000), 0, bytes))));
-        assert!(answer(&tied.concat()).is_some_and(|said| said.starts_with("Use plumtree: ")));
-        assert_eq!(answer(&vec![None; 16]), None);
-        assert_eq!(answer(&Vec::new()), None);
+        assert!(recommendation(&tied.concat()).is_some_and(|summary| summary.starts_with("Use plumtree: ")));
+        assert_eq!(recommendation(&vec![None; 16]), None);
+        assert_eq!(recommendation(&Vec::new()), None);
     }
 
     #[test]
     fn plumtree_is_measured_after_warm_up() {
         let plans = crate::compare::cases::plans(&Default::default()).expect("a valid setup");
         let mut queue = Queue::default();
-        queue.aim_at(plans.into_iter().step_by(Case::ALL.len()).collect(), 3);
+        queue.schedule(plans.into_iter().step_by(Case::ALL.len()).collect(), 3);
         crate::runs::queue::tests::work(&mut queue, 1);
         let [hybrid, plumtree] = [0, 3].map(|plan| cell(queue.outcomes(plan)).expect("at least one run"));
         assert!(hybrid.took_us < plumtree.took_us && hybrid.bytes < plumtree.bytes);

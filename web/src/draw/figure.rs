@@ -44,10 +44,10 @@ impl Figure {
     /// Lays out a figure. It is empty for views without node positions.
     pub fn new(view_kind: ViewKind, cluster: Cluster, size: (f32, f32)) -> Self {
         let figure = match view_kind.form() {
-            Form::Places(place) => place(&cluster, size),
+            Form::Positions(place) => place(&cluster, size),
             _ => Self::default(),
         };
-        let first = cluster.observer.filter(|_| view_kind.has_places());
+        let first = cluster.observer.filter(|_| view_kind.has_positions());
         let names = labels::beside(&figure.layout, &cluster.names, cluster.name_chars_max, first);
         Self { names, cluster, made_for: (view_kind, size), ..figure }
     }
@@ -160,7 +160,7 @@ mod tests {
         let names: Vec<String> = (1..=5).map(|node| format!("n{node}")).collect();
         let zones = Zones { titles: vec![Default::default()], of_nodes: vec![0; 5], outliers: vec![] };
         let cluster = Cluster { names, name_chars_max: 6, zones, ..Cluster::default() };
-        for view_kind in ViewKind::all().filter(|it| it.has_places()) {
+        for view_kind in ViewKind::all().filter(|it| it.has_positions()) {
             assert_eq!(
                 Figure::new(view_kind, cluster.clone(), (900.0, 500.0)).names.len(),
                 5,

@@ -10,7 +10,7 @@ use yew::prelude::*;
 const SIDE: f32 = 16.0;
 
 #[derive(Clone, Copy, Debug)]
-pub enum Sign {
+pub enum Symbol {
     Node(State, News),
     Message { is_payload: bool },
     Lost,
@@ -21,7 +21,7 @@ pub enum Sign {
 }
 
 /// Visibility, symbol and description.
-pub type LegendEntry = (bool, Sign, &'static str);
+pub type LegendEntry = (bool, Symbol, &'static str);
 
 pub fn legend(class: &'static str, entries: &[LegendEntry]) -> Html {
     let shown = entries.iter().filter(|(is_shown, ..)| *is_shown);
@@ -32,14 +32,14 @@ pub fn legend(class: &'static str, entries: &[LegendEntry]) -> Html {
     }
 }
 
-impl Sign {
+impl Symbol {
     fn html(self) -> Html {
         let (from, to) = (Point::new(1.0, SIDE / 2.0), Point::new(SIDE - 1.0, SIDE / 2.0));
         let line = Shapes::Lines(vec![(from, to)]);
         let (color, ink, shapes) = match self {
-            Self::Node(state, news) => return node_sign(state, news),
-            Self::Message { is_payload } => return message_sign(is_payload, false),
-            Self::Lost => return message_sign(true, true),
+            Self::Node(state, news) => return node_symbol(state, news),
+            Self::Message { is_payload } => return message_symbol(is_payload, false),
+            Self::Lost => return message_symbol(true, true),
             Self::Arrow(color, ink) => {
                 let head = Shapes::Lines(head(from, to, 6.0).to_vec());
                 return sign(&[layer(color, 1.0, ink, line), layer(color, 1.0, Ink::Stroke(1.75), head)]);
@@ -54,12 +54,12 @@ impl Sign {
     }
 }
 
-pub fn node_sign(state: State, news: News) -> Html {
+pub fn node_symbol(state: State, news: News) -> Html {
     let at = Point::new(SIDE / 2.0, SIDE / 2.0);
     sign(&nodes(&[Node { at, state, news }], 6.0))
 }
 
-pub fn message_sign(is_payload: bool, is_lost: bool) -> Html {
+pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
     // Start far away so that the tail is visible. A lost message stops halfway.
     let from = Point::new(-70.0, SIDE / 2.0);
     let to = match (is_lost, is_payload) {

@@ -1,7 +1,7 @@
 //! The Lab component. It connects the state, worker, canvases and panels.
 
 use super::model::action::{Action, Side, ViewKind, ViewQuery};
-use super::model::handoff::Handover;
+use super::model::handoff::Handoff;
 use super::model::keys::{self, Intent, OTHER_ID, RING_ID, SEARCH_ID};
 use super::model::loading::LinkNote;
 use super::model::meter::Meter;
@@ -9,7 +9,7 @@ use super::model::pace::Pace;
 use super::model::state::View;
 use super::model::story::Move;
 use super::panel::picture_panel::Pointer;
-use super::picture::canvases::Stage;
+use super::picture::canvases::Canvases;
 use super::picture::theory_line::TheoryLine;
 use super::sharing::{ShareMsg, Sharing};
 use super::wire::protocol::{self, Command, Frame};
@@ -31,20 +31,20 @@ use yew::prelude::*;
 /// Storage key that keeps the story from opening automatically a second time.
 const STORY_KEY: &str = "rumormill.story";
 
-/// Selector for the visible place's side panel.
+/// Selector for the visible section's side panel.
 const SIDE: &str = ".place-root > .place-root:not([hidden]) .lab-side";
 
-/// Selector for the visible place's current branch button.
+/// Selector for the visible section's current branch button.
 const BRANCH: &str = ".place-root > .place-root:not([hidden]) .branches [aria-pressed=true]";
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LabProps {
-    /// Whether the place is visible. A hidden place keeps its state but is idle.
+    /// Whether the section is visible. A hidden section keeps its state but is idle.
     pub active: bool,
     pub is_dark: bool,
     /// The latest handoff and its sequence number. Each is applied once.
     #[prop_or_default]
-    pub handed: Option<(u32, Handed)>,
+    pub input: Option<(u32, LabInput)>,
     /// Whether this is Replay rather than the Lab.
     #[prop_or_default]
     pub is_replay: bool,
@@ -59,33 +59,33 @@ pub struct LabProps {
     pub on_query: Callback<(AttrValue, bool)>,
 }
 
-/// Data that other places pass to the Lab.
+/// Data that other sections pass to the Lab.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Handed {
+pub enum LabInput {
     /// A cluster to simulate.
-    Cluster(Rc<Handover>),
+    Cluster(Rc<Handoff>),
     /// The query of a scenario file's link.
     Run(AttrValue),
 }
 
-/// How long a place is hidden before it releases memory; longer than a brief visit to another place.
+/// How long a section is hidden before it releases memory; longer than a brief visit to another section.
 const REST_AFTER_MS: u32 = 300_000;
 
 #[derive(Debug)]
 pub enum Msg {
-    Act(Action),
+    Dispatch(Action),
     /// The display is about to repaint.
     Frame(f64),
     Report(Vec<u8>),
     Failed(String),
     /// Restarts the worker.
     Again,
-    /// The place has been hidden long enough to release memory.
+    /// The section has been hidden long enough to release memory.
     Rest,
     /// A pointer event on the view.
     Pointer((Pointer, Point)),
     /// A script requested the trace hash of a named scenario.
-    Ask(u32, String),
+    TraceHash(u32, String),
     /// The reduced-motion preference changed.
     Still(bool),
     /// The sweep's band changed or was cleared.
@@ -103,7 +103,7 @@ pub struct Lab {
     pub(super) frame: Frame,
     pub(super) pace: Pace,
     pub(super) meter: Meter,
-    pub(super) stage: Stage,
+    pub(super) canvas_set: Canvases,
     pub(super) background: Option<Background>,
     /// Whether the last report had no text, or text for other lanes.
     pub(super) lacks_text: bool,
@@ -130,11 +130,11 @@ pub struct Lab {
     /// The last known URL query.
     query: AttrValue,
     /// The view that was current for that query.
-    told: ViewKind,
+    url_view_kind: ViewKind,
     pub(super) hook: Option<Hook>,
     render_started_ms: Cell<f64>,
     frames: Option<Frames>,
-    /// The timer that releases memory while the place is hidden.
+    /// The timer that releases memory while the section is hidden.
     rests: Option<Timeout>,
     _listeners: [Option<Listener>; 2],
 }
@@ -149,12 +149,12 @@ impl Component for Lab {
         view.keys = page::single_keys();
         let view = Rc::new(RefCell::new(view));
         let still = ctx.link().callback(Msg::Still);
-        let asked = ctx.link().callback(|(id, name)| Msg::Ask(id, name));
+        let asked = ctx.link().callback(|(id, name)| Msg::TraceHash(id, name));
         let mut lab = Self {
             frame: Frame::default(),
             pace: Pace::default(),
             meter: Meter::default(),
-            stage: Stage::default(),
+            canvas_set: Canvases::default(),
             background: None,
             lacks_text: false,
             waiting: 0,
@@ -170,7 +170,7 @@ impl Component for Lab {
             band: None,
             revision: 0,
             query: AttrValue::default(),
-            told: ViewKind::default(),
+            url_view_kind: ViewKind::default(),
             hook: (!is_replay).then(|| Hook::new(move |id, name| asked.emit((id, name)))),
             render_started_ms: Cell::new(now_ms()),
             frames: None,
@@ -185,25 +185,25 @@ impl Component for Lab {
         lab.send(commands);
         lab.set_active(ctx);
         // Do not autoplay if a link was opened or reduced motion is requested.
-        let is_first_visit = ctx.props().query.is_empty() && ctx.props().handed.is_none();
-        lab.follow_address(ctx);
+        let is_first_visit = ctx.props().query.is_empty() && ctx.props().input.is_none();
+        lab.apply_url(ctx);
         if is_first_visit && ctx.props().active && !is_replay {
             if page::stored(STORY_KEY).is_none() {
-                ctx.link().send_message(Msg::Act(Action::Story(Move::To(1))));
+                ctx.link().send_message(Msg::Dispatch(Action::Story(Move::To(1))));
             } else if !lab.still {
-                lab.view.borrow_mut().begin_show();
+                lab.view.borrow_mut().begin_autoplay();
             }
         }
-        lab.take_handed(ctx);
+        lab.apply_input(ctx);
         take_file(ctx);
         lab
     }
 
     fn changed(&mut self, ctx: &Context<Self>, old: &LabProps) -> bool {
         self.set_active(ctx);
-        self.follow_address(ctx);
-        if ctx.props().handed != old.handed {
-            self.take_handed(ctx);
+        self.apply_url(ctx);
+        if ctx.props().input != old.input {
+            self.apply_input(ctx);
         }
         if ctx.props().file != old.file {
             take_file(ctx);
@@ -214,8 +214,8 @@ impl Component for Lab {
 
     fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
         match message {
-            Msg::Act(action) => {
-                if !self.on_act(ctx, action) {
+            Msg::Dispatch(action) => {
+                if !self.on_action(ctx, action) {
                     return false;
                 }
             }
@@ -237,21 +237,21 @@ impl Component for Lab {
                     return false;
                 }
             }
-            Msg::Ask(id, name) => {
+            Msg::TraceHash(id, name) => {
                 self.send(vec![Command::TraceHash { id, name }]);
                 return false;
             }
             Msg::Still(still) => self.still = still,
             Msg::Band(band) => self.band = band,
             Msg::Share(message) => self.on_share(ctx, message),
-            Msg::Intent(intent) => self.fulfil(intent),
+            Msg::Intent(intent) => self.handle_intent(intent),
         }
         self.revision += 1;
         true
     }
 
     fn rendered(&mut self, _ctx: &Context<Self>, _first: bool) {
-        self.stage.attach();
+        self.canvas_set.attach();
         if let Some(id) = self.wants_focus.take() {
             page::focus(id);
         }
@@ -274,7 +274,7 @@ impl Component for Lab {
             return Html::default();
         }
         self.render_started_ms.set(now_ms());
-        let on = ctx.link().callback(Msg::Act);
+        let on = ctx.link().callback(Msg::Dispatch);
         self.render(ctx, &on)
     }
 }
@@ -288,11 +288,11 @@ fn listen_to_keys(ctx: &Context<Lab>, view: &Rc<RefCell<View>>) -> Listener {
         if !active {
             return false;
         }
-        // Another place may have changed the setting.
+        // Another section may have changed the setting.
         view.borrow_mut().keys = page::single_keys();
         let Some(intent) = keys::intent(&key, &view.borrow()) else { return false };
         link.send_message(match intent {
-            Intent::Act(action) => Msg::Act(action),
+            Intent::Dispatch(action) => Msg::Dispatch(action),
             intent => Msg::Intent(intent),
         });
         true
@@ -302,24 +302,24 @@ fn listen_to_keys(ctx: &Context<Lab>, view: &Rc<RefCell<View>>) -> Listener {
 /// Opens the dropped file.
 fn take_file(ctx: &Context<Lab>) {
     if let Some(file) = &ctx.props().file {
-        let given = ctx.link().callback(|given| Msg::Act(Action::OpenFile(Box::new(given))));
+        let given = ctx.link().callback(|given| Msg::Dispatch(Action::OpenFile(Box::new(given))));
         files::read(file.clone(), BYTES_MAX, move |it| given.emit(it));
     }
 }
 
 impl Lab {
-    fn take_handed(&mut self, ctx: &Context<Self>) {
-        match &ctx.props().handed {
-            Some((_, Handed::Cluster(handover))) => {
-                self.act(Action::TakeOver(Box::new((**handover).clone())));
+    fn apply_input(&mut self, ctx: &Context<Self>) {
+        match &ctx.props().input {
+            Some((_, LabInput::Cluster(handoff))) => {
+                self.dispatch(Action::TakeOver(Box::new((**handoff).clone())));
             }
-            Some((_, Handed::Run(query))) => self.open_run(ctx, query),
+            Some((_, LabInput::Run(query))) => self.open_run(ctx, query),
             None => {}
         }
     }
 
     /// Handles an action. Returns `false` if no render is needed.
-    pub(super) fn on_act(&mut self, ctx: &Context<Self>, mut action: Action) -> bool {
+    pub(super) fn on_action(&mut self, ctx: &Context<Self>, mut action: Action) -> bool {
         if let Action::OpenFile(given) = &mut action {
             match given.bytes.as_ref().ok().and_then(|bytes| scenario_file::run_in(bytes)) {
                 Some(Ok(run)) => {
@@ -340,29 +340,29 @@ impl Lab {
             }
         }
         let names_other = action == Action::OtherNamed;
-        self.act(action);
+        self.dispatch(action);
         if names_other && self.view.borrow().form.between.is_none() {
             self.wants_focus = Some(RING_ID);
         }
-        self.tell_address(ctx);
+        self.update_url(ctx);
         true
     }
 
     /// Handles a shortcut. Focusing is deferred until the target is rendered.
-    fn fulfil(&mut self, intent: Intent) {
+    fn handle_intent(&mut self, intent: Intent) {
         match intent {
-            Intent::Act(action) => self.act(action),
+            Intent::Dispatch(action) => self.dispatch(action),
             Intent::Search => {
-                self.act(Action::Side(Side::Events));
+                self.dispatch(Action::Side(Side::Events));
                 self.wants_focus = Some(SEARCH_ID);
             }
             Intent::Inspect => {
-                self.act(Action::Side(Side::Chosen));
+                self.dispatch(Action::Side(Side::Chosen));
                 let is_message = self.view.borrow().message.is_some();
                 self.wants_focus = Some(if is_message { "message-body" } else { "inspector-body" });
             }
             Intent::Name(what) => {
-                self.act(Action::AskOther(what));
+                self.dispatch(Action::PromptOther(what));
                 self.wants_focus = self.view.borrow().form.between.map(|_| OTHER_ID);
             }
         }
@@ -397,7 +397,7 @@ impl Lab {
         } else if !active {
             self.frames = None;
             let mut view = self.view.borrow_mut();
-            let commands = view.act(Action::Pause);
+            let commands = view.dispatch(Action::Pause);
             debug_assert!(commands.is_empty());
         }
         let link = ctx.link().clone();
@@ -405,32 +405,32 @@ impl Lab {
     }
 
     /// Applies the URL query if it was changed externally.
-    fn follow_address(&mut self, ctx: &Context<Self>) {
+    fn apply_url(&mut self, ctx: &Context<Self>) {
         let query = &ctx.props().query;
         if *query != self.query {
             let is_new = link::part(query) != link::part(&self.query);
             self.query = query.clone();
             if let Some(read) = link::read(query).filter(|_| is_new && !ctx.props().is_replay) {
-                self.act(Action::OpenLink(read.map(Box::new)));
+                self.dispatch(Action::OpenLink(read.map(Box::new)));
             }
-            self.act(Action::ViewQuery(ViewQuery::parse(query)));
+            self.dispatch(Action::ViewQuery(ViewQuery::parse(query)));
         }
-        self.told = self.view.borrow().view_kind;
+        self.url_view_kind = self.view.borrow().view_kind;
     }
 
     /// Opens a scenario file's link, even if it is already open.
     fn open_run(&mut self, ctx: &Context<Self>, query: &AttrValue) {
         self.query = query.clone();
         if let Some(read) = link::read(query) {
-            self.act(Action::OpenLink(read.map(Box::new)));
+            self.dispatch(Action::OpenLink(read.map(Box::new)));
         }
-        self.act(Action::ViewQuery(ViewQuery::parse(query)));
+        self.dispatch(Action::ViewQuery(ViewQuery::parse(query)));
         ctx.props().on_query.emit((query.clone(), false));
     }
 
     /// Writes the view state to the URL, keeping the run only if it is still the linked one. A view change
     /// adds a history entry; a selection change does not.
-    pub(super) fn tell_address(&mut self, ctx: &Context<Self>) {
+    pub(super) fn update_url(&mut self, ctx: &Context<Self>) {
         let view = self.view.borrow();
         let view_kind = view.view_kind;
         let view_query = ViewQuery {
@@ -444,12 +444,12 @@ impl Lab {
         let query = view_query.write(&rest);
         if *query != *self.query {
             self.query = query.into();
-            let is_step = std::mem::replace(&mut self.told, view_kind) != view_kind;
+            let is_step = std::mem::replace(&mut self.url_view_kind, view_kind) != view_kind;
             ctx.props().on_query.emit((self.query.clone(), is_step));
         }
     }
 
-    pub(super) fn act(&mut self, action: Action) {
+    pub(super) fn dispatch(&mut self, action: Action) {
         match &action {
             Action::Story(Move::Next | Move::Close) => drop(page::store(STORY_KEY, "begun")),
             Action::Keys(on) => page::set_single_keys(*on),
@@ -465,16 +465,16 @@ impl Lab {
         let plays_from_us = match &action {
             _ if self.still => None,
             Action::Preset(_) | Action::StartOver => Some(0),
-            Action::TakeOver(handover) if handover.model_of.is_none() => Some(handover.from_us),
+            Action::TakeOver(handoff) if handoff.model_of.is_none() => Some(handoff.from_us),
             _ => None,
         };
         let is_embedded_link = matches!(action, Action::OpenLink(Ok(_))) && page::is_embedded();
         let commands = match action {
             Action::DropNext => {
                 let mut view = self.view.borrow_mut();
-                [view.act(action), view.drop_next(&self.frame)].concat()
+                [view.dispatch(action), view.drop_next(&self.frame)].concat()
             }
-            action => self.view.borrow_mut().act(action),
+            action => self.view.borrow_mut().dispatch(action),
         };
         if is_embedded_link {
             let mut view = self.view.borrow_mut();

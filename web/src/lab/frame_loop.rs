@@ -1,9 +1,9 @@
 //! The Lab's per-frame loop: requests simulated time from the worker, applies its reports and paints.
 
 use super::component::Lab;
-use super::model::pace::legible_speed;
+use super::model::pace::slow_motion_speed;
 use super::model::state::View;
-use super::picture::canvases::Light;
+use super::picture::canvases::PaintOptions;
 use super::picture::theory_line;
 use super::wire::protocol::{self, Command, Frame, Report};
 use crate::browser::math::pow;
@@ -19,17 +19,17 @@ impl Lab {
             self.send(vec![command]);
         }
         let view = Rc::clone(&self.view);
-        let mut stage = std::mem::take(&mut self.stage);
-        stage.paint(&view.borrow(), &self.frame, &self.light(ctx, &view.borrow()));
-        view.borrow_mut().stride = stage.figure.layout.stride();
-        self.stage = stage;
+        let mut canvas_set = std::mem::take(&mut self.canvas_set);
+        canvas_set.paint(&view.borrow(), &self.frame, &self.paint_options(ctx, &view.borrow()));
+        view.borrow_mut().stride = canvas_set.figure.layout.stride();
+        self.canvas_set = canvas_set;
         self.meter.work(now_ms() - started_ms);
         self.meter.frame(at_ms);
         false
     }
 
-    pub(super) fn light(&self, ctx: &Context<Self>, view: &View) -> Light<'_> {
-        Light {
+    pub(super) fn paint_options(&self, ctx: &Context<Self>, view: &View) -> PaintOptions<'_> {
+        PaintOptions {
             shown_us: self.pace.shown_us(view.now_us, self.frame.next_us),
             is_dark: ctx.props().is_dark,
             still: self.still,
@@ -42,8 +42,8 @@ impl Lab {
     fn next_command(&mut self, at_ms: f64) -> Option<Command> {
         let view = Rc::clone(&self.view);
         let speed = view.borrow().playing.then(|| pow(10.0, view.borrow().speed));
-        let speed =
-            speed.map(|speed| if view.borrow().legible { legible(speed, &self.frame) } else { speed });
+        let speed = speed
+            .map(|speed| if view.borrow().slow_motion { slow_motion(speed, &self.frame) } else { speed });
         self.pace.frame(at_ms, speed);
         if self.waiting > 0 || self.seek() {
             return None;
@@ -52,7 +52,7 @@ impl Lab {
         if self.lacks_text && !view.playing && view.goal_us.is_none() {
             // Playback has stopped, so refresh the text, which may predate the final position.
             self.lacks_text = false;
-            return Some(Command::Look(view.look()));
+            return Some(Command::ReportOptions(view.look()));
         }
         let to_us = match view.goal_us {
             Some(goal_us) => goal_us,
@@ -60,7 +60,7 @@ impl Lab {
         };
         let text = self.pace.wants_text(at_ms);
         self.asked_us = to_us.saturating_sub(view.now_us);
-        let look = if text { view.look() } else { view.glance() };
+        let look = if text { view.look() } else { view.frame_options() };
         Some(Command::Advance { to_us, look })
     }
 
@@ -87,7 +87,7 @@ impl Lab {
                 self.on_record(ctx, *record);
                 true
             }
-            Ok(Report::Idle | Report::Retraced(_)) => false,
+            Ok(Report::Idle | Report::Replayed(_)) => false,
             Ok(Report::TraceHash { id, hash }) => {
                 if let Some(hook) = &self.hook {
                     hook.answer(id, hash);
@@ -124,10 +124,10 @@ impl Lab {
         self.meter.tick(f64::from(frame.took_us) / 1_000.0);
         let was = (view.spread.up, view.spread.has_cuts(), view.run);
         self.lacks_text = frame.text.is_none();
-        let lanes = view.glance().view;
+        let lanes = view.frame_options().view;
         let mut news = view.take(&mut frame);
         // The selected node's peers arrive in a report that was built for the previous lanes.
-        self.lacks_text |= view.glance().view != lanes;
+        self.lacks_text |= view.frame_options().view != lanes;
         // Render immediately when a step completes.
         news |= view.goal_us.is_none() && !view.playing;
         if (view.spread.up, view.spread.has_cuts(), view.run) != was || news {
@@ -148,10 +148,10 @@ impl Lab {
 }
 
 /// Limits `speed` so that in-flight payload messages are visible.
-fn legible(speed: f64, frame: &Frame) -> f64 {
-    let under_way = frame.flights.iter().filter(|flight| {
+fn slow_motion(speed: f64, frame: &Frame) -> f64 {
+    let in_transit = frame.flights.iter().filter(|flight| {
         flight.payload && flight.sent_us.saturating_add(u64::from(flight.travels_us)) > frame.now_us
     });
-    let shortest_us = under_way.map(|flight| flight.travels_us).min();
-    shortest_us.map_or(speed, |travels_us| legible_speed(speed, travels_us))
+    let shortest_us = in_transit.map(|flight| flight.travels_us).min();
+    shortest_us.map_or(speed, |travels_us| slow_motion_speed(speed, travels_us))
 }

@@ -13,4 +13,4 @@ mod pointer;
 pub mod sharing;
 mod frame_loop;
 
-pub use component::{Handed, Lab, LabProps};
+pub use component::{Lab, LabInput, LabProps};

@@ -14,11 +14,11 @@ impl Lab {
     /// Handles a pointer event. Returns `false` if it has no effect.
     pub(in crate::lab) fn on_pointer(&mut self, ctx: &Context<Self>, pointer: Pointer, at: Point) -> bool {
         let view = self.view.borrow();
-        match (pointer, self.stage.held) {
+        match (pointer, self.canvas_set.held) {
             (Pointer::Down, _) => {
                 let may_drag = view.view_kind == ViewKind::Zones && view.replay.is_none();
-                self.stage.held = self
-                    .stage
+                self.canvas_set.held = self
+                    .canvas_set
                     .figure
                     .layout
                     .hit(at, HIT_SLACK_PX)
@@ -27,14 +27,14 @@ impl Lab {
                 self.was_dragged = false;
             }
             (Pointer::Moved, Some((node, from))) if self.was_dragged || from.distance(at) > HIT_SLACK_PX => {
-                (self.stage.moving, self.was_dragged) =
-                    (view.move_to(node, at, &self.stage.figure.discs), true);
+                (self.canvas_set.moving, self.was_dragged) =
+                    (view.move_to(node, at, &self.canvas_set.figure.discs), true);
             }
             (Pointer::Up, Some(_)) => {
                 drop(view);
-                self.stage.held = None;
-                if let Some(operation) = self.stage.moving.take() {
-                    self.on_act(ctx, Action::Do(operation));
+                self.canvas_set.held = None;
+                if let Some(operation) = self.canvas_set.moving.take() {
+                    self.on_action(ctx, Action::Do(operation));
                 }
             }
             (Pointer::Click, _) if !self.was_dragged => {
@@ -49,15 +49,15 @@ impl Lab {
     /// Selects the node or message at `at`, or clears the selection.
     fn on_click(&mut self, ctx: &Context<Self>, at: Point) {
         let view = self.view.borrow();
-        let light = self.light(ctx, &view);
-        let hit = self.stage.hit(&view, &self.frame, &light, at, HIT_SLACK_PX);
+        let paint_options = self.paint_options(ctx, &view);
+        let hit = self.canvas_set.hit(&view, &self.frame, &paint_options, at, HIT_SLACK_PX);
         drop(view);
         self.is_pointed = hit.is_some();
-        self.act(match hit {
+        self.dispatch(match hit {
             Some(Hit::Message(message)) => Action::Message(Some(MessageRef::Id(message))),
             Some(Hit::Node(node)) => Action::Select(Some(node)),
             None => Action::Select(None),
         });
-        self.tell_address(ctx);
+        self.update_url(ctx);
     }
 }

@@ -6,7 +6,7 @@ use super::model::guide::guide;
 use super::model::loading::LinkNote;
 use super::model::presets;
 use super::model::state::View;
-use super::model::status::Standing;
+use super::model::status::ClusterStatus;
 use super::model::views::no_write;
 use super::panel::events_panel::events;
 use super::panel::help::help;
@@ -20,7 +20,7 @@ use super::panel::statistics_panel::figures;
 use super::panel::story_panel::story;
 use super::panel::time_bar::time_bar;
 use super::sharing::ShareMsg;
-use super::wire::paths::{PathSigns, paths_cut_words};
+use super::wire::paths::{PathSymbols, paths_cut_words};
 use super::wire::protocol::Spread;
 use crate::browser::{files::Given, page};
 use crate::format::{group, nodes};
@@ -62,7 +62,7 @@ impl Lab {
                     { self.picture(ctx, &view, on) }
                     { self.side(ctx, &view, on) }
                 </div>
-                { time_bar(&view, &self.stage.chart, theory, self.pace.shortfall(), on) }
+                { time_bar(&view, &self.canvas_set.chart, theory, self.pace.shortfall(), on) }
                 <Announcer text={announced(&view, words)} />
                 if view.meter {
                     { self.meter() }
@@ -96,7 +96,7 @@ impl Lab {
             (Side::Chosen, Some(node)) if node < view.nodes() => inspector(view, node, on),
             (Side::Events, _) => events(view, on),
             (Side::Settings, _) if !recorded => html! {
-                <SettingsPanel setup={view.setup.clone()} errors={view.errors.clone()} legible={view.legible}
+                <SettingsPanel setup={view.setup.clone()} errors={view.errors.clone()} slow_motion={view.slow_motion}
                     wants_new_run={view.wants_new_run()} on={on.clone()} />
             },
             (Side::Figures, _) => Html::default(),
@@ -130,11 +130,11 @@ impl Lab {
     fn picture(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         let table = if view.view_kind == ViewKind::Table { node_table(view, on) } else { Html::default() };
         // The ring shows partitions with brackets instead.
-        let signs = PathSigns { parts: view.parts > 1 && view.view_kind != ViewKind::Ring, ..view.signs };
+        let signs = PathSymbols { parts: view.parts > 1 && view.view_kind != ViewKind::Ring, ..view.signs };
         html! {
-            <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_places())}
-                caption={view.caption(self.stage.rows()).map(AttrValue::from)} options={super::panel::view_options::options(view, on)}
-                selection={selection(view)} canvases={self.stage.canvases.clone()} {table}
+            <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_positions())}
+                caption={view.caption(self.canvas_set.rows()).map(AttrValue::from)} options={super::panel::view_options::options(view, on)}
+                selection={selection(view)} canvases={self.canvas_set.canvases.clone()} {table}
                 on_pointer={ctx.link().callback(Msg::Pointer)} />
         }
     }
@@ -157,7 +157,7 @@ impl Lab {
                         onclose={on.reform(|()| Action::DismissFile)}>{ why }</Notice>
                 }
                 if let Some(note) = &view.link_note {
-                    { link_note(note, view.on_way, on) }
+                    { link_note(note, view.seeking_link, on) }
                 }
                 if let Some(why) = &view.refused {
                     <Notice tone={Tone::Warn} title="Action failed" testid="refused"
@@ -209,9 +209,9 @@ fn source(view: &View, on: &Callback<Action>) -> Html {
     }
 }
 
-fn link_note(note: &LinkNote, is_on_way: bool, on: &Callback<Action>) -> Html {
+fn link_note(note: &LinkNote, is_seeking_link: bool, on: &Callback<Action>) -> Html {
     let (tone, title, words) = match note {
-        LinkNote::Opened(_) if is_on_way => {
+        LinkNote::Opened(_) if is_seeking_link => {
             (Tone::Still, "Shared run", "Seeking to the shared time…".to_owned())
         }
         LinkNote::Opened(acts) => {
@@ -243,10 +243,10 @@ fn link_note(note: &LinkNote, is_on_way: bool, on: &Callback<Action>) -> Html {
 
 /// Returns the cluster status. Recordings do not show whether the state has converged.
 fn status(view: &View) -> (Tone, String) {
-    let standing = view.standing();
+    let cluster_status = view.cluster_status();
     let Spread { since_us, informed, up, cut, paths_cut, .. } = view.spread;
     if view.replay.is_none() || up == 0 {
-        return (standing.tone(), standing.words(&view.spread));
+        return (cluster_status.tone(), cluster_status.words(&view.spread));
     }
     let away = view.nodes().saturating_sub(up);
     let parted = if cut { "Partitioned, " } else { "" };
@@ -311,10 +311,10 @@ fn spoken(view: &View, words: String) -> String {
     let Spread { informed, up, complete_us, .. } = view.spread;
     let round = |us: u64| us / view.interval_us().max(1);
     let counts = || format!("{} of {} have the write", group(u64::from(informed)), group(u64::from(up)));
-    let stands = match view.standing() {
+    let stands = match view.cluster_status() {
         _ if view.replay.is_some() => words,
-        Standing::Spreading => format!("Round {}: {}", round(view.now_us), counts()),
-        Standing::Settling | Standing::Converged => match complete_us {
+        ClusterStatus::Spreading => format!("Round {}: {}", round(view.now_us), counts()),
+        ClusterStatus::Settling | ClusterStatus::Converged => match complete_us {
             Some(us) => format!("Round {}: {}. {words}", round(us), counts()),
             None => words,
         },
@@ -355,7 +355,7 @@ fn selection(view: &View) -> String {
             let latest = match (view.spread.since_us, detail.learned) {
                 (None, _) => "",
                 (Some(_), Some(_)) => ", has the write",
-                (Some(_), None) if view.is_untold(detail.node) || detail.inside.is_none() => "",
+                (Some(_), None) if view.is_unrecorded(detail.node) || detail.inside.is_none() => "",
                 (Some(_), None) => ", does not have the write",
             };
             let state = state_word(detail.state).to_ascii_lowercase();
@@ -376,9 +376,9 @@ mod tests {
     #[test]
     fn announcement_includes_round_and_most_suspected_node() {
         let (mut view, _) = View::new();
-        let said = |view: &View| spoken(view, status(view).1);
-        (view.told_run, view.spread.up) = (view.run, 100);
-        assert_eq!(said(&view), "No writes yet");
+        let message_text = |view: &View| spoken(view, status(view).1);
+        (view.reported_run, view.spread.up) = (view.run, 100);
+        assert_eq!(message_text(&view), "No writes yet");
         view.now_us = 6_400_000;
         view.spread = Spread {
             since_us: Some(500_000),
@@ -388,12 +388,12 @@ mod tests {
             repairs: true,
             ..Spread::default()
         };
-        assert_eq!(said(&view), "Round 6: 74 of 100 have the write");
+        assert_eq!(message_text(&view), "Round 6: 74 of 100 have the write");
         view.suspect = view.name(12).map(|id| (id, 3));
-        assert_eq!(said(&view), "Round 6: 74 of 100 have the write; n12 suspected by 3");
+        assert_eq!(message_text(&view), "Round 6: 74 of 100 have the write; n12 suspected by 3");
         (view.spread.informed, view.spread.converged) = (100, true);
         (view.spread.complete_us, view.suspect) = (Some(7_100_000), None);
         view.now_us = 60_000_000;
-        assert_eq!(said(&view), "Round 7: 100 of 100 have the write. Converged, 100 of 100");
+        assert_eq!(message_text(&view), "Round 7: 100 of 100 have the write. Converged, 100 of 100");
     }
 }

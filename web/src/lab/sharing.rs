@@ -5,15 +5,15 @@ use super::component::{Lab, Msg};
 use super::model::action::{Action, ViewKind};
 use super::panel::node_table::NODE_FIELDS;
 use super::wire::protocol::{self, Command, Report};
-use super::wire::protocol::{Record, Retraced};
+use super::wire::protocol::{Record, Replayed};
 use crate::browser::{Background, Job, files, page};
 use crate::draw::palette::Palette;
 use crate::format::{group, seconds};
-use crate::route::{Place, Route};
+use crate::route::{Route, Section};
 use crate::share::scenario_file;
 use crate::share::{
     csv,
-    dialog::{COMMAND_ID, Copied, Intent, Kept, LINK_ID, REFUSED, field, offers, part},
+    dialog::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part},
     link::{self, LINK_CHARS_MAX, Shared},
 };
 use crate::ui::{Dialog, Notice, Tone};
@@ -45,7 +45,7 @@ impl Sharing {
     }
 
     /// Records a failed replay. An already computed hash stays valid.
-    fn not_retraced(&mut self, why: impl Into<AttrValue>) {
+    fn replay_failed(&mut self, why: impl Into<AttrValue>) {
         let why = why.into();
         if std::mem::take(&mut self.tracing) {
             self.unsaved = Some(format!("Failed to create the recording: {why}").into());
@@ -61,7 +61,7 @@ impl Sharing {
 pub enum ShareMsg {
     Intent(Intent),
     /// The replay finished.
-    Retraced(Vec<u8>),
+    Replayed(Vec<u8>),
     /// The replay failed.
     Failed(String),
     /// A clipboard copy succeeded or failed.
@@ -72,18 +72,18 @@ impl Lab {
     pub(super) fn on_share(&mut self, ctx: &Context<Self>, message: ShareMsg) {
         match message {
             ShareMsg::Intent(Intent::Open) => {
-                self.act(Action::Pause);
+                self.dispatch(Action::Pause);
                 self.sharing = Some(Sharing::default());
                 self.send(vec![Command::Record]);
             }
             ShareMsg::Intent(Intent::Close) => self.sharing = None,
             ShareMsg::Intent(Intent::Copy(field)) => self.copy(ctx, field),
-            ShareMsg::Intent(Intent::Save(Kept::Trace)) => self.retrace(ctx, true),
-            ShareMsg::Intent(Intent::Save(kept)) => self.save(ctx, kept),
-            ShareMsg::Retraced(bytes) => self.on_retraced(&bytes),
+            ShareMsg::Intent(Intent::Save(Export::Trace)) => self.rerun(ctx, true),
+            ShareMsg::Intent(Intent::Save(export)) => self.save(ctx, export),
+            ShareMsg::Replayed(bytes) => self.on_replayed(&bytes),
             ShareMsg::Failed(why) => {
                 if let Some(sharing) = &mut self.sharing {
-                    sharing.not_retraced(why);
+                    sharing.replay_failed(why);
                 }
             }
             ShareMsg::Copied(copied) => {
@@ -113,12 +113,12 @@ impl Lab {
         let Some(sharing) = &mut self.sharing else { return };
         match query {
             Ok(query) => {
-                sharing.link = page::address_with(&Route::to(Place::Lab, &query).to_string()).into();
+                sharing.link = page::address_with(&Route::to(Section::Lab, &query).to_string()).into();
             }
             Err(why) => sharing.linkless = Some(why.into()),
         }
         sharing.record = Some(Rc::new(record));
-        self.retrace(ctx, false);
+        self.rerun(ctx, false);
     }
 
     fn copy(&mut self, ctx: &Context<Self>, field: &'static str) {
@@ -131,11 +131,11 @@ impl Lab {
     }
 
     /// Replays the run in a separate background worker.
-    fn retrace(&mut self, ctx: &Context<Self>, with_lines: bool) {
+    fn rerun(&mut self, ctx: &Context<Self>, with_lines: bool) {
         let scenario = self.view.borrow().recipe().setup.scenario();
         let Some(sharing) = &mut self.sharing else { return };
         let (Some(record), Ok(scenario)) = (&sharing.record, scenario) else { return };
-        let on_bytes = ctx.link().callback(|bytes| Msg::Share(ShareMsg::Retraced(bytes)));
+        let on_bytes = ctx.link().callback(|bytes| Msg::Share(ShareMsg::Replayed(bytes)));
         let on_error = ctx.link().callback(|why| Msg::Share(ShareMsg::Failed(why)));
         let spawned = Background::spawn(
             Job::Simulate,
@@ -145,26 +145,26 @@ impl Lab {
         match spawned {
             Ok(background) => {
                 let (script, to_us) = (record.log.clone(), record.now_us);
-                let command = Command::Retrace { scenario: Box::new(scenario), script, to_us, with_lines };
+                let command = Command::Rerun { scenario: Box::new(scenario), script, to_us, with_lines };
                 background.send(&protocol::encode(&command));
                 (sharing.background, sharing.tracing) = (Some(background), with_lines);
             }
             Err(error) => {
                 sharing.tracing = with_lines;
-                sharing.not_retraced(error.0);
+                sharing.replay_failed(error.0);
             }
         }
     }
 
-    fn on_retraced(&mut self, bytes: &[u8]) {
+    fn on_replayed(&mut self, bytes: &[u8]) {
         let Some(sharing) = &mut self.sharing else { return };
-        let retraced = match protocol::decode(bytes) {
-            Ok(Report::Retraced(retraced)) => retraced,
+        let replayed = match protocol::decode(bytes) {
+            Ok(Report::Replayed(replayed)) => replayed,
             Ok(_) => Err("unexpected response from the worker".to_owned()),
             Err(why) => Err(why),
         };
-        match retraced {
-            Ok(Retraced { hash, lines }) => {
+        match replayed {
+            Ok(Replayed { hash, lines }) => {
                 (sharing.background, sharing.tracing) = (None, false);
                 sharing.hash = Some(Ok(hash));
                 if !lines.is_empty() {
@@ -172,7 +172,7 @@ impl Lab {
                     self.note_saved(saved);
                 }
             }
-            Err(why) => sharing.not_retraced(why),
+            Err(why) => sharing.replay_failed(why),
         }
     }
 
@@ -182,22 +182,22 @@ impl Lab {
         }
     }
 
-    fn save(&mut self, ctx: &Context<Self>, kept: Kept) {
+    fn save(&mut self, ctx: &Context<Self>, export: Export) {
         let Some(sharing) = &self.sharing else { return };
         let Some(record) = &sharing.record else { return };
-        let saved = match kept {
-            Kept::Picture => {
+        let saved = match export {
+            Export::Picture => {
                 let ground = Palette::of(ctx.props().is_dark).ground;
-                files::save_picture(&self.file("png"), &self.stage.canvases.each_ref(), ground)
+                files::save_picture(&self.file("png"), &self.canvas_set.canvases.each_ref(), ground)
             }
-            Kept::Curve => {
+            Export::Curve => {
                 let text = csv::curve(self.view.borrow().series.samples());
                 files::save(&self.file("curve.csv"), "text/csv", &text)
             }
-            Kept::Nodes => {
+            Export::Nodes => {
                 files::save(&self.file("nodes.csv"), "text/csv", &csv::table(NODE_FIELDS, &record.rows))
             }
-            Kept::Scenario => {
+            Export::Scenario => {
                 let hash = match &sharing.hash {
                     Some(Ok(hash)) => format!("# Trace hash: {hash:016x}\n"),
                     _ => String::new(),
@@ -217,7 +217,7 @@ impl Lab {
                 files::save(&self.file("yaml"), "application/yaml", &text)
             }
             // The trace is saved after the run has been replayed.
-            Kept::Trace => return,
+            Export::Trace => return,
         };
         self.note_saved(saved);
     }
@@ -244,15 +244,15 @@ impl Lab {
         let no_picture = (view.view_kind == ViewKind::Table).then_some("Use “Nodes” to export the table");
         let mut hint = "Image: the current view as PNG. Chart and nodes: CSV.".to_owned();
         let mut files = vec![
-            (Kept::Picture, "Image", "save-picture", no_picture.or(unready)),
-            (Kept::Curve, "Chart", "save-curve", unready),
-            (Kept::Nodes, "Nodes", "save-nodes", unready),
+            (Export::Picture, "Image", "save-picture", no_picture.or(unready)),
+            (Export::Curve, "Chart", "save-curve", unready),
+            (Export::Nodes, "Nodes", "save-nodes", unready),
         ];
         if is_run {
             hint += " Recording: all events as JSON Lines, for Replay.";
             files.push(match sharing.tracing {
-                true => (Kept::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
-                false => (Kept::Trace, "Recording", "save-trace", unready),
+                true => (Export::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
+                false => (Export::Trace, "Recording", "save-trace", unready),
             });
         }
         html! {
@@ -281,7 +281,7 @@ fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Ht
         properties, and prints the same trace hash as shown here. You can also drop the file on the \
         dashboard to open it.";
     let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.copied, on);
-    let file = offers(&[(Kept::Scenario, "Scenario file", "save-scenario", sharing.unready())], None, on);
+    let file = offers(&[(Export::Scenario, "Scenario file", "save-scenario", sharing.unready())], None, on);
     let file = html! { <div class="buttons">{ file }<p class="share-hash" role="status" data-testid="share-hash">{ hash(sharing) }</p></div> };
     part("Reproduce on the command line", hint, Html::from_iter([command, file]))
 }
@@ -327,11 +327,11 @@ mod tests {
     #[test]
     fn failed_trace_keeps_known_hash() {
         let mut sharing = Sharing { hash: Some(Ok(7)), tracing: true, ..Sharing::default() };
-        sharing.not_retraced("out of memory");
+        sharing.replay_failed("out of memory");
         assert_eq!((&sharing.hash, sharing.tracing), (&Some(Ok(7)), false));
         assert!(sharing.unsaved.is_some_and(|why| why.contains("out of memory")));
         let mut sharing = Sharing::default();
-        sharing.not_retraced("out of memory");
+        sharing.replay_failed("out of memory");
         assert_eq!((sharing.hash, sharing.unsaved), (Some(Err("out of memory".into())), None));
     }
 }

@@ -23,7 +23,7 @@ use super::session::{Session, clock_ms};
 use super::sharing::{RECORDING, Sharing};
 use super::time_bar::Past;
 use crate::format::set_zone;
-use crate::lab::model::handoff::Handover;
+use crate::lab::model::handoff::Handoff;
 use crate::lab::model::view_kind::ViewKind;
 use crate::ui::event_text::Filter;
 use crate::{
@@ -63,7 +63,7 @@ pub struct LiveProps {
     /// Call with what the address is to say, and whether that is a step that Back takes back.
     pub on_query: Callback<(AttrValue, bool)>,
     /// Call with a cluster that is to be simulated.
-    pub on_what_if: Callback<Rc<Handover>>,
+    pub on_what_if: Callback<Rc<Handoff>>,
     /// Call with a recording that is to be played.
     pub on_file: Callback<File>,
     /// Is it the place in sight? Otherwise it keeps its state and paints nothing.

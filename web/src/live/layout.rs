@@ -12,7 +12,7 @@ use super::panel::keys::KeysPanel;
 use super::panel::members::MembersTable;
 use super::panel::spread::SpreadPanel;
 use super::panel::traffic::TrafficPanel;
-use crate::route::{Place, Route};
+use crate::route::{Route, Section};
 use crate::share::dialog as share;
 use crate::ui::{self, Button, ButtonKind, Empty, IconName, Panel, way};
 use yew::prelude::*;
@@ -154,7 +154,7 @@ pub(super) fn welcome(is_trying: bool) -> Html {
         <Empty title="A window on a real cluster">
             <p>{ "Type the address of any node above. The page then shows the cluster as that node sees it: who is \
                 alive, what each knows, keys and counters, and every message as it happens." }</p>
-            <p>{ "No cluster at hand? The " }<a href={Route::to(Place::Lab, "").to_string()}>{ "Lab" }</a>{ " runs one in \
+            <p>{ "No cluster at hand? The " }<a href={Route::to(Section::Lab, "").to_string()}>{ "Lab" }</a>{ " runs one in \
                 this page. " }<code>{ "rumormill demo" }</code>{ " starts five nodes on this machine, and opens their \
                 dashboard." }</p>
         </Empty>

@@ -9,10 +9,10 @@ use super::session::Model;
 use crate::{
     browser::{files, page},
     draw::palette::Palette,
-    route::{Place, Route},
+    route::{Route, Section},
     share::{
         csv,
-        dialog::{Copied, Intent, Kept, LINK_ID, REFUSED, field, offers, part},
+        dialog::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part},
     },
     ui::Dialog,
 };
@@ -38,7 +38,7 @@ impl Live {
                 let copied = ctx.link().callback(move |done| Msg::Copied(Copied { field, done }));
                 files::copy(&self.share_link(), move |done| copied.emit(done));
             }
-            Intent::Save(kept) => self.save(kept, ctx),
+            Intent::Save(export) => self.save(export, ctx),
         }
     }
 
@@ -70,19 +70,19 @@ impl Live {
         None
     }
 
-    fn save(&mut self, kept: Kept, ctx: &Context<Self>) {
-        let is_saved = match kept {
-            Kept::Picture => {
+    fn save(&mut self, export: Export, ctx: &Context<Self>) {
+        let is_saved = match export {
+            Export::Picture => {
                 let ground = Palette::of(ctx.props().is_dark).ground;
                 files::save_picture("rumormill-live.png", &[&self.picture], ground)
             }
-            Kept::Nodes => {
+            Export::Nodes => {
                 files::save("rumormill-live.members.csv", "text/csv", &members(self.shown_model()))
             }
-            Kept::Curve => {
+            Export::Curve => {
                 files::save("rumormill-live.traffic.csv", "text/csv", &traffic(self.shown_model()))
             }
-            Kept::Trace => {
+            Export::Trace => {
                 self.ask_past();
                 self.saves_past = true;
                 if let Some(sharing) = &mut self.sharing {
@@ -91,7 +91,7 @@ impl Live {
                 return;
             }
             // A live cluster has none.
-            Kept::Scenario => false,
+            Export::Scenario => false,
         };
         if let Some(sharing) = &mut self.sharing {
             sharing.unsaved = (!is_saved).then_some(REFUSED.into());
@@ -99,7 +99,7 @@ impl Live {
     }
 
     fn share_link(&self) -> String {
-        page::address_with(&Route::to(Place::Live, &self.link().to_string()).to_string())
+        page::address_with(&Route::to(Section::Live, &self.link().to_string()).to_string())
     }
 
     pub(super) fn export_dialog(&self, ctx: &Context<Self>, view: &View) -> Html {
@@ -113,10 +113,10 @@ impl Live {
             (true, false) => ("Recording", None),
         };
         let files = [
-            (Kept::Picture, "Picture", "save-picture", no_data.or(no_picture)),
-            (Kept::Nodes, "Members", "save-members", no_data),
-            (Kept::Curve, "Traffic", "save-traffic", no_data),
-            (Kept::Trace, recording, "save-recording", no_recording),
+            (Export::Picture, "Picture", "save-picture", no_data.or(no_picture)),
+            (Export::Nodes, "Members", "save-members", no_data),
+            (Export::Curve, "Traffic", "save-traffic", no_data),
+            (Export::Trace, recording, "save-recording", no_recording),
         ];
         let link = field(LINK_ID, "Link", &self.share_link().into(), "copy-link", sharing.copied, &on);
         html! {

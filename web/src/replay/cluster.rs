@@ -23,7 +23,7 @@ const CATCHES_UP_US: u64 = 5_000_000;
 
 /// Properties of the recording as a whole.
 #[derive(Debug, Default)]
-pub(super) struct Cast {
+pub(super) struct Roster {
     /// All nodes that the recording mentions, sorted by name.
     pub(super) names: Vec<NodeId>,
     /// For each node, the time span of each generation's records.
@@ -33,12 +33,12 @@ pub(super) struct Cast {
     /// Whether all nodes know each other from the start.
     pub(super) known: bool,
     /// Whether starts and crashes are recorded. Live nodes record only while they run.
-    pub(super) tells_lives: bool,
+    pub(super) records_lifecycle: bool,
     /// Whether write requests are recorded. Otherwise each local change counts as a write.
-    pub(super) tells_writes: bool,
+    pub(super) records_writes: bool,
 }
 
-impl Cast {
+impl Roster {
     pub(super) fn index(&self, id: &NodeId) -> Option<u32> {
         self.names.binary_search(id).ok().map(|index| index as u32)
     }
@@ -54,8 +54,8 @@ impl Cast {
 
     /// Returns `true` if the recording covers `node` at `at_us`. A live node is covered from its first
     /// record.
-    pub(super) fn tells_of(&self, node: u32, at_us: u64) -> bool {
-        if self.tells_lives { self.has_records(node) } else { self.is_recorded(node, at_us) }
+    pub(super) fn covers(&self, node: u32, at_us: u64) -> bool {
+        if self.records_lifecycle { self.has_records(node) } else { self.is_recorded(node, at_us) }
     }
 
     /// Returns the number of nodes that have records.
@@ -82,7 +82,7 @@ pub(super) struct Learned {
 
 /// A write and the nodes that have it.
 #[derive(Clone, Debug)]
-pub(super) struct Written {
+pub(super) struct TrackedWrite {
     pub(super) number: u64,
     pub(super) at_us: u64,
     pub(super) node: u32,
@@ -120,12 +120,12 @@ pub(super) struct NodeNow {
     /// The recorded status of each member in this node's view.
     beliefs: Map<u32, Status>,
     /// The number of active members in `beliefs`.
-    told_active: u32,
+    recorded_active: u32,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Cluster {
-    cast: Rc<Cast>,
+    roster: Rc<Roster>,
     pub(super) nodes: Vec<NodeNow>,
     pub(super) groups: Vec<u8>,
     cut_at_us: Option<u64>,
@@ -134,7 +134,7 @@ pub(super) struct Cluster {
     paths_cut: u32,
     cuts_unkept: u64,
     /// Recent writes, oldest first.
-    pub(super) writes: VecDeque<Written>,
+    pub(super) writes: VecDeque<TrackedWrite>,
     writes_made: u64,
     /// Whether a change from an unrecorded node matched no known write.
     pub(super) may_miss_writes: bool,
@@ -144,7 +144,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn new(cast: &Rc<Cast>) -> Self {
+    pub(super) fn new(roster: &Rc<Roster>) -> Self {
         let node = |(node, joins_later): (u32, &bool)| NodeNow {
             state: if *joins_later { NodeState::Absent } else { NodeState::Alive },
             generation: 0,
@@ -158,13 +158,13 @@ impl Cluster {
             denied: Map::new(),
             keys: BTreeMap::new(),
             asked: Map::new(),
-            knows_all: cast.known && cast.has_records(node),
+            knows_all: roster.known && roster.has_records(node),
             beliefs: Map::new(),
-            told_active: 0,
+            recorded_active: 0,
         };
         Self {
-            nodes: (0..).zip(&cast.joins_later).map(node).collect(),
-            cast: Rc::clone(cast),
+            nodes: (0..).zip(&roster.joins_later).map(node).collect(),
+            roster: Rc::clone(roster),
             groups: Vec::new(),
             cut_at_us: None,
             cuts: BTreeSet::new(),
@@ -193,7 +193,7 @@ impl Cluster {
         } else {
             usize::from(!node.beliefs.contains_key(&who))
         };
-        node.told_active + untold as u32
+        node.recorded_active + untold as u32
     }
 
     /// Returns, for each node, how many running nodes are recorded as suspecting it.
@@ -229,7 +229,7 @@ impl Cluster {
         }
     }
 
-    fn mend(&mut self, a: u32, b: u32) {
+    fn restore_path(&mut self, a: u32, b: u32) {
         let cut = [(a, b), (b, a)].map(|way| self.cuts.remove(&way));
         self.paths_cut -= u32::from(cut != [false, false]);
     }
@@ -268,16 +268,17 @@ impl Cluster {
     }
 
     /// Returns the number of running nodes that have `write`.
-    pub(super) fn informed(&self, write: &Written) -> u32 {
+    pub(super) fn informed(&self, write: &TrackedWrite) -> u32 {
         let is_up = |node: &&u32| self.nodes[**node as usize].state.is_up();
         write.learned.keys().filter(is_up).count() as u32
     }
 
     /// Returns whether `node` has `write`. The result is unknown if the node's records start after the write,
     /// as after a live restart, or if the time of the write was not recorded.
-    pub(super) fn news(&self, write: &Written, node: u32) -> News {
+    pub(super) fn news(&self, write: &TrackedWrite, node: u32) -> News {
         let is_up = self.nodes[node as usize].state.is_up();
-        let is_told = (self.cast.tells_lives || write.is_recorded) && self.cast.tells_of(node, write.at_us);
+        let is_covered =
+            (self.roster.records_lifecycle || write.is_recorded) && self.roster.covers(node, write.at_us);
         // A later change here may have included or superseded the write, and one at the writer may have
         // undone it.
         let has_changed = |node: u32| {
@@ -287,7 +288,7 @@ impl Cluster {
         match write.learned.contains_key(&node) {
             _ if !is_up => News::Lacks,
             true => News::Has,
-            false if is_told && !is_hidden() => News::Lacks,
+            false if is_covered && !is_hidden() => News::Lacks,
             false => News::Unknown,
         }
     }
@@ -296,24 +297,24 @@ impl Cluster {
     pub(super) fn apply(&mut self, record: &TraceRecord) {
         self.totals.events += 1;
         let at_us = record.at.as_micros();
-        let node = record.node.as_ref().and_then(|id| self.cast.index(id));
+        let node = record.node.as_ref().and_then(|id| self.roster.index(id));
         let Some(node) = node else { return self.apply_to_network(&record.event, at_us) };
         let now = &mut self.nodes[node as usize];
-        if !self.cast.tells_lives && matches!(now.state, NodeState::Down | NodeState::Absent) {
+        if !self.roster.records_lifecycle && matches!(now.state, NodeState::Down | NodeState::Absent) {
             now.state = NodeState::Alive;
         }
         match &record.event {
             TraceEvent::Node(event) => self.apply_of_node(node, event, at_us),
             TraceEvent::Started { generation } => {
-                let again = now.generation > 0 || (self.cast.tells_lives && generation.0 > 1);
+                let again = now.generation > 0 || (self.roster.records_lifecycle && generation.0 > 1);
                 (now.state, now.generation) = (NodeState::Alive, generation.0);
                 if again {
-                    self.begin_anew(node, false);
+                    self.reset_node(node, false);
                 }
             }
             TraceEvent::Recovered { generation } => {
                 (now.state, now.generation) = (NodeState::Alive, generation.0);
-                self.begin_anew(node, true);
+                self.reset_node(node, true);
             }
             TraceEvent::Crashed => {
                 now.state = NodeState::Down;
@@ -323,20 +324,20 @@ impl Cluster {
             TraceEvent::Resumed => now.state = NodeState::Alive,
             TraceEvent::Lost { .. } => self.totals.lost += 1,
             TraceEvent::Cut(others) => {
-                let others: Vec<u32> = others.iter().filter_map(|id| self.cast.index(id)).collect();
+                let others: Vec<u32> = others.iter().filter_map(|id| self.roster.index(id)).collect();
                 for other in others {
                     self.cut(node, other);
                     self.cut(other, node);
                 }
             }
             TraceEvent::CutOneWay(to) => {
-                if let Some(to) = self.cast.index(to) {
+                if let Some(to) = self.roster.index(to) {
                     self.cut(node, to);
                 }
             }
             TraceEvent::Mended(to) => {
-                if let Some(to) = self.cast.index(to) {
-                    self.mend(node, to);
+                if let Some(to) = self.roster.index(to) {
+                    self.restore_path(node, to);
                 }
             }
             TraceEvent::Healed => self.heal(),
@@ -354,7 +355,7 @@ impl Cluster {
                 if self.cut_at_us != Some(at_us) {
                     (self.cut_at_us, self.groups) = (Some(at_us), Vec::new());
                 }
-                let part: Vec<u32> = part.iter().filter_map(|id| self.cast.index(id)).collect();
+                let part: Vec<u32> = part.iter().filter_map(|id| self.roster.index(id)).collect();
                 if let Ok(groups) = split(&self.groups, self.nodes.len() as u32, &part) {
                     self.groups = groups;
                 }
@@ -372,14 +373,14 @@ impl Cluster {
     }
 
     /// Resets a restarted node's membership, and its keys unless `with_data` is set.
-    fn begin_anew(&mut self, node: u32, with_data: bool) {
+    fn reset_node(&mut self, node: u32, with_data: bool) {
         let now = &mut self.nodes[node as usize];
         (now.knows_all, now.rounds, now.throttled) = (false, 0, 0);
         (now.messages, now.bytes) = ([0; 2], [0; 2]);
         now.links.clear();
         now.denied.clear();
         now.beliefs.clear();
-        now.told_active = 0;
+        now.recorded_active = 0;
         if !with_data {
             now.keys.clear();
             for write in &mut self.writes {
@@ -402,7 +403,7 @@ impl Cluster {
             Event::Received { from, kind, bytes, .. } => {
                 // The link may predate the recording, or a failed dial may have been mistaken for its
                 // closing.
-                if let Some(from) = self.cast.index(from).filter(|_| *kind != MessageKind::Hello) {
+                if let Some(from) = self.roster.index(from).filter(|_| *kind != MessageKind::Hello) {
                     now.links.or_insert_with(from, || 1);
                 }
                 self.arrived += u64::from(kind.is_payload());
@@ -411,32 +412,32 @@ impl Cluster {
             }
             Event::Throttled { to, .. } => {
                 now.throttled += 1;
-                now.denied.extend(self.cast.index(to).map(|to| (to, at_us)));
+                now.denied.extend(self.roster.index(to).map(|to| (to, at_us)));
                 self.totals.throttled += 1;
             }
             Event::LinkUp { peer, .. } => {
-                if let Some(peer) = self.cast.index(peer) {
+                if let Some(peer) = self.roster.index(peer) {
                     *now.links.or_default(peer) += 1;
                 }
             }
             Event::LinkDown { peer, .. } => {
-                if let Some(peer) = peer.as_ref().and_then(|peer| self.cast.index(peer))
+                if let Some(peer) = peer.as_ref().and_then(|peer| self.roster.index(peer))
                     && let Some(count @ 2..) = now.links.remove(&peer)
                 {
                     now.links.insert(peer, count - 1);
                 }
             }
             Event::Member { id, status, .. } => {
-                if let Some(of) = self.cast.index(id) {
-                    self.believe(node, of, *status, at_us);
+                if let Some(of) = self.roster.index(id) {
+                    self.set_status(node, of, *status, at_us);
                 }
             }
             Event::Changed { key, kind, from } => {
-                let from = from.as_ref().and_then(|from| self.cast.index(from));
+                let from = from.as_ref().and_then(|from| self.roster.index(from));
                 let before = now.keys.insert(key.clone(), (at_us, *kind, from));
                 match from {
                     Some(from) => self.learn(node, from, key, at_us, before.map(|(at_us, ..)| at_us)),
-                    None if now.asked.contains_key(key) || !self.cast.tells_writes => {
+                    None if now.asked.contains_key(key) || !self.roster.records_writes => {
                         let may_change_nothing = now.asked.remove(key) == Some(true) || *kind == Kind::Set;
                         self.written(node, key, at_us, true).may_change_nothing = may_change_nothing;
                     }
@@ -451,11 +452,11 @@ impl Cluster {
         }
     }
 
-    fn believe(&mut self, who: u32, of: u32, status: Status, at_us: u64) {
+    fn set_status(&mut self, who: u32, of: u32, status: Status, at_us: u64) {
         let node = &mut self.nodes[who as usize];
         let before = node.beliefs.insert(of, status);
-        node.told_active += u32::from(status.is_active());
-        node.told_active -= u32::from(before.is_some_and(|before| before.is_active()));
+        node.recorded_active += u32::from(status.is_active());
+        node.recorded_active -= u32::from(before.is_some_and(|before| before.is_active()));
         // A node that others still consider alive is only partitioned. Ignore paused observers, which others
         // suspect but which suspect no node themselves.
         let misses = |who: u32, of: u32| {
@@ -468,19 +469,25 @@ impl Cluster {
                 && (misses(other, who) || !misses(who, other))
         };
         let would_fall = status == Status::Down && self.nodes[of as usize].state != NodeState::Down;
-        if would_fall && !self.cast.tells_lives && (0..self.nodes.len() as u32).any(holds_alive) {
+        if would_fall && !self.roster.records_lifecycle && (0..self.nodes.len() as u32).any(holds_alive) {
             return;
         }
         // Live nodes do not record their own crash, so it is inferred from other nodes' views.
         let state = &mut self.nodes[of as usize].state;
         // If the same generation has later records, the node was only partitioned or paused.
         let goes_on = || {
-            self.cast.runs_us[of as usize].iter().any(|(from_us, to_us)| (*from_us..*to_us).contains(&at_us))
+            self.roster.runs_us[of as usize]
+                .iter()
+                .any(|(from_us, to_us)| (*from_us..*to_us).contains(&at_us))
         };
-        if !self.cast.tells_lives && status == Status::Down && *state == NodeState::Alive && !goes_on() {
+        if !self.roster.records_lifecycle
+            && status == Status::Down
+            && *state == NodeState::Alive
+            && !goes_on()
+        {
             *state = NodeState::Down;
         }
-        if !self.cast.tells_of(of, at_us) {
+        if !self.roster.covers(of, at_us) {
             *state = match status {
                 Status::Alive | Status::Suspect => NodeState::Alive,
                 Status::Joining => NodeState::Joining,
@@ -490,14 +497,14 @@ impl Cluster {
         }
     }
 
-    fn written(&mut self, node: u32, key: &Key, at_us: u64, is_recorded: bool) -> &mut Written {
+    fn written(&mut self, node: u32, key: &Key, at_us: u64, is_recorded: bool) -> &mut TrackedWrite {
         self.writes_made += 1;
         if self.writes.len() == WRITES_MAX as usize {
             self.writes.pop_front();
         }
         let learned = Learned { at_us, from: node, hops: 0, is_presumed: false };
         let (number, key) = (self.writes_made, key.clone());
-        let mut write = Written {
+        let mut write = TrackedWrite {
             number,
             at_us,
             node,
@@ -515,8 +522,8 @@ impl Cluster {
     /// `before_us` is the time of the key's previous change on `node`.
     fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
         // A message sent before a restart can arrive after it.
-        let is_recorded = self.cast.is_recorded(from, at_us)
-            && (self.cast.tells_lives || !self.has_just_started(from, at_us));
+        let is_recorded = self.roster.is_recorded(from, at_us)
+            && (self.roster.records_lifecycle || !self.has_just_started(from, at_us));
         let mut writes = std::mem::take(&mut self.writes);
         let (mut is_new, mut may_be_known) = (false, false);
         for write in writes.iter_mut().filter(|write| write.key == *key) {
@@ -557,15 +564,15 @@ impl Cluster {
 
     /// Returns `true` if the node has recently joined or restarted.
     fn has_just_started(&self, node: u32, at_us: u64) -> bool {
-        let began_us = self.cast.first_us(node).unwrap_or_default();
+        let began_us = self.roster.first_us(node).unwrap_or_default();
         let is_restarted = self.nodes[node as usize].generation > 0 && began_us > CATCHES_UP_US;
-        (is_restarted || self.cast.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US
+        (is_restarted || self.roster.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US
     }
 
     /// Compensates for clock offsets between live nodes: a node that received a change from `holder` just
     /// before `holder` is recorded as having the write is presumed to have it too.
-    fn presume(&self, write: &mut Written, holder: u32, at_us: u64) {
-        if self.cast.tells_lives {
+    fn presume(&self, write: &mut TrackedWrite, holder: u32, at_us: u64) {
+        if self.roster.records_lifecycle {
             return;
         }
         let mut holders = vec![holder];

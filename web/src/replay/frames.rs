@@ -1,25 +1,25 @@
 //! Builds the Lab's frames from a recording, omitting data that recordings do not contain.
 
-use super::cluster::{CLOCKS_APART_US, Cluster, Written};
-use super::matching::Way;
+use super::cluster::{CLOCKS_APART_US, Cluster, TrackedWrite};
+use super::matching::Transfer;
 use super::missing_write;
 use super::recording::Recording;
 use crate::draw::nodes::News;
 use crate::lab::simulation::frames::{FLIGHTS_MAX, STATUSES, lines, most_suspected};
-use crate::lab::wire::diagnostics::{Opinion, counted};
-use crate::lab::wire::paths::{Few, PATHS_MAX, Trouble};
+use crate::lab::wire::diagnostics::{StatusGroup, counted};
+use crate::lab::wire::paths::{NameList, NodeFaults, PATHS_MAX};
 use crate::lab::wire::protocol::Record;
 use crate::lab::wire::protocol::{
-    Asked, Branch, Course, Detail, EntryLine, Flight, Frame, Hop, Inside, Known, Look, MATRIX_NODES_MAX,
-    MEMBERS_SHOWN_MAX, Mark, Matrix, MemberLine, MessageLine, MessageRef, Row, Shown, Spread, Text,
-    WriteLine,
+    Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, MATRIX_NODES_MAX, MEMBERS_SHOWN_MAX, Mark,
+    Matrix, MatrixCell, MemberLine, MessageLine, MessageRef, NodeInternals, ReportOptions, Row, Spread, Text,
+    ViewData, ViewRequest, WriteLine,
 };
 use rumormill_core::store::Kind;
 use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
 
 impl Recording {
     /// Builds a frame with everything that `look` requests.
-    pub fn frame(&mut self, look: &Look) -> Frame {
+    pub fn frame(&mut self, look: &ReportOptions) -> Frame {
         let course = std::mem::take(&mut self.is_new).then(|| Box::new(self.course()));
         let write = self.write(look);
         let mut flights: Vec<Flight> = self
@@ -58,34 +58,34 @@ impl Recording {
     /// Returns the node table for export.
     pub fn record(&self) -> Record {
         let suspected = self.cluster.suspected();
-        let row = |node: u32| self.row(node, &Look::default(), suspected[node as usize]);
-        let rows = (0..self.cast.names.len() as u32).map(row);
+        let row = |node: u32| self.row(node, &ReportOptions::default(), suspected[node as usize]);
+        let rows = (0..self.roster.names.len() as u32).map(row);
         Record { now_us: self.now_us, rows: rows.collect(), ..Record::default() }
     }
 
-    fn course(&self) -> Course {
+    fn course(&self) -> BranchData {
         let branch = Branch { name: "recording".into(), end_us: self.end_us(), ..Branch::default() };
         let (samples, done) = (self.samples.clone(), self.operations.clone());
-        Course { branches: vec![branch], current: 0, samples, done }
+        BranchData { branches: vec![branch], current: 0, samples, done }
     }
 
     /// Returns the requested write, or the latest one.
-    fn write(&self, look: &Look) -> Option<&Written> {
+    fn write(&self, look: &ReportOptions) -> Option<&TrackedWrite> {
         let writes = &self.cluster.writes;
         let asked = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
         asked.or_else(|| writes.back())
     }
 
     /// Returns the messages that may have been in flight during the last `while_us`.
-    fn sent_since(&self, while_us: u64) -> impl Iterator<Item = (u64, &Way)> {
+    fn sent_since(&self, while_us: u64) -> impl Iterator<Item = (u64, &Transfer)> {
         let from_us = self.now_us.saturating_sub(while_us.saturating_add(self.ways.longest_us));
         self.ways.sent_between(from_us, self.now_us)
     }
 
-    fn landed(&self, look: &Look) -> Vec<Flight> {
-        let Asked::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
+    fn landed(&self, look: &ReportOptions) -> Vec<Flight> {
+        let ViewRequest::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
         let since_us = self.now_us.saturating_sub(*window_us);
-        let is_shown = |way: &Way| {
+        let is_shown = |way: &Transfer| {
             (since_us..=self.now_us).contains(&way.ends_us)
                 && lanes.contains(&way.from)
                 && lanes.contains(&way.to)
@@ -107,7 +107,7 @@ impl Recording {
         let last_us = write.learned.values().map(|learned| learned.at_us).max();
         // A node that has restarted since may have received the write earlier.
         let is_timed =
-            || write.is_recorded && write.learned.keys().all(|node| self.cast.tells_of(*node, write.at_us));
+            || write.is_recorded && write.learned.keys().all(|node| self.roster.covers(*node, write.at_us));
         Spread {
             since_us: Some(write.at_us),
             origin: write.node,
@@ -124,9 +124,9 @@ impl Recording {
         }
     }
 
-    fn text(&mut self, look: &Look) -> Text {
+    fn text(&mut self, look: &ReportOptions) -> Text {
         let lines = lines(&self.take_records());
-        let nodes = self.cast.names.len() as u32;
+        let nodes = self.roster.names.len() as u32;
         let (first, count) = look.rows.unwrap_or((0, 0));
         let rows = first..first.saturating_add(count).min(nodes);
         let node = look.node.filter(|node| *node < nodes);
@@ -139,20 +139,20 @@ impl Recording {
             rows: rows.map(|node| self.row(node, look, suspected[node as usize])).collect(),
             writes: self.cluster.writes.iter().rev().map(|write| line(&self.cluster, write)).collect(),
             shown: self.shown(look),
-            suspect: suspect.map(|(node, by)| (self.cast.names[node as usize].clone(), by)),
+            suspect: suspect.map(|(node, by)| (self.roster.names[node as usize].clone(), by)),
             message: look.message.and_then(|asked| self.message(asked)).map(Box::new),
         }
     }
 
-    fn row(&self, node: u32, look: &Look, suspected_by: u32) -> Row {
+    fn row(&self, node: u32, look: &ReportOptions, suspected_by: u32) -> Row {
         let now = &self.cluster.nodes[node as usize];
         Row {
             node,
-            id: self.cast.names[node as usize].clone(),
+            id: self.roster.names[node as usize].clone(),
             state: now.state,
             news: self.write(look).map_or(News::Lacks, |write| self.cluster.news(write, node)),
             suspected_by,
-            told: self.tells(node),
+            has_internals: self.is_recorded_now(node),
             keys: now.keys.len() as u32,
             active: self.cluster.active(node),
             links: now.links.len() as u32,
@@ -162,35 +162,35 @@ impl Recording {
     }
 
     fn beliefs(&self, who: u32) -> impl Iterator<Item = Option<Status>> {
-        (0..self.cast.names.len() as u32).map(move |of| self.cluster.belief(who, of))
+        (0..self.roster.names.len() as u32).map(move |of| self.cluster.belief(who, of))
     }
 
-    fn shown(&self, look: &Look) -> Shown {
+    fn shown(&self, look: &ReportOptions) -> ViewData {
         let write = self.write(look);
         let learned = |node: u32| write.and_then(|write| write.learned.get(&node));
-        let nodes = 0..self.cast.names.len() as u32;
+        let nodes = 0..self.roster.names.len() as u32;
         match &look.view {
-            Asked::Nothing => Shown::Nothing,
-            Asked::Links | Asked::Way => {
+            ViewRequest::Nothing => ViewData::Nothing,
+            ViewRequest::Links | ViewRequest::Way => {
                 // The writer remains the root regardless of its state.
                 let parent = |node| Some(if write?.node == node { node } else { learned(node)?.from });
-                Shown::Way(nodes.map(parent).collect())
+                ViewData::Way(nodes.map(parent).collect())
             }
-            Asked::Beliefs(first) => Shown::Beliefs(self.believed(*first)),
-            Asked::Writes(first) => Shown::Writes(self.who_has(*first)),
-            Asked::Lanes(lanes, _) => {
-                Shown::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at_us)).collect())
+            ViewRequest::Beliefs(first) => ViewData::Beliefs(self.believed(*first)),
+            ViewRequest::Writes(first) => ViewData::Writes(self.write_matrix(*first)),
+            ViewRequest::Lanes(lanes, _) => {
+                ViewData::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at_us)).collect())
             }
         }
     }
 
     fn rows(&self, first: u32) -> std::ops::Range<u32> {
-        first..first.saturating_add(MATRIX_NODES_MAX).min(self.cast.names.len() as u32)
+        first..first.saturating_add(MATRIX_NODES_MAX).min(self.roster.names.len() as u32)
     }
 
     /// Returns `true` if the node is running and covered by the recording.
-    fn tells(&self, node: u32) -> bool {
-        self.cast.tells_of(node, self.now_us) && self.cluster.nodes[node as usize].state.is_up()
+    fn is_recorded_now(&self, node: u32) -> bool {
+        self.roster.covers(node, self.now_us) && self.cluster.nodes[node as usize].state.is_up()
     }
 
     fn believed(&self, first: u32) -> Matrix {
@@ -198,35 +198,35 @@ impl Recording {
         let mut matrix = Matrix { first, columns, cells: Vec::new() };
         for who in self.rows(first) {
             let cell = |of| match self.cluster.belief(who, of) {
-                Some(status) if self.tells(who) => Known::Status(status),
-                None if self.tells(who) => Known::No,
-                _ => Known::Nobody,
+                Some(status) if self.is_recorded_now(who) => MatrixCell::Status(status),
+                None if self.is_recorded_now(who) => MatrixCell::No,
+                _ => MatrixCell::NotRunning,
             };
             matrix.cells.extend(self.rows(first).map(cell));
         }
         matrix
     }
 
-    fn who_has(&self, first: u32) -> Matrix {
+    fn write_matrix(&self, first: u32) -> Matrix {
         let writes = &self.cluster.writes;
         let mut matrix = Matrix { first, columns: writes.len() as u32, cells: Vec::new() };
         for node in self.rows(first) {
             matrix.cells.extend(writes.iter().rev().map(|write| match self.cluster.news(write, node) {
-                _ if !self.cluster.nodes[node as usize].state.is_up() => Known::Nobody,
-                News::Has => Known::Yes,
-                News::Unknown => Known::Untold,
-                News::Lacks => Known::No,
+                _ if !self.cluster.nodes[node as usize].state.is_up() => MatrixCell::NotRunning,
+                News::Has => MatrixCell::Yes,
+                News::Unknown => MatrixCell::Untold,
+                News::Lacks => MatrixCell::No,
             }));
         }
         matrix
     }
 
-    fn detail(&self, node: u32, look: &Look) -> Detail {
+    fn detail(&self, node: u32, look: &ReportOptions) -> Detail {
         let now = &self.cluster.nodes[node as usize];
         let learned = self.write(look).and_then(|write| write.learned.get(&node));
         Detail {
             node,
-            id: self.cast.names[node as usize].clone(),
+            id: self.roster.names[node as usize].clone(),
             generation: Generation(now.generation),
             state: now.state,
             group: self.cluster.groups.get(node as usize).copied(),
@@ -234,38 +234,39 @@ impl Recording {
             learned: learned.map(|learned| (learned.at_us, learned.hops)),
             path: self.write(look).map(|write| path(write, node, &self.ways.ways)).unwrap_or_default(),
             why: self.write(look).and_then(|write| missing_write::why(self, write, node)),
-            inside: self.cast.tells_of(node, self.now_us).then(|| self.inside(node)),
-            opinions: self.opinions(node),
+            inside: self.roster.covers(node, self.now_us).then(|| self.inside(node)),
+            peer_views: self.peer_views(node),
         }
     }
 
     /// Returns the recorded nodes' views of `node`.
-    fn opinions(&self, node: u32) -> Vec<Opinion> {
-        let tellers = (0..self.cast.names.len() as u32).filter(|who| *who != node && self.tells(*who));
-        counted(tellers.map(|who| (&self.cast.names[who as usize], self.cluster.belief(who, node))))
+    fn peer_views(&self, node: u32) -> Vec<StatusGroup> {
+        let observers =
+            (0..self.roster.names.len() as u32).filter(|who| *who != node && self.is_recorded_now(*who));
+        counted(observers.map(|who| (&self.roster.names[who as usize], self.cluster.belief(who, node))))
     }
 
     /// Returns a node's faults. Slow paths are not recorded.
-    fn trouble(&self, node: u32) -> Trouble {
+    fn trouble(&self, node: u32) -> NodeFaults {
         let now = &self.cluster.nodes[node as usize];
-        let name = |node: u32| self.cast.names[node as usize].clone();
-        Trouble {
+        let name = |node: u32| self.roster.names[node as usize].clone();
+        NodeFaults {
             slow_us: now.slow_us,
             ahead_us: now.ahead_us,
-            cut_to: Few::of(self.cluster.cut_from(node).map(name)),
-            cut_from: Few::of(self.cluster.cut_to(node).map(name)),
-            delayed: Few::default(),
+            cut_to: NameList::of(self.cluster.cut_from(node).map(name)),
+            cut_from: NameList::of(self.cluster.cut_to(node).map(name)),
+            delayed: NameList::default(),
         }
     }
 
     /// Returns the recorded part of a node's internal state.
-    fn inside(&self, node: u32) -> Inside {
+    fn inside(&self, node: u32) -> NodeInternals {
         let now = &self.cluster.nodes[node as usize];
         let beliefs: Vec<Option<Status>> = self.beliefs(node).collect();
         let count = |status| beliefs.iter().filter(|belief| **belief == Some(status)).count() as u32;
         let member = |(of, status): (u32, Status)| MemberLine {
             node: Some(of),
-            id: self.cast.names[of as usize].clone(),
+            id: self.roster.names[of as usize].clone(),
             status,
             incarnation: Incarnation(0),
             linked: now.links.contains_key(&of),
@@ -279,10 +280,10 @@ impl Recording {
                 key: key.as_str().to_owned(),
                 is_counter: *kind == Kind::Counter,
                 value: crate::format::seconds(*at_us),
-                author: from.map(|from| self.cast.names[from as usize].clone()),
+                author: from.map(|from| self.roster.names[from as usize].clone()),
             }
         };
-        Inside {
+        NodeInternals {
             version: 0,
             hash: 0,
             entries: now.keys.iter().map(entry).collect(),
@@ -324,7 +325,7 @@ impl Recording {
     }
 }
 
-fn line(cluster: &Cluster, write: &Written) -> WriteLine {
+fn line(cluster: &Cluster, write: &TrackedWrite) -> WriteLine {
     WriteLine {
         number: write.number,
         at_us: write.at_us,
@@ -335,7 +336,7 @@ fn line(cluster: &Cluster, write: &Written) -> WriteLine {
     }
 }
 
-fn flight(id: u64, way: &Way) -> Flight {
+fn flight(id: u64, way: &Transfer) -> Flight {
     let travels_us = way.ends_us.saturating_sub(way.sent_us);
     Flight {
         // The node count is below 65,536.
@@ -353,7 +354,7 @@ fn flight(id: u64, way: &Way) -> Flight {
 const WAYS_BACK_MAX: usize = 20_000;
 
 /// Returns the hops from the writer to `node`.
-fn path(write: &Written, node: u32, ways: &[Way]) -> Vec<Hop> {
+fn path(write: &TrackedWrite, node: u32, ways: &[Transfer]) -> Vec<Hop> {
     let mut path: Vec<Hop> = Vec::new();
     let mut to = node;
     while let Some(learned) = write.learned.get(&to).filter(|learned| learned.from != to) {
@@ -362,7 +363,7 @@ fn path(write: &Written, node: u32, ways: &[Way]) -> Vec<Hop> {
             break;
         }
         let (from, at_us) = (learned.from, learned.at_us);
-        let is_it = |way: &&Way| (way.from, way.to, way.ends_us) == (from, to, at_us) && way.writes > 0;
+        let is_it = |way: &&Transfer| (way.from, way.to, way.ends_us) == (from, to, at_us) && way.writes > 0;
         // Search backwards from the last message sent before the receipt.
         let sent = ways.partition_point(|way| way.sent_us <= at_us);
         let by = ways[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);

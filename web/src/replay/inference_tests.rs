@@ -10,8 +10,8 @@ fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording,
     let mut text = r#"{"rumormill_trace":1,"of":"a test","live":true}"#.to_owned();
     for mut record in sim.take_trace() {
         let node = record.node.as_ref().and_then(|id| sim.index_of(id)).filter(|node| *node != untold);
-        let is_told = matches!(record.event, TraceEvent::Node(_) | TraceEvent::Wrote { .. });
-        if let Some(node) = node.filter(|_| is_told) {
+        let is_covered = matches!(record.event, TraceEvent::Node(_) | TraceEvent::Wrote { .. });
+        if let Some(node) = node.filter(|_| is_covered) {
             let ahead_us = ahead_us.get(node as usize).copied().unwrap_or_default();
             record.at = Instant::from_micros(record.at.as_micros() + ahead_us);
             text.push('\n');
@@ -25,7 +25,7 @@ fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording,
 
 /// Returns which running nodes have the latest write, in the recording and in the simulator.
 fn have_latest(recording: &mut Recording, sim: &Sim) -> (Vec<bool>, Vec<bool>) {
-    let marks = recording.frame(&look(Asked::Nothing)).marks;
+    let marks = recording.frame(&look(ViewRequest::Nothing)).marks;
     let has = |mark: &crate::lab::wire::protocol::Mark| mark.state.is_up() && mark.news == News::Has;
     (marks.iter().map(has).collect(), sim.iter().map(|view| view.up && sim.has_latest(view.index)).collect())
 }
@@ -54,7 +54,7 @@ fn paused_node_does_not_keep_crashed_node_alive() {
     let scenario = Scenario { nodes: 5, start: Start::Join, acts, until_us, ..Scenario::default() };
     let (mut recording, _) = remembered(&scenario, 4, &[]);
     recording.seek(22_000_000);
-    assert!(!recording.frame(&look(Asked::Nothing)).marks[4].state.is_up());
+    assert!(!recording.frame(&look(ViewRequest::Nothing)).marks[4].state.is_up());
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn crashed_writer_is_inferred_from_receivers() {
     let (mut recording, sim) = remembered(&last_words(4, 1, 0, 3), 4, &[]);
     let (here, there) = have_latest(&mut recording, &sim);
     assert_eq!((here.as_slice(), here == there), (&[true, true, true, true, false][..], true));
-    let frame = recording.frame(&look(Asked::Writes(0)));
+    let frame = recording.frame(&look(ViewRequest::Writes(0)));
     assert!(
         frame.spread.since_us.is_some_and(|us| (2_000_000..2_100_000).contains(&us)),
         "{:?}",
@@ -76,7 +76,7 @@ fn crashed_writer_is_inferred_from_receivers() {
     assert!(gaps.contains("came from unrecorded nodes"), "{gaps}");
     recording.seek(1_000_000);
     assert_eq!(
-        recording.frame(&Look::default()).spread.since_us,
+        recording.frame(&ReportOptions::default()).spread.since_us,
         None,
         "the write is unknown before its first record"
     );
@@ -132,7 +132,11 @@ fn late_receipts_do_not_create_new_writes() {
     assert!(gaps.contains("came from unrecorded nodes"), "they may be other writes: {gaps}");
     let (here, there) = have_latest(&mut recording, &sim);
     assert_eq!(here[1..4], there[1..4]);
-    assert_eq!(recording.frame(&Look::default()).marks[0].news, News::Unknown, "node 4 may have written too");
+    assert_eq!(
+        recording.frame(&ReportOptions::default()).marks[0].news,
+        News::Unknown,
+        "node 4 may have written too"
+    );
 }
 
 #[test]
@@ -145,7 +149,7 @@ fn node_that_continues_without_restart_is_not_down() {
         let header = r#"{"rumormill_trace":1,"of":"a test","known":false,"live":true}"#;
         let mut recording = opened(&format!("{header}\n{}", lines.join("\n")));
         recording.seek(20);
-        assert_eq!(recording.frame(&Look::default()).marks[1].state, state);
+        assert_eq!(recording.frame(&ReportOptions::default()).marks[1].state, state);
     }
 }
 
@@ -158,7 +162,10 @@ fn receipt_of_superseded_write_is_unknown() {
     let mut recording = opened(&traced(&scenario).0);
     for (at_us, news) in [(2_900_000, News::Lacks), (u64::MAX, News::Unknown)] {
         recording.seek(at_us);
-        assert_eq!(recording.frame(&Look { write: Some(2), ..Look::default() }).marks[8].news, news);
+        assert_eq!(
+            recording.frame(&ReportOptions { write: Some(2), ..ReportOptions::default() }).marks[8].news,
+            news
+        );
     }
 }
 
@@ -170,7 +177,7 @@ fn write_without_effect_is_not_tracked() {
         .push(Timed { at_us: Duration::from_secs(3), act: Act::Delete { node: 0, key: "none".into() } });
     let mut recording = opened(&traced(&scenario).0);
     recording.seek(u64::MAX);
-    assert_eq!(recording.frame(&Look::default()).spread.since_us, Some(2_500_000));
+    assert_eq!(recording.frame(&ReportOptions::default()).spread.since_us, Some(2_500_000));
 }
 
 #[test]
@@ -182,7 +189,7 @@ fn unrecorded_node_is_down_only_if_all_peers_agree() {
     let mut recording = opened(&lines.join("\n"));
     for (at_us, state) in [(10, NodeState::Alive), (20, NodeState::Down)] {
         recording.seek(at_us);
-        assert_eq!(recording.frame(&Look::default()).marks[2].state, state);
+        assert_eq!(recording.frame(&ReportOptions::default()).marks[2].state, state);
     }
 }
 
@@ -202,9 +209,13 @@ fn unrecorded_sender_proves_no_write_and_restart_creates_none() {
     let lines = lines.map(|(at, node, event)| format!(r#"{{"at":{at},"node":"{node}","event":{event}}}"#));
     let mut recording = opened(&lines.join("\n"));
     recording.seek(u64::MAX);
-    assert_eq!(recording.frame(&Look::default()).spread.since_us, Some(9_200_000), "sent before the restart");
+    assert_eq!(
+        recording.frame(&ReportOptions::default()).spread.since_us,
+        Some(9_200_000),
+        "sent before the restart"
+    );
     recording.seek(9_150_000);
-    let frame = recording.frame(&Look::default());
+    let frame = recording.frame(&ReportOptions::default());
     assert_eq!((frame.spread.since_us, frame.marks[1].news), (Some(1_000_000), News::Unknown));
 }
 

@@ -1,12 +1,12 @@
 //! The node inspector's content for recordings.
 
 use crate::format::{bytes, group};
-use crate::lab::wire::protocol::{EntryLine, Inside};
+use crate::lab::wire::protocol::{EntryLine, NodeInternals};
 use crate::ui::{Column, Fact, Table, fact_list};
 use yew::prelude::*;
 
 /// Renders a node's recorded keys, membership view and counters.
-pub fn told(inside: &Inside, members: Html) -> Html {
+pub fn recorded_details(inside: &NodeInternals, members: Html) -> Html {
     html! {
         <>
             <section aria-label="Changed keys">
@@ -38,7 +38,7 @@ fn key_row(entry: &EntryLine) -> Html {
     }
 }
 
-fn facts(inside: &Inside) -> Vec<Fact> {
+fn facts(inside: &NodeInternals) -> Vec<Fact> {
     vec![
         ("Throttled", group(inside.throttled)),
         ("Links", crate::format::nodes(inside.linked.len() as u32)),

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// A message with both ends recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Way {
+pub(super) struct Transfer {
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) sent_us: u64,
@@ -27,8 +27,8 @@ pub(super) struct Way {
 
 /// All messages in send order.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ways {
-    pub(super) ways: Vec<Way>,
+pub(super) struct Transfers {
+    pub(super) ways: Vec<Transfer>,
     /// The number of messages with only one end recorded.
     pub(super) halves: u64,
     /// The longest transit time.
@@ -39,9 +39,9 @@ pub(super) struct Ways {
 type Key = (u32, Option<u32>, u64, MessageKind);
 
 /// Pairs sends with receipts and losses.
-pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u32>) -> Ways {
-    let mut open: BTreeMap<Key, VecDeque<Way>> = BTreeMap::new();
-    let mut ways = Ways::default();
+pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u32>) -> Transfers {
+    let mut open: BTreeMap<Key, VecDeque<Transfer>> = BTreeMap::new();
+    let mut ways = Transfers::default();
     let mut unsent = 0;
     for (at, record) in records.iter().enumerate() {
         let Some(node) = record.node.as_ref().and_then(&index) else { continue };
@@ -49,7 +49,7 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
         let (key, lost) = match &record.event {
             TraceEvent::Node(Event::Sent { to, number, kind, bytes, writes, cause }) => {
                 let to = to.as_ref().and_then(&index);
-                let way = Way {
+                let way = Transfer {
                     from: node,
                     to: to.unwrap_or(node),
                     sent_us: at_us,
@@ -81,7 +81,7 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
         let sent = keys.iter().find_map(|key| newest(open.get_mut(key)?));
         match sent {
             Some(sent) => {
-                let way = Way { to: key.1.unwrap_or(sent.to), ends_us: at_us, lost, ..sent };
+                let way = Transfer { to: key.1.unwrap_or(sent.to), ends_us: at_us, lost, ..sent };
                 ways.longest_us = ways.longest_us.max(at_us.saturating_sub(sent.sent_us));
                 ways.ways.push(way);
             }
@@ -107,15 +107,15 @@ fn was_dialled(greeting: &TraceRecord, next: Option<&TraceRecord>) -> bool {
 
 /// Returns the newest candidate but removes the oldest, so that later matches are never older than the true
 /// send.
-fn newest(open: &mut VecDeque<Way>) -> Option<Way> {
+fn newest(open: &mut VecDeque<Transfer>) -> Option<Transfer> {
     let newest = open.back().copied();
     open.pop_front();
     newest
 }
 
-impl Ways {
+impl Transfers {
     /// Returns the messages sent in the inclusive range, with their indices.
-    pub(super) fn sent_between(&self, from_us: u64, to_us: u64) -> impl Iterator<Item = (u64, &Way)> {
+    pub(super) fn sent_between(&self, from_us: u64, to_us: u64) -> impl Iterator<Item = (u64, &Transfer)> {
         let first = self.ways.partition_point(|way| way.sent_us < from_us);
         let ways = self.ways[first..].iter().take_while(move |way| way.sent_us <= to_us);
         (first as u64..).zip(ways)

@@ -1,12 +1,12 @@
 //! Explains why a recorded node lacks a write and how it will receive it. Only recorded facts are used;
 //! unrecorded state, such as rate-limiter tokens or peer selection, is not inferred.
 
-use super::cluster::Written;
+use super::cluster::TrackedWrite;
 use super::recording::Recording;
 use crate::draw::nodes::News;
 use crate::format::seconds;
 use crate::lab::simulation::missing_write::lost_how;
-use crate::lab::wire::diagnostics::{Reason, Why};
+use crate::lab::wire::diagnostics::{Explanation, Reason};
 use crate::lab::wire::protocol::NodeState;
 use rumormill_core::Status;
 use rumormill_core::event::{Event, TraceEvent};
@@ -15,19 +15,20 @@ use rumormill_core::event::{Event, TraceEvent};
 const AHEAD_MAX: usize = 50_000;
 
 /// Explains why `node` lacks `write`. Returns `None` if it has the write or the records are inconclusive.
-pub(super) fn why(recording: &Recording, write: &Written, node: u32) -> Option<Why> {
-    let is_told = recording.cast.tells_of(node, recording.now_us);
-    if !is_told || write.learned.contains_key(&node) || recording.cluster.news(write, node) != News::Lacks {
+pub(super) fn why(recording: &Recording, write: &TrackedWrite, node: u32) -> Option<Explanation> {
+    let is_covered = recording.roster.covers(node, recording.now_us);
+    if !is_covered || write.learned.contains_key(&node) || recording.cluster.news(write, node) != News::Lacks
+    {
         return None;
     }
     let (reason, because) = reason(recording, write, node);
     let next = next(recording, write, node, reason);
-    Some(Why { reason, because, next })
+    Some(Explanation { reason, because, next })
 }
 
-fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String) {
+fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, String) {
     let cluster = &recording.cluster;
-    let name = |node: u32| recording.cast.names[node as usize].as_str();
+    let name = |node: u32| recording.roster.names[node as usize].as_str();
     let it = name(node);
     match cluster.nodes[node as usize].state {
         NodeState::Paused => {
@@ -36,7 +37,7 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
                 format!("The process of {it} is paused, so its incoming messages are queued."),
             );
         }
-        state if !state.is_up() && recording.cast.tells_lives => {
+        state if !state.is_up() && recording.roster.records_lifecycle => {
             return (Reason::Down, format!("{it} is not running."));
         }
         state if !state.is_up() => {
@@ -47,19 +48,19 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
     let holders = || write.learned.keys().copied().filter(|node| cluster.nodes[*node as usize].state.is_up());
     if holders().next().is_none() {
         return (
-            Reason::Forgotten,
+            Reason::NoHolder,
             "No running node has the write: all nodes that had it have stopped.".into(),
         );
     }
     // Real nodes cannot observe a partition, only unresponsive peers.
-    let doubts = |who, of| matches!(cluster.belief(who, of), Some(Status::Suspect | Status::Down));
-    if !recording.cast.tells_lives && holders().all(|holder| doubts(node, holder)) {
+    let suspects = |who, of| matches!(cluster.belief(who, of), Some(Status::Suspect | Status::Down));
+    if !recording.roster.records_lifecycle && holders().all(|holder| suspects(node, holder)) {
         return (
             Reason::Cut,
             format!("{it} sees all nodes with the write as suspect or down. The network may be partitioned."),
         );
     }
-    if !recording.cast.tells_lives && holders().all(|holder| doubts(holder, node)) {
+    if !recording.roster.records_lifecycle && holders().all(|holder| suspects(holder, node)) {
         return (
             Reason::Cut,
             format!("All nodes with the write see {it} as suspect or down. It may be paused or partitioned."),
@@ -76,7 +77,7 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
     if let Some(way) = to_it().find(|way| way.lost.is_none() && way.ends_us > recording.now_us) {
         let (kind, from) = (way.kind.as_str(), name(way.from));
         return (
-            Reason::UnderWay,
+            Reason::InFlightToNode,
             format!("A {kind} message with writes is in flight to {it} from {from}, which has this write."),
         );
     }
@@ -93,7 +94,7 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
     {
         let from = name(from);
         return (
-            Reason::Denied,
+            Reason::Throttled,
             format!("{from} has the write, but its message to {it} was rate limited at {}.", seconds(at_us)),
         );
     }
@@ -102,16 +103,16 @@ fn reason(recording: &Recording, write: &Written, node: u32) -> (Reason, String)
         let (kind, from, at) = (way.kind.as_str(), name(way.from), seconds(way.ends_us));
         return (Reason::Lost, format!("The {kind} message from {from} to {it} {how} at {at}."));
     }
-    (Reason::NotChosen, format!("No message with the write is known to have reached {it}."))
+    (Reason::NoMessage, format!("No message with the write is known to have reached {it}."))
 }
 
 /// Describes what happens next according to the later records.
-fn next(recording: &Recording, write: &Written, node: u32, reason: Reason) -> String {
-    if reason == Reason::Forgotten {
+fn next(recording: &Recording, write: &TrackedWrite, node: u32, reason: Reason) -> String {
+    if reason == Reason::NoHolder {
         return "None. The write was lost.".into();
     }
     let ahead = recording.ahead();
-    let it = &recording.cast.names[node as usize];
+    let it = &recording.roster.names[node as usize];
     let arrival = ahead.iter().take(AHEAD_MAX).find_map(|record| match &record.event {
         TraceEvent::Node(Event::Changed { key, from, .. })
             if record.node.as_ref() == Some(it) && *key == write.key =>

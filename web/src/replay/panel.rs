@@ -1,7 +1,7 @@
 //! The recording summary panel and Replay's empty state.
 
 use super::file::BYTES_MAX;
-use super::recording::Facts as Recorded;
+use super::recording::RecordingSummary as Recorded;
 use crate::browser::files::{self, Given};
 use crate::format::{group, nodes, seconds, zone};
 use crate::ui::{Button, ButtonKind, Fact, IconName, Panel, fact_list};

@@ -1,8 +1,8 @@
 //! A recording and its playback position. Seeking backwards restores a snapshot and replays from there.
 
-use super::cluster::{CUTS_MAX, Cast, Cluster};
+use super::cluster::{CUTS_MAX, Cluster, Roster};
 use super::file::Read;
-use super::matching::{Ways, ways};
+use super::matching::{Transfers, ways};
 use crate::format::seconds;
 use crate::lab::wire::protocol::{Operation, Sample};
 use rumormill_core::event::{Event, TraceEvent, TraceHeader};
@@ -17,7 +17,7 @@ use std::rc::Rc;
 const SPACING: usize = 10_000;
 
 /// Maximum number of items in all snapshots, about 100 MB. Above this, every second snapshot is dropped.
-const COPIES_WEIGHT_MAX: usize = 3_000_000;
+const SNAPSHOTS_WEIGHT_MAX: usize = 3_000_000;
 
 /// Maximum number of nodes shown.
 pub const NODES_MAX: usize = 10_000;
@@ -46,7 +46,7 @@ const TRACED_WHILE: &str =
 
 /// A summary of a recording for the UI.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Facts {
+pub struct RecordingSummary {
     pub name: String,
     /// The recording's origin; empty if the file does not state it.
     pub of: String,
@@ -75,15 +75,15 @@ pub struct Facts {
 #[derive(Debug)]
 pub struct Recording {
     pub(super) number: u32,
-    pub(super) facts: Facts,
-    pub(super) cast: Rc<Cast>,
+    pub(super) facts: RecordingSummary,
+    pub(super) roster: Rc<Roster>,
     records: Vec<TraceRecord>,
-    pub(super) ways: Ways,
+    pub(super) ways: Transfers,
     pub(super) samples: Vec<Sample>,
     pub(super) operations: Vec<(u64, Operation)>,
     /// Snapshots: record count, weight and state.
-    copies: Vec<(usize, usize, Cluster)>,
-    copies_weight_max: usize,
+    snapshots: Vec<(usize, usize, Cluster)>,
+    snapshots_weight_max: usize,
     /// The number of records between snapshots.
     spacing: usize,
     pub(super) cluster: Cluster,
@@ -91,7 +91,7 @@ pub struct Recording {
     at: usize,
     pub(super) now_us: u64,
     /// The number of records sent to the UI.
-    told: usize,
+    sent_records: usize,
     pub(super) turned_us: Option<u64>,
     /// Whether the chart data has yet to be sent to the UI.
     pub(super) is_new: bool,
@@ -118,51 +118,51 @@ impl Recording {
         let in_time = records.partition_point(|record| record.at.as_micros() <= RUN_US_MAX);
         let too_late = records.len() - in_time;
         records.truncate(in_time);
-        let cast = cast(&records, read.header.as_ref());
-        if cast.names.len() > NODES_MAX {
-            let nodes = cast.names.len();
+        let roster = roster(&records, read.header.as_ref());
+        if roster.names.len() > NODES_MAX {
+            let nodes = roster.names.len();
             return Err(format!("The recording has {nodes} nodes, and the limit is {NODES_MAX}."));
         }
-        let cast = Rc::new(cast);
-        let ways = ways(&records, |id| cast.index(id));
-        let facts = Facts {
+        let roster = Rc::new(roster);
+        let ways = ways(&records, |id| roster.index(id));
+        let facts = RecordingSummary {
             name,
             of: read.header.as_ref().map(|header| header.of.clone()).unwrap_or_default(),
-            names: cast.names.clone(),
-            own: cast.recorded() as u32,
+            names: roster.names.clone(),
+            own: roster.recorded() as u32,
             opens_us: 0,
             records: records.len() as u64,
             messages: ways.ways.len() as u64,
             span_us: records.last().map_or(0, |record| record.at.as_micros()),
             round_us: round_us(&records),
             first_us: from_first.then_some(first_us),
-            is_live: !cast.tells_lives,
-            gaps: gaps(&read, &records, &cast, &ways, in_order, too_late),
+            is_live: !roster.records_lifecycle,
+            gaps: gaps(&read, &records, &roster, &ways, in_order, too_late),
         };
-        let cluster = Cluster::new(&cast);
-        let mut operations: Vec<_> = records.iter().filter_map(|record| operation(record, &cast)).collect();
+        let cluster = Cluster::new(&roster);
+        let mut operations: Vec<_> = records.iter().filter_map(|record| operation(record, &roster)).collect();
         operations
             .dedup_by(|a, b| a.0 == b.0 && matches!((&a.1, &b.1), (Operation::Cut(_), Operation::Cut(_))));
         let mut recording = Self {
             number,
             facts,
             operations,
-            cast,
+            roster,
             records,
             ways,
             samples: Vec::new(),
-            copies: vec![(0, cluster.weight(), cluster.clone())],
-            copies_weight_max: COPIES_WEIGHT_MAX,
+            snapshots: vec![(0, cluster.weight(), cluster.clone())],
+            snapshots_weight_max: SNAPSHOTS_WEIGHT_MAX,
             spacing: SPACING,
             cluster,
             at: 0,
             now_us: 0,
-            told: 0,
+            sent_records: 0,
             turned_us: None,
             is_new: true,
         };
         recording.play_through();
-        let latest = recording.cluster.writes.back().filter(|_| !recording.cast.tells_lives);
+        let latest = recording.cluster.writes.back().filter(|_| !recording.roster.records_lifecycle);
         if let Some(write) = latest.filter(|_| recording.facts.span_us > LONG_US) {
             recording.facts.opens_us = write.at_us.saturating_sub(BEFORE_WRITE_US);
         }
@@ -179,11 +179,11 @@ impl Recording {
             recording.facts.gaps.push(gap.to_owned());
         }
         recording.seek(0);
-        (recording.told, recording.turned_us) = (0, None);
+        (recording.sent_records, recording.turned_us) = (0, None);
         Ok(recording)
     }
 
-    pub fn facts(&self) -> &Facts {
+    pub fn facts(&self) -> &RecordingSummary {
         &self.facts
     }
 
@@ -238,8 +238,8 @@ impl Recording {
 
     /// Returns the records applied since the last call.
     pub(super) fn take_records(&mut self) -> Vec<TraceRecord> {
-        let records = self.records[self.told.min(self.at)..self.at].to_vec();
-        self.told = self.at;
+        let records = self.records[self.sent_records.min(self.at)..self.at].to_vec();
+        self.sent_records = self.at;
         records
     }
 
@@ -249,8 +249,8 @@ impl Recording {
     }
 
     fn go_back(&mut self, to: usize) {
-        let after = self.copies.partition_point(|(at, ..)| *at <= to);
-        let (at, _, cluster) = &self.copies[after - 1];
+        let after = self.snapshots.partition_point(|(at, ..)| *at <= to);
+        let (at, _, cluster) = &self.snapshots[after - 1];
         (self.at, self.cluster) = (*at, cluster.clone());
         while self.at < to {
             self.apply_next();
@@ -261,8 +261,8 @@ impl Recording {
     fn turn(&mut self) {
         let kept_us = self.now_us.saturating_sub(1);
         self.turned_us = Some(self.turned_us.map_or(kept_us, |us| us.min(kept_us)));
-        let told = self.records.partition_point(|record| record.at.as_micros() <= kept_us);
-        self.told = self.told.min(if self.now_us == 0 { self.at } else { told });
+        let sent_records = self.records.partition_point(|record| record.at.as_micros() <= kept_us);
+        self.sent_records = self.sent_records.min(if self.now_us == 0 { self.at } else { sent_records });
     }
 
     /// Applies all records once to build the charts and snapshots.
@@ -285,14 +285,14 @@ impl Recording {
     }
 
     fn keep(&mut self) {
-        self.copies.push((self.at, self.cluster.weight(), self.cluster.clone()));
+        self.snapshots.push((self.at, self.cluster.weight(), self.cluster.clone()));
         // The initial snapshot is always kept.
-        while self.copies.len() > 1
-            && self.copies.iter().map(|(_, weight, _)| weight).sum::<usize>() > self.copies_weight_max
+        while self.snapshots.len() > 1
+            && self.snapshots.iter().map(|(_, weight, _)| weight).sum::<usize>() > self.snapshots_weight_max
         {
             self.spacing *= 2;
             let spacing = self.spacing;
-            self.copies.retain(|(at, ..)| at.is_multiple_of(spacing));
+            self.snapshots.retain(|(at, ..)| at.is_multiple_of(spacing));
         }
     }
 
@@ -312,22 +312,22 @@ impl Recording {
     }
 }
 
-fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
+fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
     // The time at which each node is first mentioned.
     let mut named = BTreeMap::new();
     let mut newcomers = Vec::new();
-    let mut tells_writes = false;
+    let mut records_writes = false;
     for record in records {
         let at_us = record.at.as_micros();
         let mut name =
             |id: &Option<NodeId>| id.as_ref().map_or(at_us, |id| *named.entry(id.clone()).or_insert(at_us));
-        let teller_us = name(&record.node);
+        let observer_us = name(&record.node);
         match &record.event {
             TraceEvent::Lost { to, .. } | TraceEvent::CutOneWay(to) | TraceEvent::Mended(to) => {
                 name(&Some(to.clone()));
             }
             TraceEvent::Cut(nodes) => nodes.iter().for_each(|id| _ = name(&Some(id.clone()))),
-            TraceEvent::Wrote { .. } => tells_writes = true,
+            TraceEvent::Wrote { .. } => records_writes = true,
             TraceEvent::Node(event) => match event {
                 Event::Sent { to: peer, .. }
                 | Event::LinkDown { peer, .. }
@@ -338,7 +338,7 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
                 Event::Member { id, was, .. } => {
                     let first_us = name(&Some(id.clone()));
                     // A joining node is new to an established node and was not mentioned earlier.
-                    if was.is_none() && teller_us + NEW_US < at_us && first_us + NEW_US > at_us {
+                    if was.is_none() && observer_us + NEW_US < at_us && first_us + NEW_US > at_us {
                         newcomers.push(id);
                     }
                 }
@@ -359,18 +359,18 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
         }
     }
     // A node's trace endpoint returns no header.
-    let tells_lives = header.is_some_and(|header| !header.live);
+    let records_lifecycle = header.is_some_and(|header| !header.live);
     let mut joins_later = vec![false; names.len()];
     for node in newcomers.into_iter().filter_map(|id| names.binary_search(id).ok()) {
-        joins_later[node] = !tells_lives;
+        joins_later[node] = !records_lifecycle;
     }
-    Cast {
+    Roster {
         joins_later,
         names,
         runs_us,
         known: header.is_some_and(|header| header.known),
-        tells_lives,
-        tells_writes,
+        records_lifecycle,
+        records_writes,
     }
 }
 
@@ -378,8 +378,8 @@ fn cast(records: &[TraceRecord], header: Option<&TraceHeader>) -> Cast {
 fn gaps(
     read: &Read,
     records: &[TraceRecord],
-    cast: &Cast,
-    ways: &Ways,
+    roster: &Roster,
+    ways: &Transfers,
     in_order: bool,
     too_late: usize,
 ) -> Vec<String> {
@@ -416,11 +416,11 @@ fn gaps(
     if skipped > 0 {
         gaps.push(format!("{skipped} early events were not retained and are not counted."));
     }
-    let own = cast.recorded();
-    if own < cast.names.len() {
+    let own = roster.recorded();
+    if own < roster.names.len() {
         gaps.push(format!(
             "{own} of {} nodes were recorded. The state of the others is inferred from their events.",
-            cast.names.len()
+            roster.names.len()
         ));
     }
     if ways.ways.is_empty() && ways.halves > 0 {
@@ -430,15 +430,15 @@ fn gaps(
         );
     } else if ways.ways.is_empty() {
         gaps.push(format!("No messages were recorded: {TRACED_WHILE}"));
-    } else if !cast.tells_lives {
+    } else if !roster.records_lifecycle {
         let spans = without_messages(records);
-        let mut said: Vec<String> =
+        let mut message_text: Vec<String> =
             spans.iter().take(3).map(|[from, to]| format!("from {from} to {to}")).collect();
-        if spans.len() > said.len() {
-            said.push(format!("and {} more", spans.len() - said.len()));
+        if spans.len() > message_text.len() {
+            message_text.push(format!("and {} more", spans.len() - message_text.len()));
         }
-        if !said.is_empty() {
-            gaps.push(format!("No messages were recorded {}: {TRACED_WHILE}", said.join(", ")));
+        if !message_text.is_empty() {
+            gaps.push(format!("No messages were recorded {}: {TRACED_WHILE}", message_text.join(", ")));
         }
     }
     gaps
@@ -477,11 +477,11 @@ fn round_us(records: &[TraceRecord]) -> u64 {
 }
 
 /// Converts a record to an operation for the time bar's marks.
-fn operation(record: &TraceRecord, cast: &Cast) -> Option<(u64, Operation)> {
-    let node = record.node.as_ref().and_then(|id| cast.index(id));
+fn operation(record: &TraceRecord, roster: &Roster) -> Option<(u64, Operation)> {
+    let node = record.node.as_ref().and_then(|id| roster.index(id));
     let operation = match (&record.event, node) {
         (TraceEvent::Crashed, Some(node)) => Operation::Crash(node),
-        (TraceEvent::Started { generation }, Some(node)) if cast.tells_lives && generation.0 > 1 => {
+        (TraceEvent::Started { generation }, Some(node)) if roster.records_lifecycle && generation.0 > 1 => {
             Operation::Restart(node)
         }
         (TraceEvent::Recovered { .. }, Some(node)) => Operation::RestartWithData(node),
@@ -494,7 +494,7 @@ fn operation(record: &TraceRecord, cast: &Cast) -> Option<(u64, Operation)> {
         (TraceEvent::Wrote { key, what }, Some(node)) => {
             Operation::Write { node, key: key.as_str().to_owned(), value: what.clone() }
         }
-        (TraceEvent::CutOneWay(to), Some(from)) => Operation::CutOneWay { from, to: cast.index(to)? },
+        (TraceEvent::CutOneWay(to), Some(from)) => Operation::CutOneWay { from, to: roster.index(to)? },
         // Each group has a record, but none identifies the new group.
         (TraceEvent::Cut(_), _) => Operation::Cut(Vec::new()),
         (TraceEvent::Node(Event::Stopped), Some(node)) => Operation::Leave(node),

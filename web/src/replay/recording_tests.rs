@@ -1,8 +1,8 @@
 use super::*;
 use crate::draw::nodes::News;
 use crate::lab::wire::paths::{Path, PathState};
-use crate::lab::wire::protocol::{Asked, Known, Look, NodeState, Shown};
-use crate::replay::matching::Way;
+use crate::lab::wire::protocol::{MatrixCell, NodeState, ReportOptions, ViewData, ViewRequest};
+use crate::replay::matching::Transfer;
 use rumormill_core::{Duration, MessageKind, Status};
 use rumormill_sim::{Act, Latency, Scenario, Sim, Start, Timed};
 use std::collections::BTreeSet;
@@ -41,8 +41,8 @@ fn opened(text: &str) -> Recording {
     Recording::open(1, "test.jsonl".into(), text.as_bytes()).expect("a valid trace")
 }
 
-fn look(view: Asked) -> Look {
-    Look { text: true, node: Some(1), rows: Some((0, 100)), view, ..Look::default() }
+fn look(view: ViewRequest) -> ReportOptions {
+    ReportOptions { text: true, node: Some(1), rows: Some((0, 100)), view, ..ReportOptions::default() }
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn write_path_stops_at_node_that_received_it_again() {
     let way_to = |scenario: &Scenario, node| {
         let mut recording = opened(&traced(scenario).0);
         recording.seek(11_000_000);
-        let text = recording.frame(&Look { node: Some(node), ..look(Asked::Nothing) }).text;
+        let text = recording.frame(&ReportOptions { node: Some(node), ..look(ViewRequest::Nothing) }).text;
         text.and_then(|text| text.node).expect("the item exists").path
     };
     let far = traced(&scenario)
@@ -79,7 +79,7 @@ fn missing_write_is_explained_from_records() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
     let why = |recording: &mut Recording, node: u32| {
-        let frame = recording.frame(&Look { node: Some(node), ..look(Asked::Nothing) });
+        let frame = recording.frame(&ReportOptions { node: Some(node), ..look(ViewRequest::Nothing) });
         frame.text.and_then(|text| text.node).and_then(|detail| detail.why)
     };
     recording.seek(11_000_000);
@@ -107,7 +107,7 @@ fn lost_and_throttled_sends_are_distinguished() {
     let why = |records: &[&str]| {
         let mut recording = opened(&[&[header][..], records].concat().join("\n"));
         recording.seek(u64::MAX);
-        let frame = recording.frame(&look(Asked::Nothing));
+        let frame = recording.frame(&look(ViewRequest::Nothing));
         frame
             .text
             .and_then(|text| text.node)
@@ -126,7 +126,7 @@ fn final_state_matches_simulator() {
     assert_eq!(recording.facts().gaps, Vec::<String>::new());
     assert_eq!((recording.facts().own, recording.facts().names.len()), (10, 10));
     recording.seek(12_000_000);
-    let frame = recording.frame(&look(Asked::Beliefs(0)));
+    let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
     for (view, mark) in sim.iter().zip(&frame.marks) {
         assert_eq!(
             (mark.state.is_up(), mark.news),
@@ -142,12 +142,14 @@ fn final_state_matches_simulator() {
     let totals = sim.totals();
     assert_eq!((text.totals.messages, text.totals.bytes), (totals.messages, totals.bytes));
     assert_eq!((text.totals.payload, text.totals.throttled), (totals.payload_messages, totals.throttled));
-    let Shown::Beliefs(matrix) = text.shown else { panic!("expected the membership matrix") };
+    let ViewData::Beliefs(matrix) = text.shown else { panic!("expected the membership matrix") };
     for view in sim.iter() {
         for of in sim.iter() {
             let cell = matrix.cells[view.index as usize * 10 + of.index as usize];
             let held = view.engine.and_then(|engine| engine.members().status(of.id));
-            let expected = view.engine.map_or(Known::Nobody, |_| held.map_or(Known::No, Known::Status));
+            let expected = view
+                .engine
+                .map_or(MatrixCell::NotRunning, |_| held.map_or(MatrixCell::No, MatrixCell::Status));
             assert_eq!(cell, expected, "{} of {}", view.id, of.id);
         }
     }
@@ -182,7 +184,7 @@ fn cut_paths_and_node_faults_match_lab() {
     let (text, _) = traced(&scenario);
     let mut recording = opened(&text);
     recording.seek(1_000_000);
-    let look = Look { node: Some(3), ..look(Asked::Nothing) };
+    let look = ReportOptions { node: Some(3), ..look(ViewRequest::Nothing) };
     let frame = recording.frame(&look);
     assert_eq!(frame.paths, [Path { from: 0, to: 3, state: PathState::CutOneWay }]);
     assert_eq!((frame.spread.cut, frame.spread.paths_cut), (false, 1));
@@ -208,7 +210,8 @@ fn in_flight_messages_match_simulator() {
             .filter(|flight| flight.lost.is_none())
             .map(|flight| (flight.from, flight.to, flight.sent_at.as_micros()))
             .collect();
-        let here = recording.frame(&Look::default()).flights.into_iter().filter(|flight| !flight.lost);
+        let here =
+            recording.frame(&ReportOptions::default()).flights.into_iter().filter(|flight| !flight.lost);
         // Two handshakes between the same nodes cannot be distinguished.
         let greeting = |from: u32, to: u32| {
             let mut there = sim.in_flight().filter(|flight| is_greeting(flight.kind));
@@ -251,9 +254,9 @@ fn partition_and_heal_produce_no_phantom_messages() {
         for ms in (0..100).chain(900..1_200).chain(1_990..2_100).chain(4_990..7_900) {
             let now_us = ms * 1_000;
             sim.run_until(Instant::from_micros(now_us), u32::MAX);
-            let is_under_way = |way: &&Way| way.sent_us <= now_us && way.ends_us > now_us;
-            let (greetings, here): (Vec<&Way>, Vec<&Way>) =
-                recording.ways.ways.iter().filter(is_under_way).partition(|way| is_greeting(way.kind));
+            let is_in_transit = |way: &&Transfer| way.sent_us <= now_us && way.ends_us > now_us;
+            let (greetings, here): (Vec<&Transfer>, Vec<&Transfer>) =
+                recording.ways.ways.iter().filter(is_in_transit).partition(|way| is_greeting(way.kind));
             let (mut greetings_there, there): (Vec<_>, Vec<_>) =
                 sim.in_flight().partition(|flight| is_greeting(flight.kind));
             let here: BTreeSet<_> =
@@ -286,8 +289,8 @@ fn state_is_independent_of_seek_order() {
     let (text, _) = traced(&Scenario { until_us: Duration::from_secs(40), nodes: 40, ..eventful() });
     let (mut straight, mut around) = (opened(&text), opened(&text));
     assert!(straight.facts().records > 2 * SPACING as u64, "{} records", straight.facts().records);
-    around.frame(&Look::default());
-    straight.frame(&Look::default());
+    around.frame(&ReportOptions::default());
+    straight.frame(&ReportOptions::default());
     for to_us in [3_000_000, 9_000_000, 20_000_000, 39_000_000] {
         straight.seek(to_us);
         around.seek(40_000_000);
@@ -296,7 +299,8 @@ fn state_is_independent_of_seek_order() {
         around.step();
         around.step_back();
         around.seek(to_us);
-        let view = || Look { node: Some(3), ..look(Asked::Lanes((0..10).collect(), 1_000_000)) };
+        let view =
+            || ReportOptions { node: Some(3), ..look(ViewRequest::Lanes((0..10).collect(), 1_000_000)) };
         let (mut one, mut other) = (straight.frame(&view()), around.frame(&view()));
         (one.turned_us, other.turned_us) = (None, None);
         // The lines sent along the way differ, so compare only the last.
@@ -313,7 +317,7 @@ fn seeking_back_discards_and_resends_events() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
     let told = |recording: &mut Recording| {
-        let frame = recording.frame(&look(Asked::Nothing));
+        let frame = recording.frame(&look(ViewRequest::Nothing));
         let lines = frame.text.expect("the data was requested").lines;
         (frame.turned_us, lines.len(), lines.last().map(|line| line.at_us))
     };
@@ -347,17 +351,22 @@ fn single_node_trace_shows_its_view_and_reports_gaps() {
         assert!(gaps.contains(part), "{part}: {gaps}");
     }
     recording.seek(350_000);
-    let frame = recording.frame(&look(Asked::Beliefs(0)));
+    let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
     assert_eq!((frame.spread.informed, frame.spread.up), (1, 2));
     recording.seek(400_000);
-    let frame = recording.frame(&look(Asked::Beliefs(0)));
+    let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
     assert_eq!(frame.marks[0].state, NodeState::Down, "the state comes from the recorded node's view");
-    let Shown::Beliefs(matrix) = frame.text.expect("the data was requested").shown else {
+    let ViewData::Beliefs(matrix) = frame.text.expect("the data was requested").shown else {
         panic!("the data was requested")
     };
     assert_eq!(
         matrix.cells,
-        [Known::Nobody, Known::Nobody, Known::Status(Status::Down), Known::Status(Status::Alive)]
+        [
+            MatrixCell::NotRunning,
+            MatrixCell::NotRunning,
+            MatrixCell::Status(Status::Down),
+            MatrixCell::Status(Status::Alive)
+        ]
     );
 }
 
@@ -378,7 +387,7 @@ fn node_is_absent_before_it_joins() {
     let mut recording = opened(&format!("[{}]", lines.join(",")));
     let mut states = |us| {
         recording.seek(us);
-        recording.frame(&Look::default()).marks.iter().map(|mark| mark.state).collect::<Vec<_>>()
+        recording.frame(&ReportOptions::default()).marks.iter().map(|mark| mark.state).collect::<Vec<_>>()
     };
     assert_eq!(states(9_000_000), [NodeState::Alive, NodeState::Alive, NodeState::Absent]);
     assert_eq!(states(10_001_000), [NodeState::Alive; 3]);
@@ -410,7 +419,7 @@ fn state_before_restart_is_unknown() {
     let mut recording = opened(&format!("[{}]", lines.join(",")));
     let mut news = |us| {
         recording.seek(us);
-        let marks = recording.frame(&Look::default()).marks;
+        let marks = recording.frame(&ReportOptions::default()).marks;
         assert!(marks.iter().all(|mark| mark.state.is_up()));
         marks.iter().map(|mark| mark.news).collect::<Vec<_>>()
     };
@@ -420,16 +429,16 @@ fn state_before_restart_is_unknown() {
 
 #[test]
 fn intervals_without_messages_are_reported() {
-    let told = |at: u64, node: &str, event: &str| {
+    let record = |at: u64, node: &str, event: &str| {
         format!(r#"{{"at":{at},"node":"{node}","event":{{"node":{{{event}}}}}}}"#)
     };
-    let said = r#""number":1,"kind":"summary","bytes":9,"writes":0,"news":true"#;
+    let fields = r#""number":1,"kind":"summary","bytes":9,"writes":0,"news":true"#;
     let message = |at| {
-        let sent = format!(r#""sent":{{"to":"b",{said},"cause":"round"}}"#);
-        let received = format!(r#""received":{{"from":"a",{said}}}"#);
-        [told(at, "a", &sent), told(at + 1_000, "b", &received)]
+        let sent = format!(r#""sent":{{"to":"b",{fields},"cause":"round"}}"#);
+        let received = format!(r#""received":{{"from":"a",{fields}}}"#);
+        [record(at, "a", &sent), record(at + 1_000, "b", &received)]
     };
-    let changed = told(0, "a", r#""changed":{"key":"color","kind":"register","from":null}"#);
+    let changed = record(0, "a", r#""changed":{"key":"color","kind":"register","from":null}"#);
     let gaps = |at: &[u64]| {
         let lines: Vec<_> =
             [changed.clone()].into_iter().chain(at.iter().flat_map(|at| message(*at))).collect();
@@ -493,17 +502,17 @@ fn large_snapshots_are_thinned_without_breaking_seek() {
     }
     let read = crate::replay::file::read(text.as_bytes()).expect("a valid trace");
     let mut recording = Recording::new(1, String::new(), read).expect("the input is valid");
-    let all = recording.copies.len();
-    recording.copies_weight_max = 200_000;
+    let all = recording.snapshots.len();
+    recording.snapshots_weight_max = 200_000;
     recording.seek(99_999);
     recording.keep();
-    let weight: usize = recording.copies.iter().map(|(_, weight, _)| weight).sum();
+    let weight: usize = recording.snapshots.iter().map(|(_, weight, _)| weight).sum();
     assert!(
-        recording.copies.len() < all && weight <= 200_000,
+        recording.snapshots.len() < all && weight <= 200_000,
         "{} of {all}, {weight}",
-        recording.copies.len()
+        recording.snapshots.len()
     );
-    assert_eq!(recording.copies[0].0, 0, "the initial snapshot is kept");
+    assert_eq!(recording.snapshots[0].0, 0, "the initial snapshot is kept");
     for to_us in [99_999, 54_321, 10_000, 0] {
         recording.seek(to_us);
         let held: u32 = (0..200).map(|node| recording.cluster.active(node) - 1).sum();

@@ -23,11 +23,11 @@ impl Player {
     }
 
     /// Executes an encoded command and returns the encoded report.
-    pub fn answer(&mut self, bytes: &[u8]) -> Vec<u8> {
-        protocol::answer(bytes, |command| self.obey(command))
+    pub fn respond(&mut self, bytes: &[u8]) -> Vec<u8> {
+        protocol::respond(bytes, |command| self.execute(command))
     }
 
-    pub fn obey(&mut self, command: Command) -> Report {
+    pub fn execute(&mut self, command: Command) -> Report {
         match command {
             Command::Open { run, name, bytes } => self.open(run, name, &bytes),
             command => self.look(command),
@@ -66,7 +66,7 @@ impl Player {
                 recording.seek(to_us);
                 look
             }
-            Command::Look(look)
+            Command::ReportOptions(look)
             | Command::Fork { look }
             | Command::Switch { look, .. }
             | Command::Do { look, .. } => look,

@@ -16,7 +16,7 @@ pub struct Band {
     pub took_us: Option<[u64; 3]>,
     /// The seed and duration of the worst run: the one with the lowest coverage, or the slowest if all
     /// completed.
-    pub unluckiest: (u64, Option<u64>),
+    pub worst_run: (u64, Option<u64>),
 }
 
 /// The number of runs per band; enough for stable percentiles.
@@ -54,7 +54,7 @@ fn end(outcome: &Outcome) -> (u64, f32) {
 
 /// Computes the band, or returns `None` if there are no runs.
 pub fn band(outcomes: &[Outcome]) -> Option<Band> {
-    let unluckiest = outcomes.iter().max_by(|a, b| {
+    let worst_run = outcomes.iter().max_by(|a, b| {
         let rank = |outcome: &Outcome| (outcome.took_us.is_none(), outcome.took_us.unwrap_or(0));
         rank(a).cmp(&rank(b)).then(end(b).1.total_cmp(&end(a).1)).then(b.seed.cmp(&a.seed))
     })?;
@@ -72,7 +72,7 @@ pub fn band(outcomes: &[Outcome]) -> Option<Band> {
         runs: outcomes.len() as u32,
         reached: took.len() as u32,
         took_us: (!took.is_empty()).then(|| PARTS.map(|part| rank(&took, part))),
-        unluckiest: (unluckiest.seed, unluckiest.took_us),
+        worst_run: (worst_run.seed, worst_run.took_us),
     })
 }
 
@@ -103,7 +103,7 @@ mod tests {
         let outcomes: Vec<Outcome> = (1..=100).map(|n| outcome(n, n)).collect();
         let band = band(&outcomes).expect("at least one run");
         assert_eq!((band.runs, band.reached, band.took_us), (100, 100, Some([5_000, 50_000, 95_000])));
-        assert_eq!(band.unluckiest, (100, Some(100_000)));
+        assert_eq!(band.worst_run, (100, Some(100_000)));
         assert_eq!((band.points[0], band.points.last()), ((0, [0.1; 3]), Some(&(100_000, [1.0; 3]))));
         let half = band.points.iter().find(|(at_us, _)| *at_us >= 51_000).expect("a point");
         assert_eq!(half.1, [0.1, 1.0, 1.0], "half of the runs are complete");
@@ -118,7 +118,7 @@ mod tests {
             |seed, covered| Outcome { seed, steps: vec![(0, 0.1), (9_000, covered)], ..Outcome::default() };
         let band =
             band(&[outcome(1, 80), lost(2, 0.7), lost(3, 0.4), outcome(4, 10)]).expect("at least one run");
-        assert_eq!((band.unluckiest, band.reached), ((3, None), 2));
+        assert_eq!((band.worst_run, band.reached), ((3, None), 2));
         assert_eq!(super::band(&[]), None);
     }
 

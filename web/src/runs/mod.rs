@@ -11,4 +11,4 @@ pub use band::Band;
 pub use plan::Plan;
 pub use queue::Queue;
 pub use sweep::{Sweep, SweepProps};
-pub use workers::{Heard, Workers};
+pub use workers::{WorkerEvent, Workers};

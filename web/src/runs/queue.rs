@@ -2,7 +2,7 @@
 
 use super::outcome::{Outcome, Progress};
 use super::plan::Plan;
-use crate::lab::wire::protocol::{Command, Frame, Look};
+use crate::lab::wire::protocol::{Command, Frame, ReportOptions};
 
 /// Simulated time between checks for completion.
 const STRIDE_US: u64 = 2_000_000;
@@ -34,7 +34,7 @@ pub struct Queue {
 impl Queue {
     /// Schedules `plans` with seeds 1 to `seeds`. Returns `true` if they changed; earlier outcomes are then
     /// discarded, and the caller must terminate the workers.
-    pub fn aim_at(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
+    pub fn schedule(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
         if self.plans == plans && self.seeds == seeds {
             return false;
         }
@@ -76,7 +76,7 @@ impl Queue {
                 Some((plan, _)) => {
                     let now_us = self.slots[index].progress.frame.now_us;
                     let to_us = (now_us + STRIDE_US).min(self.plans[plan].end_us());
-                    Command::Advance { to_us, look: Look::default() }
+                    Command::Advance { to_us, look: ReportOptions::default() }
                 }
                 None => {
                     let Some(job) = self.draw() else { continue };
@@ -89,7 +89,7 @@ impl Queue {
                         scenario: Box::new(scenario),
                         script,
                         goes_back: false,
-                        look: Look::default(),
+                        look: ReportOptions::default(),
                     }
                 }
             };
@@ -130,7 +130,7 @@ impl Queue {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::lab::simulation::worker::Machine;
+    use crate::lab::simulation::worker::SimWorker;
     use crate::lab::wire::protocol::{Operation, Report};
     use crate::lab::wire::setup::{Field, Setup, Variation};
     use crate::runs::band::band;
@@ -145,14 +145,14 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn work(queue: &mut Queue, workers: usize) {
-        let mut machines: Vec<Machine> = (0..workers).map(|_| Machine::new(|| 0.0)).collect();
+        let mut machines: Vec<SimWorker> = (0..workers).map(|_| SimWorker::new(|| 0.0)).collect();
         loop {
             let commands = queue.next(workers);
             if commands.is_empty() {
                 break;
             }
             for (worker, command) in commands {
-                let Report::Frame(frame) = machines[worker].obey(command) else { panic!("no frame") };
+                let Report::Frame(frame) = machines[worker].execute(command) else { panic!("no frame") };
                 queue.take(worker, *frame);
             }
         }
@@ -166,7 +166,7 @@ pub(crate) mod tests {
         let scenario = setup.scenario().expect("a valid setup");
         let write = Operation::Write { node: 0, key: "rumor".to_owned(), value: "true".to_owned() };
         let mut queue = Queue::default();
-        queue.aim_at(vec![Plan::new(&scenario, &[(5_000_000, write)])], 20);
+        queue.schedule(vec![Plan::new(&scenario, &[(5_000_000, write)])], 20);
         work(&mut queue, 2);
         for outcome in queue.outcomes(0) {
             let took_us = outcome.took_us.expect("the run is complete");
@@ -182,7 +182,7 @@ pub(crate) mod tests {
     fn outcomes_are_independent_of_worker_count() {
         let bands = [1, 3].map(|workers| {
             let mut queue = Queue::default();
-            assert!(queue.aim_at(vec![plan(Strategy::Random, 0)], 100));
+            assert!(queue.schedule(vec![plan(Strategy::Random, 0)], 100));
             work(&mut queue, workers);
             assert!(queue.is_done() && queue.progress() == (100, 100));
             band(queue.outcomes(0)).expect("at least one run")
@@ -191,18 +191,18 @@ pub(crate) mod tests {
         assert_eq!(bands[0].reached, 100);
         let [low, _, high] = bands[0].took_us.expect("all runs are complete");
         assert!(low < high, "seeds differ: {low} {high}");
-        let (seed, took_us) = bands[0].unluckiest;
+        let (seed, took_us) = bands[0].worst_run;
         assert!(took_us >= Some(high) && (1..=100).contains(&seed));
     }
 
     #[test]
     fn plans_are_interleaved_by_seed() {
         let mut queue = Queue::default();
-        queue.aim_at(vec![plan(Strategy::Hybrid, 0), plan(Strategy::Tree, 0)], 3);
-        let mut machine = Machine::new(|| 0.0);
+        queue.schedule(vec![plan(Strategy::Hybrid, 0), plan(Strategy::Tree, 0)], 3);
+        let mut machine = SimWorker::new(|| 0.0);
         while queue.progress().0 < 2 {
             for (worker, command) in queue.next(1) {
-                let Report::Frame(frame) = machine.obey(command) else { panic!("no frame") };
+                let Report::Frame(frame) = machine.execute(command) else { panic!("no frame") };
                 queue.take(worker, *frame);
             }
         }
@@ -213,14 +213,14 @@ pub(crate) mod tests {
     #[test]
     fn new_plan_resets_outcomes_and_lost_runs_are_requeued() {
         let mut queue = Queue::default();
-        queue.aim_at(vec![plan(Strategy::Hybrid, 0)], 9);
+        queue.schedule(vec![plan(Strategy::Hybrid, 0)], 9);
         assert_eq!(queue.next(2).len(), 2);
         assert_eq!(queue.next(2).len(), 0, "both workers are busy");
         queue.lose_workers();
         work(&mut queue, 2);
         assert_eq!(queue.outcomes(0).len(), 9);
-        assert!(!queue.aim_at(vec![plan(Strategy::Hybrid, 0)], 9));
-        assert!(queue.aim_at(vec![plan(Strategy::Hybrid, 1)], 9));
+        assert!(!queue.schedule(vec![plan(Strategy::Hybrid, 0)], 9));
+        assert!(queue.schedule(vec![plan(Strategy::Hybrid, 1)], 9));
         assert!(queue.outcomes(0).is_empty());
     }
 }

@@ -3,7 +3,7 @@
 
 use super::band::{Band, RUNS, band};
 use super::plan::Plan;
-use super::workers::{Heard, Workers};
+use super::workers::{WorkerEvent, Workers};
 use crate::browser::page;
 use crate::format::span;
 use crate::ui::{Button, ButtonKind};
@@ -31,7 +31,7 @@ pub struct SweepProps {
 pub enum Msg {
     /// Starts, resumes or stops the sweep.
     Toggle,
-    Heard(Heard),
+    WorkerEvent(WorkerEvent),
 }
 
 #[derive(Debug)]
@@ -49,17 +49,17 @@ impl Component for Sweep {
     type Properties = SweepProps;
 
     fn create(ctx: &Context<Self>) -> Self {
-        let mut workers = Workers::new(ctx.link().callback(Msg::Heard));
-        workers.aim_at(ctx.props().plan.iter().cloned().collect(), RUNS);
+        let mut workers = Workers::new(ctx.link().callback(Msg::WorkerEvent));
+        workers.schedule(ctx.props().plan.iter().cloned().collect(), RUNS);
         Self { workers, band: None, on: false, failed: None, cores: page::cores() }
     }
 
     fn changed(&mut self, ctx: &Context<Self>, _old: &SweepProps) -> bool {
-        if self.workers.aim_at(ctx.props().plan.iter().cloned().collect(), RUNS) {
+        if self.workers.schedule(ctx.props().plan.iter().cloned().collect(), RUNS) {
             self.band = None;
             ctx.props().on_band.emit(None);
         }
-        self.go_on(ctx);
+        self.assign_work(ctx);
         true
     }
 
@@ -70,9 +70,9 @@ impl Component for Sweep {
                 self.failed = None;
                 true
             }
-            Msg::Heard(heard) => match self.workers.hear(heard) {
+            Msg::WorkerEvent(event) => match self.workers.handle(event) {
                 Ok(true) => {
-                    self.take_stock(ctx);
+                    self.update_band(ctx);
                     true
                 }
                 Ok(false) => false,
@@ -82,7 +82,7 @@ impl Component for Sweep {
                 }
             },
         };
-        self.go_on(ctx);
+        self.assign_work(ctx);
         is_news
     }
 
@@ -115,18 +115,18 @@ impl Sweep {
     }
 
     /// Assigns work to idle workers unless paused. Two cores are reserved for the UI and the visible run.
-    fn go_on(&mut self, ctx: &Context<Self>) {
+    fn assign_work(&mut self, ctx: &Context<Self>) {
         let is_free = !ctx.props().playing || self.cores > 2;
         if self.on && self.failed.is_none() && is_free {
             let most = self.cores.saturating_sub(2).clamp(1, WORKERS_MAX);
-            if let Err(why) = self.workers.go_on(most) {
+            if let Err(why) = self.workers.assign_work(most) {
                 self.fail(why);
             }
         }
     }
 
     /// Updates the band after a run completes.
-    fn take_stock(&mut self, ctx: &Context<Self>) {
+    fn update_band(&mut self, ctx: &Context<Self>) {
         let (done, all) = self.workers.queue().progress();
         self.band = band(self.workers.queue().outcomes(0)).map(Rc::new);
         if done <= BAND_EVERY || done % BAND_EVERY == 0 || done == all {
@@ -146,13 +146,13 @@ impl Sweep {
                 false => Html::default(),
             };
         };
-        let seed = band.unluckiest.0;
+        let seed = band.worst_run.0;
         let onclick = ctx.props().on_open.reform(move |()| seed);
         html! {
             <>
                 <span data-testid="sweep-words"><i class="key key-band"></i>{ in_words(band) }{ rest }</span>
                 <Button label="Worst run" kind={ButtonKind::Quiet} testid="sweep-unluckiest" {onclick}
-                    title={format!("Open the worst run, seed {seed}: {}", band.unluckiest.1.map_or("incomplete".to_owned(), span))} />
+                    title={format!("Open the worst run, seed {seed}: {}", band.worst_run.1.map_or("incomplete".to_owned(), span))} />
             </>
         }
     }

@@ -7,20 +7,20 @@ use crate::lab::wire::protocol::{self, Report};
 use yew::Callback;
 
 /// A worker's index and its report or error.
-pub type Heard = (usize, Result<Vec<u8>, String>);
+pub type WorkerEvent = (usize, Result<Vec<u8>, String>);
 
 /// A component's workers and their queue.
 #[derive(Debug)]
 pub struct Workers {
     queue: Queue,
     all: Vec<Background>,
-    on_heard: Callback<Heard>,
+    on_event: Callback<WorkerEvent>,
 }
 
 impl Workers {
-    /// Creates an empty pool. Worker messages go to `on_heard`, which must call [`Workers::hear`].
-    pub fn new(on_heard: Callback<Heard>) -> Self {
-        Self { queue: Queue::default(), all: Vec::new(), on_heard }
+    /// Creates an empty pool. Worker messages go to `on_event`, which must call [`Workers::handle`].
+    pub fn new(on_event: Callback<WorkerEvent>) -> Self {
+        Self { queue: Queue::default(), all: Vec::new(), on_event }
     }
 
     /// Returns the queue and its outcomes.
@@ -28,9 +28,9 @@ impl Workers {
         &self.queue
     }
 
-    /// Schedules plans like [`Queue::aim_at`]. Returns `true` if they changed.
-    pub fn aim_at(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
-        let are_others = self.queue.aim_at(plans, seeds);
+    /// Schedules plans like [`Queue::schedule`]. Returns `true` if they changed.
+    pub fn schedule(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
+        let are_others = self.queue.schedule(plans, seeds);
         if are_others {
             self.end();
         }
@@ -41,17 +41,17 @@ impl Workers {
     ///
     /// # Errors
     /// Returns the browser's message if a worker cannot be started. All workers are then terminated.
-    pub fn go_on(&mut self, most: usize) -> Result<(), String> {
+    pub fn assign_work(&mut self, most: usize) -> Result<(), String> {
         if self.queue.is_done() {
             self.end();
             return Ok(());
         }
         while self.all.len() < most {
             let number = self.all.len();
-            let (heard, failed) = (self.on_heard.clone(), self.on_heard.clone());
+            let (event, failed) = (self.on_event.clone(), self.on_event.clone());
             let worker = Background::spawn(
                 Job::Simulate,
-                move |bytes| heard.emit((number, Ok(bytes))),
+                move |bytes| event.emit((number, Ok(bytes))),
                 move |why| failed.emit((number, Err(why))),
             );
             match worker {
@@ -72,16 +72,16 @@ impl Workers {
     ///
     /// # Errors
     /// Returns a description of the failure. All workers are then terminated.
-    pub fn hear(&mut self, (worker, said): Heard) -> Result<bool, String> {
-        let heard = match said.and_then(|bytes| protocol::decode(&bytes)) {
+    pub fn handle(&mut self, (worker, message_text): WorkerEvent) -> Result<bool, String> {
+        let event = match message_text.and_then(|bytes| protocol::decode(&bytes)) {
             Ok(Report::Frame(frame)) => Ok(self.queue.take(worker, *frame)),
             Ok(Report::NotStarted(why)) | Err(why) => Err(why),
             Ok(_) => Ok(false),
         };
-        if heard.is_err() {
+        if event.is_err() {
             self.end();
         }
-        heard
+        event
     }
 
     /// Terminates all workers and requeues their runs.

@@ -86,14 +86,14 @@ mod tests {
             state: NodeState::Alive,
             news: News::Lacks,
             suspected_by: 0,
-            told: true,
+            has_internals: true,
             keys: 1,
             active: 2,
             links: 3,
             sent: 4,
             throttled: 5,
         };
-        let gone = Row { state: NodeState::Down, told: false, suspected_by: 6, ..row.clone() };
+        let gone = Row { state: NodeState::Down, has_internals: false, suspected_by: 6, ..row.clone() };
         let table = table(NODE_FIELDS, &[row, gone]);
         let lines: Vec<&str> = table.lines().skip(1).collect();
         assert_eq!(lines, ["n07,alive,false,1,2,3,4,5,0", "n07,down,false,,,,,,6"]);

@@ -15,7 +15,7 @@ pub const REFUSED: &str =
 
 /// A downloadable file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kept {
+pub enum Export {
     /// An image of the current view.
     Picture,
     /// The coverage and message counts as CSV.
@@ -34,7 +34,7 @@ pub enum Intent {
     Close,
     /// Copy this field to the clipboard.
     Copy(&'static str),
-    Save(Kept),
+    Save(Export),
 }
 
 /// The result of a copy.
@@ -87,14 +87,14 @@ pub fn part(title: &'static str, hint: &str, body: Html) -> Html {
 }
 
 /// A file, its button's label and `data-testid`, and the reason if it is unavailable.
-pub type Offer = (Kept, &'static str, &'static str, Option<&'static str>);
+pub type Offer = (Export, &'static str, &'static str, Option<&'static str>);
 
 /// Renders the download buttons. `unsaved` is the error from the last download.
 pub fn offers(offers: &[Offer], unsaved: Option<&AttrValue>, on: &Callback<Intent>) -> Html {
-    let buttons = offers.iter().map(|&(kept, label, testid, why_not)| {
+    let buttons = offers.iter().map(|&(export, label, testid, why_not)| {
         html! {
             <Button {label} icon={IconName::Save} {testid} disabled={why_not.is_some()} title={why_not}
-                onclick={on.reform(move |()| Intent::Save(kept))} />
+                onclick={on.reform(move |()| Intent::Save(export))} />
         }
     });
     html! {

@@ -310,8 +310,8 @@ mod tests {
         let query = written(&shared());
         assert!(refused(&query.replace("v=2", "v=9")).contains("has version 9"));
         assert!(refused(&query.replace("v=2&", "")).contains("no version"));
-        assert!(refused(&query.replace("&acts", "x&acts")).contains("damaged"));
-        assert!(refused("v=2&run=").contains("damaged"));
+        assert!(refused(&query.replace("&acts", "x&acts")).contains("corrupt"));
+        assert!(refused("v=2&run=").contains("corrupt"));
         let mut broken = shared();
         broken.recipe.setup = broken.recipe.setup.with(Field::Nodes, "90000");
         assert!(refused(&written(&broken)).contains("1 to 1,000 nodes"));

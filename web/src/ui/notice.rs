@@ -69,21 +69,21 @@ pub struct AnnouncerProps {
 /// A polite live region that announces the latest text at most once every 3 seconds.
 #[component]
 pub fn Announcer(props: &AnnouncerProps) -> Html {
-    let said = use_state(|| AttrValue::Static(""));
-    let said_at = use_mut_ref(|| f64::NEG_INFINITY);
+    let announced = use_state(|| AttrValue::Static(""));
+    let announced_at = use_mut_ref(|| f64::NEG_INFINITY);
     {
-        let said = said.clone();
+        let announced = announced.clone();
         use_effect_with(props.text.clone(), move |text| {
-            let wait_ms = (*said_at.borrow() + ANNOUNCE_EVERY_MS - now_ms()).max(0.0);
+            let wait_ms = (*announced_at.borrow() + ANNOUNCE_EVERY_MS - now_ms()).max(0.0);
             let text = text.clone();
             let timer = Timeout::new(wait_ms as u32, move || {
-                *said_at.borrow_mut() = now_ms();
-                said.set(text.clone());
+                *announced_at.borrow_mut() = now_ms();
+                announced.set(text.clone());
             });
             move || drop(timer)
         });
     }
     html! {
-        <div class="sr-only" role="status" aria-live="polite" data-testid={props.testid.clone()}>{ (*said).clone() }</div>
+        <div class="sr-only" role="status" aria-live="polite" data-testid={props.testid.clone()}>{ (*announced).clone() }</div>
     }
 }

@@ -6,10 +6,10 @@ use crate::lab::wire::setup::{Edit, Field, LimiterKind, Setup, Spec};
 use rumormill_core::Strategy;
 use yew::prelude::*;
 
-/// Builds the form's sections, which each place arranges as needed.
+/// Builds the form's parts, which the Lab and Live arrange as needed.
 #[derive(Debug)]
 pub struct Form<'a> {
-    /// Prefix for each `id`, because several places are mounted concurrently.
+    /// Prefix for each `id`, because several sections are mounted concurrently.
     pub prefix: &'static str,
     pub setup: &'a Setup,
     pub on: Callback<Edit>,

@@ -1,4 +1,4 @@
-//! The time bar: a slider over a curve, with a play button, a clock and optional step buttons. Each place
+//! The time bar: a slider over a curve, with a play button, a clock and optional step buttons. Each section
 //! defines its own time scale and steps.
 
 use super::{Button, ButtonKind, IconName};
@@ -43,9 +43,9 @@ pub struct TimeBar {
     pub can_go_back: bool,
     pub can_go_on: bool,
     pub on_step: Callback<Step>,
-    /// Place-specific steps, each with whether it is enabled.
+    /// Section-specific steps, each with whether it is enabled.
     pub more_steps: Vec<(StepButton, bool, Callback<()>)>,
-    /// Place-specific controls at the right end.
+    /// Section-specific controls at the right end.
     pub controls: Html,
 }
 

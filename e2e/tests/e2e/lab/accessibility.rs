@@ -1,11 +1,11 @@
 //! Accessibility of every view of the Lab, and operation by keyboard.
 
 use super::page::{
-    self, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click, focus, focused,
-    lab, lab_as, moment, number, open_acts, press, rounds, select, status, tab_to, text,
+    self, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click, expand_actions,
+    focus, focused, lab, lab_as, moment, number, press, rounds, select, status, tab_to, text,
 };
 use crate::page_checks::{check, check_wording, with_axe};
-use rumormill_e2e::{Browser, Look, until};
+use rumormill_e2e::{Browser, Viewport, until};
 use serde_json::json;
 
 /// Returns the overlap of the picture or table with the timeline, in pixels. It is negative if there is a
@@ -28,7 +28,7 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
     // At this time the write is still propagating.
     moment(&browser, 0.75).await;
     select(&browser, 3).await;
-    open_acts(&browser).await;
+    expand_actions(&browser).await;
     for view in ["ring", "tree", "way", "grid", "matrix", "writes", "space-time", "table"] {
         page::view(&browser, view).await;
         if view != "table" {
@@ -39,13 +39,13 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
         }
         check(&browser, &format!("lab-{view}")).await;
         check_wording(&browser).await;
-        browser.look(Look { height: 600, ..Look::DESKTOP }).await;
+        browser.viewport(Viewport { height: 600, ..Viewport::DESKTOP }).await;
         until(&format!("{view} to end above the timeline in a short window"), LIMIT, async || {
             (number(&browser, TIMELINE_OVERLAP).await < 0.0).then_some(())
         })
         .await;
     }
-    browser.look(Look::DESKTOP).await;
+    browser.viewport(Viewport::DESKTOP).await;
     browser.client().back().await.expect("failed to navigate back");
     is_chosen(&browser, "space-time").await;
     click(&browser, "help-open").await;
@@ -73,7 +73,7 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
 /// Uses only the keyboard, with reduced motion.
 #[tokio::test]
 async fn lab_is_usable_by_keyboard_alone() {
-    let (browser, _server) = lab_as(Look { reduced_motion: true, ..Look::DESKTOP }).await;
+    let (browser, _server) = lab_as(Viewport { reduced_motion: true, ..Viewport::DESKTOP }).await;
     browser.script("document.activeElement.blur()", vec![]).await;
     tab_to(&browser, "share-open").await;
     press(&browser, ENTER).await;

@@ -2,7 +2,7 @@
 //! and compares strategies. Controls are located by their visible text, not by test IDs. Each step is saved
 //! as a screenshot.
 
-use rumormill_e2e::{Browser, FileServer, Look, settings, until};
+use rumormill_e2e::{Browser, FileServer, Viewport, settings, until};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 /// Finds the first enabled, uncovered control whose text starts with the given words, scrolls to it and
 /// returns its centre.
-const IN_SIGHT: &str = "const [words, kinds] = arguments;
+const FIND_CONTROL: &str = "const [words, kinds] = arguments;
     for (const thing of document.querySelectorAll(kinds)) {
         const text = (thing.innerText || thing.getAttribute('aria-label') || '').trim();
         if (!text.startsWith(words) || thing.disabled || thing.ariaDisabled || !thing.checkVisibility()) continue;
@@ -25,7 +25,7 @@ const IN_SIGHT: &str = "const [words, kinds] = arguments;
 async fn press(browser: &Browser, words: &str) {
     let values = vec![json!(words), json!("button, nav a, label, summary")];
     let place = until(&format!("a control labelled “{words}”"), LIMIT, async || {
-        let place = browser.script(IN_SIGHT, values.clone()).await;
+        let place = browser.script(FIND_CONTROL, values.clone()).await;
         Some((place.get(0)?.as_f64()?, place.get(1)?.as_f64()?))
     })
     .await;
@@ -51,9 +51,9 @@ async fn read(browser: &Browser, words: &str) {
 #[tokio::test]
 async fn new_user_can_navigate_by_visible_text() {
     let server = FileServer::start(&settings::dist(), "/");
-    for (name, look) in [("visit", Look::DESKTOP), ("visit-phone", Look::PHONE)] {
+    for (name, viewport) in [("visit", Viewport::DESKTOP), ("visit-phone", Viewport::PHONE)] {
         let browser = Browser::start().await;
-        browser.look(look).await;
+        browser.viewport(viewport).await;
         browser.open(&server.url()).await;
         read(&browser, "hollow nodes do not yet").await;
         browser.screenshot(&format!("{name}-1-arrived")).await;
@@ -82,7 +82,7 @@ async fn new_user_can_navigate_by_visible_text() {
         assert!(link.as_str().is_some_and(|link| link.len() > server.url().len() + 20), "{link}");
         press(&browser, "Close").await;
 
-        if look.mobile {
+        if viewport.mobile {
             // Another test covers the Compare view on a desktop.
             press(&browser, "Compare strategies").await;
             read(&browser, "Use ").await;

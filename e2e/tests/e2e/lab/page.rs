@@ -1,7 +1,7 @@
 //! Helpers that operate the Lab's page, mostly through `data-testid` attributes.
 
 use fantoccini::{Locator, actions};
-use rumormill_e2e::{Browser, FileServer, Look, new_folder, settings, until};
+use rumormill_e2e::{Browser, FileServer, Viewport, settings, temp_dir, until};
 use serde_json::json;
 use std::{fs, path::PathBuf, time::Duration};
 
@@ -21,13 +21,13 @@ pub(super) const STATUS: &str = "[data-testid=status-chip]";
 
 /// Opens the Lab, paused at the start of its first preset. A `view` parameter in the URL skips the story.
 pub(crate) async fn lab() -> (Browser, FileServer) {
-    lab_as(Look::DESKTOP).await
+    lab_as(Viewport::DESKTOP).await
 }
 
-pub(super) async fn lab_as(look: Look) -> (Browser, FileServer) {
+pub(super) async fn lab_as(viewport: Viewport) -> (Browser, FileServer) {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
-    browser.look(look).await;
+    browser.viewport(viewport).await;
     browser.open(&format!("{}#/lab?view=grid", server.url())).await;
     browser.text(STATUS, |text| text == "No writes yet").await;
     view(&browser, "ring").await;
@@ -165,7 +165,7 @@ pub(super) async fn select(browser: &Browser, node: u32) {
 }
 
 /// Expands the additional actions of the selected node.
-pub(super) async fn open_acts(browser: &Browser) {
+pub(super) async fn expand_actions(browser: &Browser) {
     browser.script("document.querySelector('[data-testid=node-acts]').open = true", vec![]).await;
 }
 
@@ -194,8 +194,8 @@ pub(crate) struct Downloads(pub(super) PathBuf);
 
 impl Downloads {
     pub(crate) async fn of(browser: &Browser, name: &str) -> Self {
-        let folder = new_folder(name);
-        browser.save_in(&folder).await;
+        let folder = temp_dir(name);
+        browser.set_download_dir(&folder).await;
         Self(folder)
     }
 

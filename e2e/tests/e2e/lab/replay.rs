@@ -34,7 +34,7 @@ impl Trace {
               - {at_us: 8000000, act: heal}\n",
         );
         let trace = Self::new(name, b"");
-        let status = settings::node_program()
+        let status = settings::node_binary()
             .args(["sim", "run", "--trace"])
             .args([&trace.0, &scenario.0])
             .output()

@@ -71,7 +71,7 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let name = scenario.file_name().expect("the file has a name").to_string_lossy().into_owned();
     assert_eq!(command, format!("rumormill sim run {name}"));
     let traced = downloads.0.join("by-the-program.jsonl");
-    let output = settings::node_program()
+    let output = settings::node_binary()
         .args(["sim", "run", "--json", "--trace"])
         .args([&traced, &scenario])
         .output()
@@ -92,12 +92,12 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     assert_eq!(nodes.lines().count(), 41);
     browser.assert_quiet_console().await;
 
-    let other = browser.pass_on().await;
+    let other = browser.into_next().await;
     other.open(&link).await;
     is_the_same(&other, at, &hash).await;
     other.text(&by_testid("node-state"), |text| text == "DOWN").await;
     // In a new browser context, the scenario file opens the same run as the link.
-    let other = other.pass_on().await;
+    let other = other.into_next().await;
     other.open(&format!("{}#/replay", server.url())).await;
     let input = Locator::Css("[data-testid=trace-file]");
     let input = other.client().wait().at_most(LIMIT).for_element(input).await.expect("missing file input");

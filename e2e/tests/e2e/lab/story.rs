@@ -2,7 +2,7 @@
 
 use super::page::{LIMIT, by_testid, click, clock, drag, lab, ring, rounds, status, view};
 use crate::page_checks::{check, check_wording, with_axe};
-use rumormill_e2e::{FileServer, new_folder, until};
+use rumormill_e2e::{FileServer, temp_dir, until};
 use serde_json::json;
 use std::fs;
 
@@ -37,7 +37,7 @@ async fn run_with_a_dragged_node_can_be_embedded_cross_origin() {
     browser.text(&by_testid("share"), |text| text.contains("2 actions")).await;
     let link = browser.script("return document.getElementById('share-link').value", vec![]).await;
 
-    let folder = new_folder("host");
+    let folder = temp_dir("host");
     let page = format!(
         r#"<!doctype html><link rel="icon" href="data:,"><script src="{}rumormill-lab.js"></script><rumormill-lab run={link}></rumormill-lab>"#,
         server.url()

@@ -1,9 +1,9 @@
 //! The Lab on a phone with a touch screen.
 
-use super::page::{LIMIT, by_testid, click, lab_as, open_acts, ring};
+use super::page::{LIMIT, by_testid, click, expand_actions, lab_as, ring};
 use crate::page_checks::check_size;
 use fantoccini::Locator;
-use rumormill_e2e::{Browser, Look, until};
+use rumormill_e2e::{Browser, Viewport, until};
 use serde_json::json;
 use std::f64::consts::{PI, TAU};
 
@@ -20,22 +20,23 @@ async fn tap(browser: &Browser, node: u32) {
 
 #[tokio::test]
 async fn lab_is_usable_by_touch_on_a_phone() {
-    let (browser, _server) = lab_as(Look::PHONE).await;
+    let (browser, _server) = lab_as(Viewport::PHONE).await;
     // Tapping a node scrolls its actions into view.
     tap(&browser, 0).await;
     browser.text(&by_testid("inspector"), |text| text.contains("Node n00")).await;
-    let in_sight = "const crash = document.querySelector('[data-testid=node-crash]').getBoundingClientRect();
+    let is_visible =
+        "const crash = document.querySelector('[data-testid=node-crash]').getBoundingClientRect();
         const bar = document.querySelector('.timebar').getBoundingClientRect();
         const ring = document.querySelector('#ring').getBoundingClientRect();
         return crash.bottom < bar.top && ring.bottom > 200";
     until("the actions to scroll into view", LIMIT, async || {
-        (browser.script(in_sight, vec![]).await == json!(true)).then_some(())
+        (browser.script(is_visible, vec![]).await == json!(true)).then_some(())
     })
     .await;
-    open_acts(&browser).await;
+    expand_actions(&browser).await;
 
-    let narrow = Look { width: 320, height: 640, ..Look::PHONE };
-    browser.look(narrow).await;
+    let narrow = Viewport { width: 320, height: 640, ..Viewport::PHONE };
+    browser.viewport(narrow).await;
     check_size(&browser, narrow, "node").await;
     click(&browser, "node-close").await;
     for panel in ["settings", "events", "figures"] {
@@ -50,7 +51,7 @@ async fn lab_is_usable_by_touch_on_a_phone() {
     }
     click(&browser, "steps").await;
     check_size(&browser, narrow, "steps").await;
-    browser.look(Look::PHONE).await;
+    browser.viewport(Viewport::PHONE).await;
 
     browser.script("document.querySelector('[data-testid=cluster]').scrollIntoView()", vec![]).await;
     tap(&browser, 45).await;

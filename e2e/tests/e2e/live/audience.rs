@@ -1,6 +1,6 @@
 //! Audience mode (`demo --room`), in which phones join the cluster with a restricted token.
 
-use super::page::{LIMIT, open_again, there_is};
+use super::page::{LIMIT, open_second_tab, wait_for_element};
 use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, Cluster, until};
 
@@ -20,8 +20,8 @@ async fn phone_receives_rumor_and_its_token_grants_nothing_else() {
     browser.click("[data-testid=room-rumor]").await;
     browser.text("[data-testid=room]", |text| text.contains("You started")).await;
 
-    open_again(&browser).await;
-    there_is(&browser, "[data-testid=room].has-heard").await;
+    open_second_tab(&browser).await;
+    wait_for_element(&browser, "[data-testid=room].has-heard").await;
     browser
         .text("[data-testid=room]", |text| text.contains("Heard from n") && text.contains("rumors = 1"))
         .await;

@@ -1,6 +1,6 @@
 //! Sharing and export from the Live view.
 
-use super::page::{cluster_page, has_members, set_in_page, show_table, there_is, view};
+use super::page::{cluster_page, set_in_page, show_table, view, wait_for_element, wait_for_members};
 use crate::lab::page::{Downloads, click};
 use crate::page_checks::{check, with_axe};
 use rumormill_core::{TraceEvent, TraceRecord};
@@ -13,12 +13,12 @@ async fn link_picture_tables_and_recording_are_exported() {
     with_axe(&browser).await;
     let downloads = Downloads::of(&browser, "live-export").await;
     show_table(&browser).await;
-    has_members(&browser, "alive", 3).await;
+    wait_for_members(&browser, "alive", 3).await;
     set_in_page(&browser, "color", "teal").await;
-    there_is(&browser, "[data-testid=live-fate][data-fate=done]").await;
+    wait_for_element(&browser, "[data-testid=live-fate][data-fate=done]").await;
     browser.click("[data-testid=live-member-n2]").await;
     click(&browser, "live-share").await;
-    there_is(&browser, "[data-testid=save-picture]:disabled").await;
+    wait_for_element(&browser, "[data-testid=save-picture]:disabled").await;
     let link = "return document.querySelector('[data-testid=share-link]').value";
     let link = browser.script(link, vec![]).await;
     let link = link.as_str().expect("the field's value is a string");
@@ -46,7 +46,7 @@ async fn link_picture_tables_and_recording_are_exported() {
     click(&browser, "live-export-close").await;
 
     view(&browser, "ring").await;
-    there_is(&browser, "[data-testid=live-ring]").await;
+    wait_for_element(&browser, "[data-testid=live-ring]").await;
     click(&browser, "live-share").await;
     click(&browser, "save-picture").await;
     let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");

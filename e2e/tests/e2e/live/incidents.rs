@@ -1,6 +1,6 @@
 //! A dashboard that is opened after an incident shows the incident and the stored keys.
 
-use super::page::{LIMIT, beside, count, fill, kill, quick_cluster};
+use super::page::{LIMIT, count, fill, kill, open_panel, quick_cluster};
 use crate::page_checks::{check, with_axe};
 use reqwest::Method;
 use rumormill_e2e::{Browser, until};
@@ -39,7 +39,7 @@ async fn earlier_incidents_and_all_keys_are_shown() {
     with_axe(&browser).await;
     check(&browser, "live-keys-wide").await;
 
-    beside(&browser, "members").await;
+    open_panel(&browser, "members").await;
     browser.click("[data-testid=live-member-n3]").await;
     let is_told = |text: &str| {
         text.starts_with("Down, missed by n")
@@ -48,7 +48,7 @@ async fn earlier_incidents_and_all_keys_are_shown() {
     };
     browser.text("[data-testid=live-inspector-trouble]", is_told).await;
     browser.click("[data-testid=live-deselect]").await;
-    beside(&browser, "events").await;
+    open_panel(&browser, "events").await;
     browser.text("[data-testid=live-incidents] li", |text| text.contains("n3 is down, missed by n")).await;
     browser.text("[data-testid=live-event-list]", |text| text.contains("-259”")).await;
     browser.assert_quiet_console().await;

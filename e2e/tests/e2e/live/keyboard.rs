@@ -1,6 +1,6 @@
 //! Keyboard operation of the Live view, and the setting that disables single-key shortcuts.
 
-use super::page::{LIMIT, address, count, is_in_state, quick_cluster, there_is};
+use super::page::{LIMIT, address, count, quick_cluster, wait_for_element, wait_for_state};
 use crate::lab::page::{ENTER, ESCAPE, RIGHT, TAB, by_testid, click, focused, press, tab_to};
 use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, FileServer, settings, until};
@@ -19,12 +19,12 @@ async fn live_is_usable_by_keyboard_alone() {
     let cluster = quick_cluster(3, &server.url()).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live", server.url())).await;
-    there_is(&browser, &by_testid("live-address")).await;
+    wait_for_element(&browser, &by_testid("live-address")).await;
     with_axe(&browser).await;
     tab_to(&browser, "live-address").await;
     press(&browser, &address(&cluster, 0)).await;
     press(&browser, ENTER).await;
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
 
     until("the diagram to have the focus", LIMIT, async || {
         (focused(&browser).await == "live-members").then_some(())
@@ -36,7 +36,7 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, TAB).await;
     press(&browser, "teal").await;
     press(&browser, ENTER).await;
-    there_is(&browser, "[data-testid=live-fate][data-fate=done]").await;
+    wait_for_element(&browser, "[data-testid=live-fate][data-fate=done]").await;
 
     press(&browser, TAB).await;
     for (key, shown) in [
@@ -48,10 +48,10 @@ async fn live_is_usable_by_keyboard_alone() {
         ("7", "live-members-table"),
     ] {
         press(&browser, key).await;
-        there_is(&browser, &by_testid(shown)).await;
+        wait_for_element(&browser, &by_testid(shown)).await;
     }
     press(&browser, "1").await;
-    there_is(&browser, &by_testid("live-ring")).await;
+    wait_for_element(&browser, &by_testid("live-ring")).await;
     click(&browser, "live-steps").await;
     tab_to(&browser, "live-ring").await;
     press(&browser, RIGHT).await;
@@ -59,21 +59,21 @@ async fn live_is_usable_by_keyboard_alone() {
     browser.text(&by_testid("live-inspector"), |text| text.contains("Member n2")).await;
 
     press(&browser, " ").await;
-    there_is(&browser, "[data-testid=live-time][data-time=paused]").await;
+    wait_for_element(&browser, "[data-testid=live-time][data-time=paused]").await;
     press(&browser, ",").await;
-    there_is(&browser, "[data-testid=live-time][data-time=paused]").await;
+    wait_for_element(&browser, "[data-testid=live-time][data-time=paused]").await;
     press(&browser, "p").await;
-    there_is(&browser, "[data-testid=live-time]:is([data-time=behind], [data-time=following])").await;
+    wait_for_element(&browser, "[data-testid=live-time]:is([data-time=behind], [data-time=following])").await;
     press(&browser, "g").await;
-    there_is(&browser, "[data-testid=live-to-start][aria-disabled=true]").await;
+    wait_for_element(&browser, "[data-testid=live-to-start][aria-disabled=true]").await;
     press(&browser, "G").await;
     is_gone(&browser, "live-events-behind").await;
     press(&browser, " ").await;
-    there_is(&browser, "[data-testid=live-time][data-time=paused]").await;
+    wait_for_element(&browser, "[data-testid=live-time][data-time=paused]").await;
     press(&browser, " ").await;
     is_gone(&browser, "live-events-behind").await;
     press(&browser, ESCAPE).await;
-    there_is(&browser, "[data-beside=keys]").await;
+    wait_for_element(&browser, "[data-beside=keys]").await;
 
     press(&browser, "/").await;
     until("the search field", LIMIT, async || (focused(&browser).await == "live-event-words").then_some(()))
@@ -81,7 +81,7 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, "2w").await;
     let typed = browser.script("return document.activeElement.value", vec![]).await;
     assert_eq!(typed, json!("2w"), "typing in a field must not trigger shortcuts");
-    there_is(&browser, &by_testid("live-ring")).await;
+    wait_for_element(&browser, &by_testid("live-ring")).await;
 
     press(&browser, TAB).await;
     press(&browser, "?").await;
@@ -93,7 +93,7 @@ async fn live_is_usable_by_keyboard_alone() {
     is_gone(&browser, "live-help").await;
     press(&browser, "7").await;
     press(&browser, "?").await;
-    there_is(&browser, &by_testid("live-help")).await;
+    wait_for_element(&browser, &by_testid("live-help")).await;
     assert_eq!(
         count(&browser, &by_testid("live-members-table")).await,
         0,
@@ -103,19 +103,19 @@ async fn live_is_usable_by_keyboard_alone() {
 
     // The setting applies to all views, including those that are already open.
     browser.script("location.hash = '#/lab'", vec![]).await;
-    there_is(&browser, &by_testid("lab")).await;
+    wait_for_element(&browser, &by_testid("lab")).await;
     let shown = "return document.querySelector('[data-testid=view]').value";
     press(&browser, "7").await;
     press(&browser, "?").await;
-    there_is(&browser, &by_testid("help")).await;
+    wait_for_element(&browser, &by_testid("help")).await;
     assert_eq!(browser.script(shown, vec![]).await, json!("tree"));
     tab_to(&browser, "keys-on").await;
     press(&browser, " ").await;
     press(&browser, ESCAPE).await;
     is_gone(&browser, "help").await;
     browser.client().back().await.expect("failed to navigate back");
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     press(&browser, "7").await;
-    there_is(&browser, &by_testid("live-members-table")).await;
+    wait_for_element(&browser, &by_testid("live-members-table")).await;
     browser.assert_quiet_console().await;
 }

@@ -1,7 +1,8 @@
 //! Creating a simulated model of a live cluster.
 
 use super::page::{
-    all_answer, choose, cluster_page, fill, has_members, kill, set_in_page, show_table, there_is,
+    choose, cluster_page, fill, kill, set_in_page, show_table, wait_for_all_nodes, wait_for_element,
+    wait_for_members,
 };
 use crate::lab::page::{self as lab, by_testid, click};
 use rumormill_e2e::until;
@@ -14,15 +15,15 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
     let fanout = json!({ "fanout": 3 });
     cluster.send(0, reqwest::Method::PATCH, "config", &fanout).await;
     set_in_page(&browser, "config/color", "teal").await;
-    there_is(&browser, "[data-testid='live-value-config/color']").await;
+    wait_for_element(&browser, "[data-testid='live-value-config/color']").await;
     choose(&browser, "[data-testid=live-write-insert]").await;
     fill(&browser, "[data-testid=live-key]", "tags").await;
     fill(&browser, "[data-testid=live-content]", "blue").await;
     browser.click("[data-testid=live-write-send]").await;
-    all_answer(&cluster, "sets/tags", "elements", json!(["blue"])).await;
+    wait_for_all_nodes(&cluster, "sets/tags", "elements", json!(["blue"])).await;
     show_table(&browser).await;
     kill(&cluster, 3).await;
-    has_members(&browser, "down", 1).await;
+    wait_for_members(&browser, "down", 1).await;
     // Waits for a few rounds, so that round-trip times have been measured.
     until("some rounds", Duration::from_secs(30), async || {
         let status = cluster.get(0, "status").await?;
@@ -81,6 +82,6 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
         browser.client().back().await.expect("failed to navigate back");
     }
     assert_eq!(browser.script("return location.hash.startsWith('#/live')", vec![]).await, json!(true));
-    there_is(&browser, "[data-testid=live][data-state=live]").await;
+    wait_for_element(&browser, "[data-testid=live][data-state=live]").await;
     browser.assert_quiet_console().await;
 }

@@ -1,19 +1,22 @@
 //! A browser tab as a member of a real cluster.
 
-use super::page::{LIMIT, all_answer, beside, choose, cluster_page, fill, open_again, set_in_page, there_is};
-use rumormill_e2e::{Browser, Cluster, Look, settings, until};
+use super::page::{
+    LIMIT, choose, cluster_page, fill, open_panel, open_second_tab, set_in_page, wait_for_all_nodes,
+    wait_for_element,
+};
+use rumormill_e2e::{Browser, Cluster, Viewport, settings, until};
 use serde_json::{Value, json};
 
 /// Joins the cluster from the tab and returns the tab's member name.
 pub(super) async fn join(browser: &Browser) -> String {
-    beside(browser, "tab").await;
+    open_panel(browser, "tab").await;
     browser.click("[data-testid=live-join]").await;
     is_member(browser).await
 }
 
 pub(super) async fn is_member(browser: &Browser) -> String {
-    there_is(browser, "[data-testid=live-tab][data-state=member]").await;
-    beside(browser, "tab").await;
+    wait_for_element(browser, "[data-testid=live-tab][data-state=member]").await;
+    open_panel(browser, "tab").await;
     browser.text("[data-testid=live-tab-name]", |name| name.starts_with("tab-")).await
 }
 
@@ -30,7 +33,7 @@ async fn wait_for_status(cluster: &Cluster, node: u16, name: &str, status: &str)
 /// Runs a `rumormill` command against a node and returns its output.
 fn rumormill(cluster: &Cluster, node: u16, words: &[&str]) -> String {
     let url = cluster.url(node);
-    let output = settings::node_program().args(words).args(["--insecure", "--url", &url]).output();
+    let output = settings::node_binary().args(words).args(["--insecure", "--url", &url]).output();
     let output = output.expect("failed to run the binary");
     assert!(output.status.success(), "{words:?}: {output:?}");
     String::from_utf8(output.stdout).expect("the output is UTF-8")
@@ -51,8 +54,8 @@ async fn tab_joins_writes_and_leaves() {
 
     choose(&browser, "[data-testid=live-as-tab]").await;
     set_in_page(&browser, "from/tab", "hello").await;
-    there_is(&browser, "[data-testid=live-fate][data-fate=done]").await;
-    all_answer(&cluster, "keys/from%2Ftab", "value", json!("hello")).await;
+    wait_for_element(&browser, "[data-testid=live-fate][data-fate=done]").await;
+    wait_for_all_nodes(&cluster, "keys/from%2Ftab", "value", json!("hello")).await;
     assert_eq!(rumormill(&cluster, 2, &["get", "from/tab"]).trim(), "hello");
     let entry = cluster.get(2, "keys/from%2Ftab").await.expect("missing key");
     assert_eq!(entry["author"], json!(name), "the tab is the writer");
@@ -62,29 +65,29 @@ async fn tab_joins_writes_and_leaves() {
     fill(&browser, "[data-testid=live-key]", "visits").await;
     fill(&browser, "[data-testid=live-content]", "3").await;
     browser.click("[data-testid=live-write-send]").await;
-    all_answer(&cluster, "counters/visits", "value", json!(3)).await;
+    wait_for_all_nodes(&cluster, "counters/visits", "value", json!(3)).await;
     choose(&browser, "[data-testid=live-write-set]").await;
     set_in_page(&browser, "visits", "no counter").await;
     browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("counter")).await;
     cluster.send(0, reqwest::Method::POST, "counters/visits", &json!({ "by": 4 })).await;
     browser.text("[data-testid=live-value-visits]", |text| text == "7").await;
-    beside(&browser, "tab").await;
+    open_panel(&browser, "tab").await;
     browser.text("[data-testid=live-tab-facts]", |text| text.contains("in sync with the node")).await;
-    for (shot, look) in [
-        ("live-member", Look::DESKTOP),
-        ("live-member-dark", Look::DESKTOP.dark()),
-        ("live-member-phone", Look::PHONE),
+    for (shot, viewport) in [
+        ("live-member", Viewport::DESKTOP),
+        ("live-member-dark", Viewport::DESKTOP.dark()),
+        ("live-member-phone", Viewport::PHONE),
     ] {
-        browser.look(look).await;
+        browser.viewport(viewport).await;
         browser.screenshot(shot).await;
     }
-    browser.look(Look::DESKTOP).await;
+    browser.viewport(Viewport::DESKTOP).await;
 
     browser.click("[data-testid=live-tab-leave]").await;
     for node in 0..3 {
         wait_for_status(&cluster, node, &name, "left").await;
     }
-    there_is(&browser, "[data-testid=live-tab][data-state=none]").await;
+    wait_for_element(&browser, "[data-testid=live-tab][data-state=none]").await;
     browser.assert_quiet_console().await;
 }
 
@@ -121,7 +124,7 @@ async fn duplicated_tab_is_a_separate_member() {
     let (cluster, _server, browser) = cluster_page(3).await;
     let name = join(&browser).await;
     // Like "Duplicate tab", this copies the tab's session storage.
-    open_again(&browser).await;
+    open_second_tab(&browser).await;
     let other = join(&browser).await;
     assert_ne!(other, name);
     wait_for_status(&cluster, 2, &other, "alive").await;

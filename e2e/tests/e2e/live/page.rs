@@ -29,7 +29,7 @@ pub(super) async fn cluster_and_page(nodes: u16) -> (Cluster, Browser) {
     let cluster = Cluster::demo(nodes, &QUICK).await;
     let browser = Browser::start().await;
     browser.open(&cluster.url(0)).await;
-    is_seen_by(&browser, "n1").await;
+    wait_for_observed_node(&browser, "n1").await;
     (cluster, browser)
 }
 
@@ -39,17 +39,17 @@ pub(super) async fn cluster_page(nodes: u16) -> (Cluster, FileServer, Browser) {
     let cluster = quick_cluster(nodes, &server.url()).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live?node={}", server.url(), address(&cluster, 0))).await;
-    is_seen_by(&browser, "n1").await;
+    wait_for_observed_node(&browser, "n1").await;
     (cluster, server, browser)
 }
 
-pub(super) async fn is_seen_by(browser: &Browser, node: &str) {
+pub(super) async fn wait_for_observed_node(browser: &Browser, node: &str) {
     browser.text("[data-testid=source-facts]", |facts| facts.contains(&format!("as seen by {node} "))).await;
-    is_in_state(browser, "live").await;
+    wait_for_state(browser, "live").await;
 }
 
 /// Waits until the *See through* selector shows `wanted`.
-pub(super) async fn see_through_says(browser: &Browser, wanted: &str) {
+pub(super) async fn wait_for_node_selector(browser: &Browser, wanted: &str) {
     let shown =
         "return document.querySelector('[data-testid=live-through]')?.selectedOptions[0]?.textContent ?? ''";
     let mut said = json!(null);
@@ -61,7 +61,7 @@ pub(super) async fn see_through_says(browser: &Browser, wanted: &str) {
 }
 
 /// Selects a member in the *See through* selector.
-pub(super) async fn see_through(browser: &Browser, node: &str) {
+pub(super) async fn observe_node(browser: &Browser, node: &str) {
     let css = format!("[data-testid=live-through] option[value={node}]");
     until(&format!("{node} to be offered"), LIMIT, async || {
         browser.client().find(Locator::Css(&css)).await.ok()?.click().await.ok()
@@ -70,11 +70,11 @@ pub(super) async fn see_through(browser: &Browser, node: &str) {
 }
 
 /// Waits for a connection state: `idle`, `connecting`, `live` or `waiting`.
-pub(super) async fn is_in_state(browser: &Browser, state: &str) {
-    there_is(browser, &format!("[data-testid=live][data-state={state}]")).await;
+pub(super) async fn wait_for_state(browser: &Browser, state: &str) {
+    wait_for_element(browser, &format!("[data-testid=live][data-state={state}]")).await;
 }
 
-pub(super) async fn there_is(browser: &Browser, css: &str) {
+pub(super) async fn wait_for_element(browser: &Browser, css: &str) {
     until(css, LIMIT, async || (count(browser, css).await > 0).then_some(())).await;
 }
 
@@ -85,7 +85,7 @@ pub(super) async fn count(browser: &Browser, css: &str) -> u64 {
 }
 
 /// Waits until `wanted` members have the given health. The table view must be open.
-pub(super) async fn has_members(browser: &Browser, health: &str, wanted: u64) {
+pub(super) async fn wait_for_members(browser: &Browser, health: &str, wanted: u64) {
     let css = format!("[data-testid=live-member][data-health={health}]");
     until(&format!("{wanted} members {health}"), LIMIT, async || {
         (count(browser, &css).await == wanted).then_some(())
@@ -95,20 +95,20 @@ pub(super) async fn has_members(browser: &Browser, health: &str, wanted: u64) {
 
 pub(super) async fn show_table(browser: &Browser) {
     view(browser, "table").await;
-    there_is(browser, "[data-testid=live-members-table]").await;
+    wait_for_element(browser, "[data-testid=live-members-table]").await;
 }
 
 /// Switches to another view of the members.
 pub(super) async fn view(browser: &Browser, name: &str) {
-    there_is(browser, "[data-testid=live-view]").await;
+    wait_for_element(browser, "[data-testid=live-view]").await;
     set(browser, "live-view", name).await;
 }
 
 /// Opens a side panel: `keys`, `spread`, `events`, `services`, `traffic` or `tab`.
-pub(super) async fn beside(browser: &Browser, what: &str) {
+pub(super) async fn open_panel(browser: &Browser, what: &str) {
     let name = if what == "keys" { "live-back".to_owned() } else { format!("live-open-{what}") };
     choose(browser, &by_testid(&name)).await;
-    there_is(browser, &format!("[data-beside={what}]")).await;
+    wait_for_element(browser, &format!("[data-beside={what}]")).await;
 }
 
 /// Shows the address field, which is hidden while the page is connected.
@@ -116,18 +116,18 @@ pub(super) async fn show_address(browser: &Browser) {
     if count(browser, "[data-testid=live-address]").await == 0 {
         set(browser, "live-through", "…").await;
     }
-    there_is(browser, "[data-testid=live-address]").await;
+    wait_for_element(browser, "[data-testid=live-address]").await;
 }
 
 /// Clicks an element from a script. Radio buttons need this because they are transparent.
 pub(super) async fn choose(browser: &Browser, css: &str) {
-    there_is(browser, css).await;
+    wait_for_element(browser, css).await;
     browser.script("document.querySelector(arguments[0]).click()", vec![json!(css)]).await;
 }
 
 /// Replaces the content of a field by typing.
 pub(super) async fn fill(browser: &Browser, css: &str, text: &str) {
-    there_is(browser, css).await;
+    wait_for_element(browser, css).await;
     browser.script("document.querySelector(arguments[0]).select()", vec![json!(css)]).await;
     let field = browser.client().find(Locator::Css(css)).await.expect("missing field");
     field.send_keys(text).await.expect("failed to type");
@@ -140,7 +140,7 @@ pub(super) async fn connect_to(browser: &Browser, address: &str) {
 }
 
 pub(super) async fn set_in_page(browser: &Browser, key: &str, value: &str) {
-    beside(browser, "keys").await;
+    open_panel(browser, "keys").await;
     choose(browser, "[data-testid=live-write-set]").await;
     fill(browser, "[data-testid=live-key]", key).await;
     fill(browser, "[data-testid=live-content]", value).await;
@@ -148,7 +148,7 @@ pub(super) async fn set_in_page(browser: &Browser, key: &str, value: &str) {
 }
 
 /// Waits until `field` in every node's response for `path` equals `wanted`.
-pub(super) async fn all_answer(cluster: &Cluster, path: &str, field: &str, wanted: Value) {
+pub(super) async fn wait_for_all_nodes(cluster: &Cluster, path: &str, field: &str, wanted: Value) {
     for node in 0..cluster.nodes() {
         until(&format!("node {node} to return {wanted} for {path}"), LIMIT, async || {
             (cluster.get(node, path).await?[field] == wanted).then_some(())
@@ -192,7 +192,7 @@ fn signal(pid: &str, signal: &str) {
 
 /// Asserts that the console has no warnings or errors, except for failed requests to the addresses in
 /// `refusing`.
-pub(super) async fn assert_quiet_but_for(browser: &Browser, refusing: &[String]) {
+pub(super) async fn assert_quiet_console_except(browser: &Browser, refusing: &[String]) {
     let mut messages = browser.console().await;
     messages.retain(|message| matches!(message.level.as_str(), "SEVERE" | "WARNING"));
     let is_about = |text: &str, at: &String| {
@@ -213,7 +213,7 @@ pub(super) struct Running(Child);
 
 impl Running {
     pub(super) fn node(name: &str, listen: &str, join: &str) -> Self {
-        let child = settings::node_program()
+        let child = settings::node_binary()
             .args(["run", "--insecure", "--name", name, "--listen", listen])
             .args(["--join", &format!("ws://{join}/gossip"), "--log", "warn"])
             .stdin(Stdio::null())
@@ -231,7 +231,7 @@ impl Drop for Running {
 }
 
 /// Starts a server that sends the same response to every request, and returns its address.
-pub(super) fn answering(status: &str, headers: &str, body: &str) -> SocketAddr {
+pub(super) fn serve_response(status: &str, headers: &str, body: &str) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
     let address = listener.local_addr().expect("a bound listener has an address");
     let length = body.len();
@@ -249,7 +249,7 @@ pub(super) fn answering(status: &str, headers: &str, body: &str) -> SocketAddr {
 }
 
 /// Opens the current URL in a new tab and switches to it.
-pub(super) async fn open_again(browser: &Browser) {
+pub(super) async fn open_second_tab(browser: &Browser) {
     let before = browser.client().windows().await.expect("the browser lists its windows");
     browser.script("window.open(location.href)", vec![]).await;
     let opened = until("the second tab", LIMIT, async || {

@@ -1,6 +1,6 @@
 //! The measured propagation of a write, compared with the simulator's prediction.
 
-use super::page::{LIMIT, beside, cluster_page, count, set_in_page, there_is};
+use super::page::{LIMIT, cluster_page, count, open_panel, set_in_page, wait_for_element};
 use rumormill_e2e::until;
 use std::time::Duration;
 
@@ -17,8 +17,9 @@ async fn measured_propagation_is_drawn_over_simulated_band() {
     })
     .await;
     set_in_page(&browser, "config/color", "teal").await;
-    there_is(&browser, "[data-testid=live-spread-body][data-key='config/color'][data-informed='5']").await;
-    beside(&browser, "spread").await;
+    wait_for_element(&browser, "[data-testid=live-spread-body][data-key='config/color'][data-informed='5']")
+        .await;
+    open_panel(&browser, "spread").await;
     until("a hundred simulated runs", SIMULATED, async || {
         (count(&browser, "[data-testid=live-spread-body][data-state=done]").await > 0).then_some(())
     })
@@ -51,16 +52,16 @@ async fn measured_propagation_is_drawn_over_simulated_band() {
 
     browser.script("document.querySelector('[data-testid=live-arrivals]').open = true", vec![]).await;
     for member in ["n2", "n3", "n4", "n5"] {
-        there_is(&browser, &format!("[data-testid=live-arrival][data-member={member}]")).await;
+        wait_for_element(&browser, &format!("[data-testid=live-arrival][data-member={member}]")).await;
     }
     browser.text("[data-testid=live-arrivals]", |text| text.matches('±').count() == 4).await;
     browser.screenshot("live-spread").await;
 
     // A rejected write leaves the previous write on display. A successful one replaces it.
     set_in_page(&browser, &"k".repeat(300), "x").await;
-    there_is(&browser, "[data-testid=live-fate][data-fate=refused]").await;
-    there_is(&browser, "[data-testid=live-spread-body][data-key='config/color']").await;
+    wait_for_element(&browser, "[data-testid=live-fate][data-fate=refused]").await;
+    wait_for_element(&browser, "[data-testid=live-spread-body][data-key='config/color']").await;
     set_in_page(&browser, "other", "1").await;
-    there_is(&browser, "[data-testid=live-spread-body][data-key=other][data-informed='5']").await;
+    wait_for_element(&browser, "[data-testid=live-spread-body][data-key=other][data-informed='5']").await;
     browser.assert_quiet_console().await;
 }

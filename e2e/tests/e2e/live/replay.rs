@@ -1,6 +1,6 @@
 //! Replay of the traces that the members of a live cluster have recorded.
 
-use super::page::{all_answer, cluster_page, has_members, is_in_state, kill, show_table};
+use super::page::{cluster_page, kill, show_table, wait_for_all_nodes, wait_for_members, wait_for_state};
 use crate::lab::page::{by_testid, click, step, view};
 use reqwest::Method;
 use rumormill_e2e::Browser;
@@ -18,12 +18,12 @@ async fn is_at(browser: &Browser, place: &str) -> bool {
 async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     let (cluster, _server, browser) = cluster_page(4).await;
     show_table(&browser).await;
-    has_members(&browser, "alive", 4).await;
+    wait_for_members(&browser, "alive", 4).await;
     let (status, answer) = cluster.send(3, Method::PUT, "keys/color", &json!({ "value": "teal" })).await;
     assert!((200..300).contains(&status), "{status}: {answer}");
-    all_answer(&cluster, "keys/color", "value", json!("teal")).await;
+    wait_for_all_nodes(&cluster, "keys/color", "value", json!("teal")).await;
     kill(&cluster, 3).await;
-    has_members(&browser, "down", 1).await;
+    wait_for_members(&browser, "down", 1).await;
 
     browser.click("[data-testid=live-replay]").await;
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
@@ -50,6 +50,6 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
         browser.client().back().await.expect("failed to navigate back");
     }
     assert!(is_at(&browser, "#/live").await);
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 }

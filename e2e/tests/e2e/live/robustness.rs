@@ -4,8 +4,8 @@
 
 use super::mock_node::{Behaviour, FIRST_SECOND, Fake};
 use super::page::{
-    LIMIT, beside, choose, connect_to, count, fill, is_in_state, is_seen_by, set_in_page, show_address,
-    show_table, there_is,
+    LIMIT, choose, connect_to, count, fill, open_panel, set_in_page, show_address, show_table,
+    wait_for_element, wait_for_observed_node, wait_for_state,
 };
 use rumormill_e2e::{Browser, FileServer, settings, until};
 use serde_json::{Value, json};
@@ -35,7 +35,7 @@ async fn page_of(fake: &Fake) -> (FileServer, Browser) {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live?node={}", server.url(), fake.address())).await;
-    is_seen_by(&browser, "fake").await;
+    wait_for_observed_node(&browser, "fake").await;
     (server, browser)
 }
 
@@ -59,7 +59,7 @@ async fn event_flood_is_sampled_and_page_stays_responsive() {
     browser.script(frames, vec![]).await;
     let before = fake.updates_sent();
     until_updates_sent(&fake, before + 60, LIMIT).await;
-    beside(&browser, "events").await;
+    open_panel(&browser, "events").await;
     browser.text("[data-testid=live-events-flood]", |text| text.contains("the newest 2,000 are kept")).await;
     browser.text("[data-testid=live-events-dropped]", |text| text.contains("dropped at source")).await;
     let spans = browser.script("return window.frames_ms.sort((a, b) => a - b)", vec![]).await;
@@ -75,14 +75,14 @@ async fn event_flood_is_sampled_and_page_stays_responsive() {
     browser.text("[data-testid=live-events-behind]", |text| text.contains("behind")).await;
     browser.click("[data-testid=live-events-pause]").await;
     show_table(&browser).await;
-    beside(&browser, "keys").await;
+    open_panel(&browser, "keys").await;
     browser.text("[data-testid=live-value-kept]", |text| text != "0").await;
     let lines = count(&browser, "[data-testid=live-event-list] li").await;
     assert!(lines <= 400, "{lines} lines are in the page");
     browser.screenshot("live-flood").await;
     show_address(&browser).await;
     browser.click("[data-testid=live-disconnect]").await;
-    is_in_state(&browser, "idle").await;
+    wait_for_state(&browser, "idle").await;
     browser.assert_quiet_console().await;
 }
 
@@ -108,9 +108,9 @@ async fn invalid_frames_are_reported_and_data_is_kept() {
             })
             .await;
         assert!(trouble.contains("open the dashboard that the node itself serves"), "{trouble}");
-        is_in_state(&browser, "waiting").await;
+        wait_for_state(&browser, "waiting").await;
         browser.text("[data-testid=live-value-kept]", |text| text == "0").await;
-        there_is(&browser, ".live-body.is-stale").await;
+        wait_for_element(&browser, ".live-body.is-stale").await;
     }
     browser.screenshot("live-damaged").await;
     browser.assert_quiet_console().await;
@@ -123,7 +123,7 @@ async fn different_cluster_at_same_address_is_reported() {
     browser.text("[data-testid=source-facts]", |facts| facts.contains("cluster before")).await;
     let address = first.address();
     drop(first);
-    is_in_state(&browser, "waiting").await;
+    wait_for_state(&browser, "waiting").await;
     let _second = until("the port to be free", LIMIT, async || {
         // The old connections may keep the port in use briefly.
         let free = std::net::TcpListener::bind(address).is_ok();
@@ -138,7 +138,7 @@ async fn different_cluster_at_same_address_is_reported() {
         .text("[data-testid=live-other-cluster]", |text| text.contains("belongs to cluster after now"))
         .await;
     assert!(words.contains("a node of cluster before"), "{words}");
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     browser.screenshot("live-other-cluster").await;
     browser.click("[data-testid=live-other-cluster-close]").await;
     until("the notice to close", LIMIT, async || {
@@ -179,7 +179,7 @@ async fn rejected_write_shows_reason_and_keeps_input() {
     browser.click("[data-testid=live-delete-sure]").await;
     browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("delete kept")).await;
     assert_eq!(count(&browser, "[data-testid=live-fate]").await, 1, "the second result replaces the first");
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 }
 
@@ -190,12 +190,12 @@ async fn frozen_tab_catches_up_after_ten_minutes() {
     let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
     let fake = Fake::start(behaviour).await;
     let (_server, browser) = page_of(&fake).await;
-    there_is(&browser, "[data-testid=live-event-list] li").await;
+    wait_for_element(&browser, "[data-testid=live-event-list] li").await;
     let before = fake.updates_sent();
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" })).await;
     until_updates_sent(&fake, before + 600, LIMIT).await;
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "active" })).await;
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     // Chromium may have closed the frozen tab's connection and logged that, in which case the page has
     // reconnected. In both cases the newest event must be from after the ten minutes, by the node's clock.
     let newest =
@@ -227,7 +227,7 @@ async fn https_page_explains_blocked_plain_connection() {
     browser.screenshot("live-mixed-content").await;
     fill(&browser, "[data-testid=live-address]", &format!("ws://{}", fake.address())).await;
     choose(&browser, "[data-testid=live-connect]").await;
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
 }
 
 #[tokio::test]
@@ -249,7 +249,7 @@ async fn blocked_storage_is_reported_and_page_still_works() {
     browser
         .script("location.hash = arguments[0]", vec![json!(format!("#/live?node={}", fake.address()))])
         .await;
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     browser
         .text("[data-testid=live] [data-testid=source-facts]", |facts| facts.contains("as seen by fake"))
         .await;
@@ -269,7 +269,7 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     browser.devtools("Performance.enable", json!({})).await;
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": WATCH_MEMORY })).await;
     browser.open(&format!("{}#/live?node={}", server.url(), fake.address())).await;
-    is_seen_by(&browser, "fake").await;
+    wait_for_observed_node(&browser, "fake").await;
     let mut taken = Vec::new();
     // The page's history is full after ten minutes, so the baseline is taken later.
     for seconds in [900, 1_200, 1_800, 2_400, 3_000, 3_600] {
@@ -285,7 +285,7 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     assert!(last.elements < first.elements + 500, "{taken:?}");
     assert!(last.listeners < first.listeners + 100, "{taken:?}");
     assert!(last.heap < first.heap + 4_000_000, "{taken:?}");
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 }
 

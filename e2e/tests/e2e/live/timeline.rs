@@ -1,13 +1,13 @@
 //! The timeline of the Live view.
 
-use super::page::{all_answer, cluster_page, count, is_in_state, set_in_page, there_is};
+use super::page::{cluster_page, count, set_in_page, wait_for_all_nodes, wait_for_element, wait_for_state};
 use crate::lab::page::click;
 use reqwest::Method;
 use rumormill_e2e::Browser;
 use serde_json::json;
 
 async fn is_at(browser: &Browser, time: &str) {
-    there_is(browser, &format!("[data-testid=live-time][data-time={time}]")).await;
+    wait_for_element(browser, &format!("[data-testid=live-time][data-time={time}]")).await;
 }
 
 #[tokio::test]
@@ -22,7 +22,7 @@ async fn timeline_pauses_rewinds_and_resumes() {
     is_at(&browser, "paused").await;
     let (status, _) = cluster.send(2, Method::PUT, "keys/color", &json!({ "value": "red" })).await;
     assert_eq!(status, 200);
-    all_answer(&cluster, "keys/color", "value", json!("red")).await;
+    wait_for_all_nodes(&cluster, "keys/color", "value", json!("red")).await;
     browser
         .text("[data-testid=live-clock]", |text| text.contains("behind") && !text.contains(" 0 events"))
         .await;
@@ -47,7 +47,7 @@ async fn timeline_pauses_rewinds_and_resumes() {
     click(&browser, "live-steps").await;
     click(&browser, "live-to-start").await;
     is_at(&browser, "paused").await;
-    there_is(&browser, "[data-testid=live-to-start][aria-disabled=true]").await;
+    wait_for_element(&browser, "[data-testid=live-to-start][aria-disabled=true]").await;
     assert_eq!(count(&browser, "[data-testid=live-value-color]").await, 0);
     click(&browser, "live-go-on").await;
     is_at(&browser, "behind").await;
@@ -56,6 +56,6 @@ async fn timeline_pauses_rewinds_and_resumes() {
     set_in_page(&browser, "color", "white").await;
     is_at(&browser, "following").await;
     browser.text("[data-testid=live-value-color]", |text| text == "white").await;
-    is_in_state(&browser, "live").await;
+    wait_for_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 }

@@ -2,12 +2,12 @@
 //! can be restored from the URL.
 
 use super::page::{
-    self, LIMIT, cluster_page, count, has_members, is_in_state, is_seen_by, kill, set_in_page, show_table,
-    there_is,
+    self, LIMIT, cluster_page, count, kill, set_in_page, show_table, wait_for_element, wait_for_members,
+    wait_for_observed_node, wait_for_state,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, check_size, with_axe};
-use rumormill_e2e::{Browser, Look, until};
+use rumormill_e2e::{Browser, Viewport, until};
 use serde_json::json;
 
 /// Returns the number of painted pixels on the canvas.
@@ -33,7 +33,7 @@ async fn every_view_shows_who_has_a_key_and_is_accessible() {
     let (cluster, _server, browser) = cluster_page(4).await;
     with_axe(&browser).await;
     show_table(&browser).await;
-    has_members(&browser, "alive", 4).await;
+    wait_for_members(&browser, "alive", 4).await;
     set_in_page(&browser, "color", "teal").await;
     browser.text("[data-testid=live-value-color]", |text| text == "teal").await;
     click(&browser, "live-who-color").await;
@@ -47,12 +47,12 @@ async fn every_view_shows_who_has_a_key_and_is_accessible() {
     have(&browser, "yes", 3).await;
     drop(frozen);
     kill(&cluster, 3).await;
-    has_members(&browser, "down", 1).await;
+    wait_for_members(&browser, "down", 1).await;
     click(&browser, "live-member-n2").await;
     check(&browser, "live-table").await;
     for name in ["ring", "tree", "grid", "space-time"] {
         page::view(&browser, name).await;
-        there_is(&browser, &by_testid(&format!("live-{name}"))).await;
+        wait_for_element(&browser, &by_testid(&format!("live-{name}"))).await;
         until(&format!("{name} to be painted"), LIMIT, async || {
             (browser.script(PAINTED, vec![]).await.as_u64()? > 300).then_some(())
         })
@@ -63,25 +63,25 @@ async fn every_view_shows_who_has_a_key_and_is_accessible() {
         check(&browser, &format!("live-{name}")).await;
     }
     page::view(&browser, "matrix").await;
-    there_is(&browser, "[data-testid=live-belief-row] [data-testid=live-has]").await;
+    wait_for_element(&browser, "[data-testid=live-belief-row] [data-testid=live-has]").await;
     check(&browser, "live-matrix").await;
-    let narrow = Look { width: 320, height: 640, ..Look::PHONE };
-    browser.look(narrow).await;
+    let narrow = Viewport { width: 320, height: 640, ..Viewport::PHONE };
+    browser.viewport(narrow).await;
     for what in ["keys", "spread", "events", "services", "traffic", "tab"] {
-        page::beside(&browser, what).await;
+        page::open_panel(&browser, what).await;
         check_size(&browser, narrow, what).await;
     }
-    browser.look(Look::DESKTOP).await;
+    browser.viewport(Viewport::DESKTOP).await;
     let shown = browser.client().current_url().await.expect("failed to read the URL").to_string();
     browser.client().back().await.expect("failed to navigate back");
-    there_is(&browser, &by_testid("live-space-time")).await;
-    is_in_state(&browser, "live").await;
+    wait_for_element(&browser, &by_testid("live-space-time")).await;
+    wait_for_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 
-    let other = browser.pass_on().await;
+    let other = browser.into_next().await;
     other.open(&shown).await;
-    is_seen_by(&other, "n1").await;
-    there_is(&other, "[data-testid=live-belief-row] [data-testid=live-has]").await;
+    wait_for_observed_node(&other, "n1").await;
+    wait_for_element(&other, "[data-testid=live-belief-row] [data-testid=live-has]").await;
     other.text("[data-testid=live-inspector]", |text| text.contains("Member n2")).await;
     assert_eq!(other.script("return location.href", vec![]).await, json!(shown));
     other.assert_quiet_console().await;

@@ -2,7 +2,7 @@
 
 use crate::browser::files::Given;
 use crate::lab::model::faults::Fault;
-use crate::lab::model::handoff::Handover;
+use crate::lab::model::handoff::Handoff;
 use crate::lab::model::story::Move;
 use crate::lab::wire::protocol::{MessageRef, Operation};
 use crate::lab::wire::setup::Edit;
@@ -29,7 +29,7 @@ pub enum Side {
 
 /// A quick action that needs no selected node. Playback resumes to show its effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trial {
+pub enum QuickAction {
     /// Writes a new value.
     Write,
     Crash,
@@ -40,8 +40,8 @@ pub enum Trial {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Simulates a cluster handed over by another place.
-    TakeOver(Box<Handover>),
+    /// Simulates a cluster handed over by another section.
+    TakeOver(Box<Handoff>),
     /// Opens a file as a recording.
     OpenFile(Box<Given>),
     /// Dismisses the file error.
@@ -77,7 +77,7 @@ pub enum Action {
     /// Switches to another branch.
     Branch(u32),
     /// Enables or disables slow motion while messages are in flight.
-    Legible(bool),
+    SlowMotion(bool),
     /// Sets the speed, as a base-10 exponent.
     Speed(f64),
     /// Selects a node, or clears the selection.
@@ -91,7 +91,7 @@ pub enum Action {
     /// Applies a fault to the given node, or to the selected one.
     Fault(&'static Fault, Option<u32>),
     /// Performs a quick action.
-    Try(Trial),
+    Try(QuickAction),
     CutHalves,
     /// Writes the form's key and value on the selected node.
     Write,
@@ -100,7 +100,7 @@ pub enum Action {
     /// Drops the inspected message, or the selected node's next message.
     DropNext,
     /// Prompts for the second node of a link fault.
-    AskOther(&'static Fault),
+    PromptOther(&'static Fault),
     /// Edits the name of the second node.
     Other(String),
     /// Confirms the second node and applies the pending fault.

@@ -2,7 +2,7 @@
 
 use crate::draw::nodes::News;
 use crate::lab::model::state::View;
-use crate::lab::wire::paths::PathSigns;
+use crate::lab::wire::paths::PathSymbols;
 use crate::lab::wire::protocol::{Frame, MessageLine, MessageRef};
 use crate::lab::wire::series::Series;
 
@@ -22,14 +22,14 @@ impl View {
             return false;
         }
         let was_in_past = self.now_us < self.end_us;
-        self.told_run = frame.run;
+        self.reported_run = frame.run;
         self.marks.clone_from(&frame.marks);
         self.has_unknown = frame.marks.iter().any(|mark| mark.news == News::Unknown);
         self.now_us = frame.now_us;
         self.spread = frame.spread;
         self.parts = frame.groups.iter().max().map_or(1, |last| u32::from(*last) + 1);
-        self.signs = PathSigns::of(&frame.paths);
-        self.under_way = frame.flights.len() as u32 + frame.flights_unseen;
+        self.signs = PathSymbols::of(&frame.paths);
+        self.in_transit = frame.flights.len() as u32 + frame.flights_unseen;
         self.end_us = frame.end_us;
         let mut news = !frame.done.is_empty() || frame.turned_us.is_some();
         let news_of_course = frame.course.is_some();
@@ -45,17 +45,17 @@ impl View {
         }
         self.series.extend(&frame.samples, &frame.done);
         // Only do this after a seek, because a fresh edit reaches the panel before the worker.
-        if was_in_past || news_of_course || frame.turned_us.is_some() || self.on_way {
+        if was_in_past || news_of_course || frame.turned_us.is_some() || self.seeking_link {
             self.follow();
         }
         if let Some(goal_us) = self.goal_us {
             self.goal_us = (frame.now_us < goal_us).then_some(goal_us);
-            self.on_way &= self.goal_us.is_some();
+            self.seeking_link &= self.goal_us.is_some();
         }
-        if self.is_show && self.spread.complete_us.is_some()
+        if self.is_autoplay && self.spread.complete_us.is_some()
             || self.stops_us.is_some_and(|us| us <= self.now_us)
         {
-            self.stand_still();
+            self.pause_playback();
             news = true;
         }
         if frame.refused.is_some() {
@@ -71,7 +71,7 @@ impl View {
             self.shown = text.shown;
             let is_unknown = |number| self.writes.iter().all(|write| write.number != number);
             // A link can refer to a write that occurs while seeking to the link's time.
-            if !self.on_way && self.write.is_some_and(is_unknown) {
+            if !self.seeking_link && self.write.is_some_and(is_unknown) {
                 self.write = None;
             }
             // Keep the inspected message's contents after the worker has discarded them.
@@ -89,7 +89,7 @@ impl View {
     }
 
     /// Returns `true` if the recording does not show whether `node` has the write.
-    pub fn is_untold(&self, node: u32) -> bool {
+    pub fn is_unrecorded(&self, node: u32) -> bool {
         self.marks.get(node as usize).is_some_and(|mark| mark.news == News::Unknown)
     }
 

@@ -27,13 +27,13 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
                 Some(Strategy::Random) => "Each node periodically synchronises with a random peer.",
                 _ => "It sends the write to a few peers, which forward it to the rest.",
             };
-            format!("{} has a new write. {then}", view.called(0))
+            format!("{} has a new write. {then}", view.display_name(0))
         }
         Operation::Write { .. } if spread.cut => {
             "The write cannot cross the partition. Now heal the network.".to_owned()
         }
         Operation::Write { node, .. } if !is_complete => {
-            format!("{} has a new write.", view.called(*node))
+            format!("{} has a new write.", view.display_name(*node))
         }
         Operation::Write { .. } => {
             let next = match (has_crashed, was_cut) {
@@ -43,9 +43,12 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
             };
             format!("All {} nodes have the write after {}.{next}", spread.up, hops(spread.hops))
         }
-        Operation::Crash(node) if was_cut => format!("{} is down.", view.called(*node)),
+        Operation::Crash(node) if was_cut => format!("{} is down.", view.display_name(*node)),
         Operation::Crash(node) => {
-            format!("{} is down. Now write a value: it still reaches the other nodes.", view.called(*node))
+            format!(
+                "{} is down. Now write a value: it still reaches the other nodes.",
+                view.display_name(*node)
+            )
         }
         Operation::Cut(_) => "No message crosses the partition. Now write a value.".to_owned(),
         Operation::Heal if spread.converged => "The cluster has converged.".to_owned(),

@@ -1,11 +1,11 @@
-//! Data that another place passes to the Lab, which loads it like a preset.
+//! Data that another section passes to the Lab, which loads it like a preset.
 
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::Setup;
 
 /// A cluster for the Lab to simulate.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Handover {
+pub struct Handoff {
     /// The name shown in the preset list.
     pub name: String,
     pub setup: Setup,

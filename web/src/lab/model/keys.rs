@@ -16,7 +16,7 @@ pub const OTHER_ID: &str = "other-node";
 /// The effect of a key press.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Intent {
-    Act(Action),
+    Dispatch(Action),
     Search,
     /// Focus the inspector.
     Inspect,
@@ -67,7 +67,7 @@ pub fn intent(key: &Key, view: &View) -> Option<Intent> {
             _ => None,
         };
         if let Some(action) = on_ring {
-            return Some(Intent::Act(action));
+            return Some(Intent::Dispatch(action));
         }
     }
     if !view.keys && key.is_sign() && key.name != "?" {
@@ -104,7 +104,7 @@ pub fn intent(key: &Key, view: &View) -> Option<Intent> {
             None => Action::ViewKind(ViewKind::of_key(key)?),
         },
     };
-    Some(Intent::Act(action))
+    Some(Intent::Dispatch(action))
 }
 
 #[cfg(test)]
@@ -117,7 +117,7 @@ mod tests {
 
     fn check(key: Key, expected: Option<Action>) {
         let (view, _) = View::new();
-        assert_eq!(intent(&key, &view), expected.map(Intent::Act), "{key:?}");
+        assert_eq!(intent(&key, &view), expected.map(Intent::Dispatch), "{key:?}");
     }
 
     #[test]
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn every_documented_key_has_an_action() {
         let (mut view, _) = View::new();
-        view.act(Action::Select(Some(3)));
+        view.dispatch(Action::Select(Some(3)));
         for (keys, what) in HELP {
             let keys = match keys {
                 "Space" => " ",
@@ -161,11 +161,11 @@ mod tests {
     fn fault_shortcuts_work_in_every_applicable_state() {
         use crate::lab::wire::protocol::{Mark, NodeState};
         let (mut view, _) = View::new();
-        view.act(Action::Select(Some(0)));
+        view.dispatch(Action::Select(Some(0)));
         for state in [NodeState::Alive, NodeState::Paused, NodeState::Down, NodeState::Left] {
             view.marks = vec![Mark { state, news: false.into() }];
             for fault in faults::FAULTS.iter().filter(|fault| (fault.applies)(state)) {
-                let either = [Intent::Name(fault), Intent::Act(Action::Fault(fault, None))].map(Some);
+                let either = [Intent::Name(fault), Intent::Dispatch(Action::Fault(fault, None))].map(Some);
                 assert!(either.contains(&intent(&key(fault.key), &view)), "{}, {state:?}", fault.name);
             }
         }
@@ -175,20 +175,20 @@ mod tests {
     fn link_fault_shortcut_prompts_for_second_node() {
         let (mut view, _) = View::new();
         assert_eq!(intent(&key("o"), &view), Some(Intent::Name(faults::named("cut-one-way"))));
-        view.act(Action::AskOther(faults::named("cut-one-way")));
+        view.dispatch(Action::PromptOther(faults::named("cut-one-way")));
         assert!(view.form.between.is_none() && view.refused.is_some(), "no node is selected");
-        view.act(Action::Select(Some(3)));
-        assert_eq!(view.act(Action::AskOther(faults::named("cut-one-way"))), []);
-        view.act(Action::Other("n3".into()));
-        assert_eq!(view.act(Action::OtherNamed), []);
+        view.dispatch(Action::Select(Some(3)));
+        assert_eq!(view.dispatch(Action::PromptOther(faults::named("cut-one-way"))), []);
+        view.dispatch(Action::Other("n3".into()));
+        assert_eq!(view.dispatch(Action::OtherNamed), []);
         assert!(
             view.refused.is_some() && view.form.between.is_some(),
             "the same node is rejected, and the prompt stays"
         );
-        view.act(Action::Other("n7".into()));
-        assert_eq!(view.act(Action::OtherNamed).len(), 1);
+        view.dispatch(Action::Other("n7".into()));
+        assert_eq!(view.dispatch(Action::OtherNamed).len(), 1);
         assert_eq!(view.form.between, None);
-        assert_eq!(view.act(Action::OtherNamed), [], "no fault is pending");
+        assert_eq!(view.dispatch(Action::OtherNamed), [], "no fault is pending");
     }
 
     #[test]
@@ -197,10 +197,10 @@ mod tests {
         let enter = Key { target_id: RING_ID.into(), ..key("Enter") };
         assert_eq!(
             intent(&enter, &view),
-            Some(Intent::Act(Action::SelectBy(1))),
+            Some(Intent::Dispatch(Action::SelectBy(1))),
             "a node must be selected first"
         );
-        view.act(Action::Select(Some(3)));
+        view.dispatch(Action::Select(Some(3)));
         assert_eq!(intent(&enter, &view), Some(Intent::Inspect));
         assert_eq!(intent(&key("Enter"), &view), None);
     }
@@ -216,7 +216,7 @@ mod tests {
         let (mut view, _) = View::new();
         view.keys = false;
         assert_eq!(intent(&key("w"), &view), None);
-        assert_eq!(intent(&key("Escape"), &view), Some(Intent::Act(Action::Back)));
-        assert_eq!(intent(&key("?"), &view), Some(Intent::Act(Action::Help(true))));
+        assert_eq!(intent(&key("Escape"), &view), Some(Intent::Dispatch(Action::Back)));
+        assert_eq!(intent(&key("?"), &view), Some(Intent::Dispatch(Action::Help(true))));
     }
 }

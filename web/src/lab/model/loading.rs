@@ -2,15 +2,15 @@
 
 use crate::browser::files::Given;
 use crate::lab::model::action::{Action, ViewKind};
-use crate::lab::model::handoff::Handover;
+use crate::lab::model::handoff::Handoff;
 use crate::lab::model::log::Log;
 use crate::lab::model::presets::{self, REAL_TIME};
 use crate::lab::model::state::View;
 use crate::lab::model::views::RING_NODES_MAX;
-use crate::lab::wire::protocol::{Command, Operation, Shown};
+use crate::lab::wire::protocol::{Command, Operation, ViewData};
 use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::Setup;
-use crate::replay::recording::Facts;
+use crate::replay::recording::RecordingSummary;
 use crate::share::link::{Opened, Recipe};
 use std::rc::Rc;
 
@@ -59,7 +59,7 @@ impl View {
         self.linked = Some(self.run);
         if shared.at_us > 0 {
             self.seek(shared.at_us);
-            self.on_way = true;
+            self.seeking_link = true;
         }
         commands
     }
@@ -78,13 +78,13 @@ impl View {
         (self.speed, self.view_kind_is_own) = (preset.speed, false);
     }
 
-    /// Loads a cluster from another place, paused at the start.
-    pub(in crate::lab) fn take_over(&mut self, handover: Handover) -> Vec<Command> {
-        (self.preset, self.setup, self.script) = ("", handover.setup, handover.script);
-        (self.own_name, self.model_of) = (handover.name, handover.model_of);
+    /// Loads a cluster from another section, paused at the start.
+    pub(in crate::lab) fn take_over(&mut self, handoff: Handoff) -> Vec<Command> {
+        (self.preset, self.setup, self.script) = ("", handoff.setup, handoff.script);
+        (self.own_name, self.model_of) = (handoff.name, handoff.model_of);
         (self.changed, self.script_is_exact) = (false, false);
         // Enable slow motion, because messages between nearby machines are too fast to see.
-        (self.selected, self.view_kind_is_own, self.legible) = (None, false, true);
+        (self.selected, self.view_kind_is_own, self.slow_motion) = (None, false, true);
         (self.link_note, self.speed) = (None, REAL_TIME);
         self.start()
     }
@@ -145,13 +145,13 @@ impl View {
     /// Clears the state of the previous run.
     pub(in crate::lab) fn clear_run(&mut self, nodes: u32) {
         self.run += 1;
-        self.stand_still();
+        self.pause_playback();
         (self.end_us, self.branch) = (0, 0);
         self.branches.clear();
         self.selected = self.selected.filter(|node| *node < nodes);
         (self.filter.node, self.refused) = (None, None);
         (self.write, self.message, self.message_line) = (None, None, None);
-        (self.shown, self.writes) = (Shown::Nothing, Vec::new());
+        (self.shown, self.writes) = (ViewData::Nothing, Vec::new());
         if !self.view_kind_is_own {
             self.view_kind = self.usual_view_kind(nodes);
         }
@@ -192,7 +192,7 @@ impl View {
 
     /// Switches to the recording that the worker has opened. This applies even if another file is pending,
     /// because that one may be invalid.
-    pub fn take_opened(&mut self, run: u32, facts: Facts) -> Vec<Command> {
+    pub fn take_opened(&mut self, run: u32, facts: RecordingSummary) -> Vec<Command> {
         let (nodes, opens_us) = (facts.names.len() as u32, facts.opens_us);
         self.replay = Some(Rc::new(facts));
         (self.selected, self.view_kind_is_own) = (None, false);
@@ -201,7 +201,7 @@ impl View {
         if opens_us > 0 {
             self.seek(opens_us);
         }
-        self.ask()
+        self.request_report()
     }
 
     /// Restarts after a failed worker has been replaced.
@@ -220,7 +220,7 @@ impl View {
     }
 
     /// Returns `true` if `action` needs a simulated run but this is Replay.
-    pub(in crate::lab) fn is_out_of_place(&self, action: &Action) -> bool {
+    pub(in crate::lab) fn needs_simulation(&self, action: &Action) -> bool {
         self.is_replay
             && matches!(
                 action,

@@ -12,19 +12,19 @@ pub const LINES_MAX: usize = 500;
 pub struct Log {
     branch: usize,
     /// One log per branch.
-    books: Vec<Book>,
+    books: Vec<BranchLog>,
     made: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Book {
+struct BranchLog {
     /// Highlights, oldest first.
     highlights: Vec<Line>,
     /// Other lines, stored separately so that they cannot evict highlights.
     others: Vec<Line>,
     /// The time up to which lines were last received.
-    told_us: u64,
-    /// Whether time just jumped to `told_us`, so that events at that instant may be resent.
+    received_us: u64,
+    /// Whether time just jumped to `received_us`, so that events at that instant may be resent.
     is_turned: bool,
 }
 
@@ -43,14 +43,14 @@ impl Log {
     /// Records a seek to `at_us`, after which lines are resent.
     pub fn turn(&mut self, at_us: u64) {
         if let Some(book) = self.books.get_mut(self.branch) {
-            (book.told_us, book.is_turned) = (at_us, true);
+            (book.received_us, book.is_turned) = (at_us, true);
         }
     }
 
     /// Adds the lines since the last call, up to `now_us`.
     pub fn take(&mut self, lines: Vec<Line>, now_us: u64) {
         if self.books.is_empty() {
-            self.books.push(Book::default());
+            self.books.push(BranchLog::default());
         }
         let made = &mut self.made;
         let numbered = lines.into_iter().map(|line| {
@@ -61,12 +61,12 @@ impl Log {
         let book = &mut self.books[self.branch];
         for (known, new) in [(&mut book.highlights, highlights), (&mut book.others, others)] {
             if book.is_turned {
-                let again = upto(&new, book.told_us);
+                let again = upto(&new, book.received_us);
                 known.retain(|old| !again.iter().any(|new| (new.at_us, &new.text) == (old.at_us, &old.text)));
             }
-            replace(known, book.told_us, now_us, new);
+            replace(known, book.received_us, now_us, new);
         }
-        (book.told_us, book.is_turned) = (now_us, false);
+        (book.received_us, book.is_turned) = (now_us, false);
     }
 
     /// Returns up to `count` matching lines as of `now_us`, newest first.
@@ -94,13 +94,13 @@ impl Log {
     }
 }
 
-impl Book {
+impl BranchLog {
     fn until(&self, at_us: u64) -> Self {
         let lines = |lines| upto(lines, at_us).to_vec();
         Self {
             highlights: lines(&self.highlights),
             others: lines(&self.others),
-            told_us: at_us,
+            received_us: at_us,
             is_turned: false,
         }
     }

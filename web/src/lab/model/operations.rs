@@ -1,7 +1,7 @@
 //! Translates user actions into cluster operations and reports missing input. The `operation` module maps
 //! them to simulator actions.
 
-use crate::lab::model::action::{Side, Trial, ViewKind};
+use crate::lab::model::action::{QuickAction, Side, ViewKind};
 use crate::lab::model::faults::{Effect, Fault};
 use crate::lab::model::presets::{REAL_TIME, SLOW};
 use crate::lab::model::state::View;
@@ -22,7 +22,7 @@ impl View {
         if self.scenario.is_none() {
             return Vec::new();
         }
-        (self.refused, self.on_way) = (None, false);
+        (self.refused, self.seeking_link) = (None, false);
         self.link_note = None;
         vec![Command::Do { operations, look: self.look() }]
     }
@@ -33,16 +33,16 @@ impl View {
     }
 
     /// Performs a quick action and resumes playback.
-    pub(in crate::lab) fn attempt(&mut self, trial: Trial) -> Vec<Command> {
-        let commands = match (trial, self.someone()) {
-            (Trial::Cut, _) => self.cut_halves(),
-            (Trial::Heal, _) => self.perform(Operation::Heal),
+    pub(in crate::lab) fn quick_action(&mut self, trial: QuickAction) -> Vec<Command> {
+        let commands = match (trial, self.pick_running_node()) {
+            (QuickAction::Cut, _) => self.cut_halves(),
+            (QuickAction::Heal, _) => self.perform(Operation::Heal),
             (_, None) => {
                 self.refused = Some("No node is running. Restart a node, or start a new run.".to_owned());
                 Vec::new()
             }
-            (Trial::Crash, Some(node)) => self.perform(Operation::Crash(node)),
-            (Trial::Write, Some(node)) => {
+            (QuickAction::Crash, Some(node)) => self.perform(Operation::Crash(node)),
+            (QuickAction::Write, Some(node)) => {
                 let (key, value) = (self.form.key.clone(), self.form.value.clone());
                 self.form.propose();
                 // The tree view is rooted at the first node, but this write starts elsewhere.
@@ -53,13 +53,13 @@ impl View {
             }
         };
         if !commands.is_empty() {
-            self.stand_still();
+            self.pause_playback();
             self.playing = true;
             // A broadcast is fast, whereas failure detection and recovery from a partition take seconds.
             let is_quick =
                 matches!(self.strategy(), Some(Strategy::Tree | Strategy::Hybrid)) && !self.spread.cut;
             self.speed = match trial {
-                Trial::Write if is_quick => self.speed.min(SLOW),
+                QuickAction::Write if is_quick => self.speed.min(SLOW),
                 _ => self.speed.max(REAL_TIME),
             };
         }
@@ -67,7 +67,7 @@ impl View {
     }
 
     /// Picks a running node, varying between calls.
-    fn someone(&self) -> Option<u32> {
+    fn pick_running_node(&self) -> Option<u32> {
         let is_up = |node: &u32| self.marks.get(*node as usize).is_some_and(|mark| mark.state.is_up());
         // A stride of 17 from 7 spreads the choices and avoids node 0, the writer in most presets.
         let first = 7 + 17 * self.series.operations().len() as u32;
@@ -79,11 +79,11 @@ impl View {
     pub(in crate::lab) fn at_selected(&mut self, operation: impl FnOnce(u32) -> Operation) -> Vec<Command> {
         match self.selected {
             Some(node) => self.perform(operation(node)),
-            None => self.ask_for_node(),
+            None => self.prompt_selection(),
         }
     }
 
-    fn ask_for_node(&mut self) -> Vec<Command> {
+    fn prompt_selection(&mut self) -> Vec<Command> {
         self.refused =
             Some("Select a node first: click it, or use the arrow keys in the diagram.".to_owned());
         Vec::new()
@@ -97,10 +97,10 @@ impl View {
     }
 
     /// Prompts for the second node. The field exists only for a running node.
-    pub(in crate::lab) fn ask_other(&mut self, what: &'static Fault) -> Vec<Command> {
+    pub(in crate::lab) fn prompt_other(&mut self, what: &'static Fault) -> Vec<Command> {
         let is_up = self.state_of_selected().is_none_or(NodeState::is_up);
         if self.selected.is_none() {
-            return self.ask_for_node();
+            return self.prompt_selection();
         }
         if self.replay.is_some() {
             self.refused = Some(UNCHANGEABLE.to_owned());
@@ -113,19 +113,19 @@ impl View {
     }
 
     /// Applies a fault to `node` or the selected node. Link faults take their second node from the form.
-    pub(in crate::lab) fn inflict(&mut self, fault: &Fault, node: Option<u32>) -> Vec<Command> {
-        let Some(node) = node.or(self.selected) else { return self.ask_for_node() };
-        match (fault.effect, self.node_called(self.form.other.trim()).filter(|other| *other != node)) {
+    pub(in crate::lab) fn inject_fault(&mut self, fault: &Fault, node: Option<u32>) -> Vec<Command> {
+        let Some(node) = node.or(self.selected) else { return self.prompt_selection() };
+        match (fault.effect, self.find_node(self.form.other.trim()).filter(|other| *other != node)) {
             (Effect::Node(operations), _) => self.perform_all(operations(node)),
             (Effect::Link(operations), Some(other)) => {
                 self.form.between = None;
                 self.perform_all(operations(node, other))
             }
             (Effect::Link(_), None) => {
-                let last = self.called(self.nodes().saturating_sub(1));
+                let last = self.display_name(self.nodes().saturating_sub(1));
                 self.refused = Some(format!(
                     "Enter a node from {} to {last}, other than the selected one.",
-                    self.called(0)
+                    self.display_name(0)
                 ));
                 Vec::new()
             }
@@ -133,10 +133,10 @@ impl View {
     }
 
     /// Finds a node by name, or by number if the names are generated.
-    fn node_called(&self, text: &str) -> Option<u32> {
+    fn find_node(&self, text: &str) -> Option<u32> {
         let is_numbered = self.scenario.as_ref().is_some_and(|scenario| scenario.names.is_empty());
         let number = || text.trim_start_matches('n').parse().ok().filter(|node| *node < self.nodes());
-        let named = (0..self.nodes()).find(|node| self.called(*node) == text);
+        let named = (0..self.nodes()).find(|node| self.display_name(*node) == text);
         named.or_else(|| number().filter(|_| is_numbered))
     }
 
@@ -147,7 +147,7 @@ impl View {
         if let Some(flight) = frame.flights.iter().find(is_inspected) {
             return self.perform(Operation::Drop(flight.id));
         }
-        let Some(node) = self.selected else { return self.ask_for_node() };
+        let Some(node) = self.selected else { return self.prompt_selection() };
         let of_it = |flight: &&Flight| {
             !flight.lost && (u32::from(flight.from) == node || u32::from(flight.to) == node)
         };

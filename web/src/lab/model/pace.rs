@@ -83,11 +83,11 @@ impl Pace {
 }
 
 /// Minimum on-screen time for a message's movement to be visible.
-const LEGIBLE_US: f64 = 300_000.0;
+const VISIBLE_US: f64 = 300_000.0;
 
 /// Limits `speed` so that a message with this transit time is visible.
-pub fn legible_speed(speed: f64, travels_us: u32) -> f64 {
-    speed.min(f64::from(travels_us.max(1)) / LEGIBLE_US)
+pub fn slow_motion_speed(speed: f64, travels_us: u32) -> f64 {
+    speed.min(f64::from(travels_us.max(1)) / VISIBLE_US)
 }
 
 pub fn speed_words(exponent: f64) -> String {
@@ -122,9 +122,9 @@ mod tests {
 
     #[test]
     fn only_fast_messages_are_slowed_down() {
-        assert_eq!(legible_speed(1.0, 30_000), 0.1);
-        assert_eq!(legible_speed(0.25, 3_000_000), 0.25);
-        assert!(legible_speed(1.0, 0) > 0.0);
+        assert_eq!(slow_motion_speed(1.0, 30_000), 0.1);
+        assert_eq!(slow_motion_speed(0.25, 3_000_000), 0.25);
+        assert!(slow_motion_speed(1.0, 0) > 0.0);
     }
 
     #[test]

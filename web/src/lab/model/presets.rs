@@ -335,15 +335,17 @@ fn thousand() -> Preset {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::simulation::worker::Machine;
-    use crate::lab::wire::protocol::{Asked, Command, Frame, Known, Look, Report, Shown, Text};
+    use crate::lab::simulation::worker::SimWorker;
+    use crate::lab::wire::protocol::{
+        Command, Frame, MatrixCell, Report, ReportOptions, Text, ViewData, ViewRequest,
+    };
     use rumormill_core::Status;
 
     fn played(preset: Preset, seconds: u64) -> Frame {
-        let mut machine = Machine::new(|| 0.0);
+        let mut machine = SimWorker::new(|| 0.0);
         let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
-        let look = Look { text: true, ..Look::default() };
-        machine.obey(Command::Start {
+        let look = ReportOptions { text: true, ..ReportOptions::default() };
+        machine.execute(Command::Start {
             run: 1,
             scenario,
             script: preset.script,
@@ -352,7 +354,7 @@ mod tests {
         });
         let to_us = seconds * 1_000_000;
         loop {
-            match machine.obey(Command::Advance { to_us, look: look.clone() }) {
+            match machine.execute(Command::Advance { to_us, look: look.clone() }) {
                 Report::Frame(frame) if frame.now_us < to_us => {}
                 Report::Frame(frame) => return *frame,
                 other => panic!("{other:?}"),
@@ -373,30 +375,30 @@ mod tests {
 
     /// A preset's run that can be inspected as it advances.
     struct Watched {
-        machine: Machine,
+        machine: SimWorker,
         now_us: u64,
     }
 
     impl Watched {
         fn new(preset: Preset) -> Self {
-            let mut machine = Machine::new(|| 0.0);
+            let mut machine = SimWorker::new(|| 0.0);
             let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
-            machine.obey(Command::Start {
+            machine.execute(Command::Start {
                 run: 1,
                 scenario,
                 script: preset.script,
                 goes_back: false,
-                look: Look::default(),
+                look: ReportOptions::default(),
             });
             Self { machine, now_us: 0 }
         }
 
         /// Advances to `to_ms` and returns a frame with `node`'s details and the membership matrix.
         fn at(&mut self, to_ms: u64, node: u32) -> Frame {
-            let view = Asked::Beliefs(0);
-            let look = Look { text: true, node: Some(node), view, ..Look::default() };
+            let view = ViewRequest::Beliefs(0);
+            let look = ReportOptions { text: true, node: Some(node), view, ..ReportOptions::default() };
             while self.now_us < to_ms * 1_000 {
-                match self.machine.obey(Command::Advance { to_us: to_ms * 1_000, look: look.clone() }) {
+                match self.machine.execute(Command::Advance { to_us: to_ms * 1_000, look: look.clone() }) {
                     Report::Frame(frame) if frame.now_us < to_ms * 1_000 => self.now_us = frame.now_us,
                     Report::Frame(frame) => return *frame,
                     other => panic!("{other:?}"),
@@ -420,9 +422,9 @@ mod tests {
 
     /// Returns the number of nodes that see `of` with `status`.
     fn believing(frame: &Frame, of: u32, status: Status) -> usize {
-        let Shown::Beliefs(matrix) = &text(frame).shown else { panic!("expected the membership matrix") };
+        let ViewData::Beliefs(matrix) = &text(frame).shown else { panic!("expected the membership matrix") };
         let column = matrix.cells.chunks(matrix.columns as usize).map(|row| row[of as usize]);
-        column.filter(|known| *known == Known::Status(status)).count()
+        column.filter(|known| *known == MatrixCell::Status(status)).count()
     }
 
     fn text(frame: &Frame) -> &Text {

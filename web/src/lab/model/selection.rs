@@ -19,26 +19,26 @@ impl View {
             Side::Chosen => Side::Home,
             side => side,
         };
-        self.ask()
+        self.request_report()
     }
 
     /// Closes the topmost item: a secondary panel, then the message, then the node.
     pub(in crate::lab) fn back(&mut self) -> Vec<Command> {
         let is_chosen = self.selected.is_some() || self.message.is_some();
         match self.side {
-            Side::Chosen if self.message.is_some() => self.act(Action::Message(None)),
+            Side::Chosen if self.message.is_some() => self.dispatch(Action::Message(None)),
             Side::Settings | Side::Events | Side::Figures if is_chosen => {
-                self.act(Action::Side(Side::Chosen))
+                self.dispatch(Action::Side(Side::Chosen))
             }
             Side::Home | Side::Chosen => self.select(None),
-            _ => self.act(Action::Side(Side::Home)),
+            _ => self.dispatch(Action::Side(Side::Home)),
         }
     }
 
     /// Applies the URL's view state. Omitted values use their defaults.
     pub(in crate::lab) fn go_to(&mut self, view_query: ViewQuery) -> Vec<Command> {
         if view_query.story != self.story_step() {
-            let commands = self.act(Action::Story(view_query.story.map_or(Move::Close, Move::To)));
+            let commands = self.dispatch(Action::Story(view_query.story.map_or(Move::Close, Move::To)));
             if self.story.is_some() {
                 return commands;
             }
@@ -53,7 +53,7 @@ impl View {
             let _ = self.select(view_query.selected);
         }
         self.beliefs = view_query.beliefs && self.selected.is_some();
-        self.ask()
+        self.request_report()
     }
 
     /// Returns the view state for the URL and for links.
@@ -96,37 +96,37 @@ mod tests {
     #[test]
     fn back_closes_most_recent_panel() {
         let (mut view, _) = View::new();
-        view.act(Action::Select(Some(3)));
-        view.act(Action::Side(Side::Events));
+        view.dispatch(Action::Select(Some(3)));
+        view.dispatch(Action::Side(Side::Events));
         let mut seen = Vec::new();
         while (view.side, view.selected) != (Side::Home, None) {
             seen.push((view.side, view.selected));
-            view.act(Action::Back);
+            view.dispatch(Action::Back);
         }
         assert_eq!(seen, [(Side::Events, Some(3)), (Side::Chosen, Some(3))]);
-        view.act(Action::Side(Side::Settings));
-        view.act(Action::Back);
+        view.dispatch(Action::Side(Side::Settings));
+        view.dispatch(Action::Back);
         assert_eq!(view.side, Side::Home);
     }
 
     #[test]
     fn selection_wraps_and_rejects_missing_nodes() {
         let (mut view, _) = View::new();
-        view.act(Action::SelectBy(-1));
+        view.dispatch(Action::SelectBy(-1));
         assert_eq!(view.selected, Some(49));
-        view.act(Action::SelectBy(1));
+        view.dispatch(Action::SelectBy(1));
         assert_eq!(view.selected, Some(0));
-        view.act(Action::ViewQuery(ViewQuery { selected: Some(99), ..ViewQuery::default() }));
+        view.dispatch(Action::ViewQuery(ViewQuery { selected: Some(99), ..ViewQuery::default() }));
         assert_eq!(view.selected, None);
     }
 
     #[test]
     fn smaller_run_keeps_only_valid_selection() {
         let (mut view, _) = View::new();
-        view.act(Action::Select(Some(30)));
-        view.act(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "35".into())));
+        view.dispatch(Action::Select(Some(30)));
+        view.dispatch(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "35".into())));
         assert_eq!(view.selected, Some(30));
-        view.act(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "20".into())));
+        view.dispatch(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "20".into())));
         assert_eq!(view.selected, None);
     }
 }

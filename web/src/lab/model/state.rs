@@ -8,18 +8,18 @@ use crate::lab::model::log::Log;
 use crate::lab::model::pace::{SPEED_MAX, SPEED_MIN};
 use crate::lab::model::presets;
 use crate::lab::model::settings_sync::History;
-use crate::lab::model::status::Standing;
+use crate::lab::model::status::ClusterStatus;
 use crate::lab::model::story::Story;
 use crate::lab::model::time_scale::scale_us;
 use crate::lab::model::views::WINDOWS;
-use crate::lab::wire::paths::PathSigns;
+use crate::lab::wire::paths::PathSymbols;
 use crate::lab::wire::protocol::{
-    Branch, Command, Detail, Mark, MessageLine, MessageRef, Operation, Row, Sent, Shown, Spread, Totals,
+    Branch, Command, Detail, Mark, MessageLine, MessageRef, Operation, Row, Sent, Spread, Totals, ViewData,
     WriteLine,
 };
 use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::{Errors, Field, Setup};
-use crate::replay::recording::Facts;
+use crate::replay::recording::RecordingSummary;
 use crate::runs::Plan;
 use crate::ui::event_text::{Filter, Line};
 use rumormill_sim::Scenario;
@@ -49,7 +49,7 @@ pub struct View {
     pub linked: Option<u32>,
     /// Whether a linked run is still seeking to the link's time. Settings applied meanwhile do not come from
     /// the panel.
-    pub(in crate::lab) on_way: bool,
+    pub(in crate::lab) seeking_link: bool,
     /// The notice about the opened link.
     pub link_note: Option<LinkNote>,
     /// The cluster that this setup models, if any.
@@ -59,7 +59,7 @@ pub struct View {
     /// The number of the last file sent to the worker.
     pub(in crate::lab) file_sent: u32,
     /// The open recording.
-    pub replay: Option<Rc<Facts>>,
+    pub replay: Option<Rc<RecordingSummary>>,
     /// The name and error of a file that failed to open.
     pub not_opened: Option<(String, String)>,
     /// The cluster's name if it is not a preset.
@@ -71,10 +71,10 @@ pub struct View {
     /// The current run number.
     pub run: u32,
     /// The run number of the worker's last frame.
-    pub(in crate::lab) told_run: u32,
+    pub(in crate::lab) reported_run: u32,
     pub playing: bool,
     /// Whether the first preset is autoplaying for a returning visitor.
-    pub is_show: bool,
+    pub is_autoplay: bool,
     /// The story's progress, while it is open.
     pub(in crate::lab) story: Option<Story>,
     /// The time at which playback pauses automatically.
@@ -91,7 +91,7 @@ pub struct View {
     /// The speed, as a base-10 exponent.
     pub speed: f64,
     /// Whether playback slows down while payload messages are in flight.
-    pub legible: bool,
+    pub slow_motion: bool,
     pub selected: Option<u32>,
     /// Node states from the last frame.
     pub(in crate::lab) marks: Vec<Mark>,
@@ -107,7 +107,7 @@ pub struct View {
     /// The tracked writes, newest first.
     pub writes: Vec<WriteLine>,
     /// View-specific data.
-    pub shown: Shown,
+    pub shown: ViewData,
     /// The inspected message.
     pub message: Option<MessageRef>,
     /// The last known details of the inspected message.
@@ -129,11 +129,11 @@ pub struct View {
     /// The number of partition groups.
     pub parts: u32,
     /// The path symbols in use.
-    pub signs: PathSigns,
+    pub signs: PathSymbols,
     /// Whether any node's possession of the write is unknown.
     pub has_unknown: bool,
     /// The number of messages in flight.
-    pub under_way: u32,
+    pub in_transit: u32,
     /// The run's counters.
     pub totals: Totals,
     /// The inspected node.
@@ -184,11 +184,11 @@ impl View {
         view
     }
 
-    pub fn act(&mut self, action: Action) -> Vec<Command> {
-        if self.is_out_of_place(&action) {
+    pub fn dispatch(&mut self, action: Action) -> Vec<Command> {
+        if self.needs_simulation(&action) {
             return Vec::new();
         }
-        if self.told_run == self.run {
+        if self.reported_run == self.run {
             // A further action dismisses the error.
             self.refused = None;
         }
@@ -200,7 +200,7 @@ impl View {
             Action::DismissFile => self.not_opened = None,
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
-            Action::TakeOver(handover) => return self.take_over(*handover),
+            Action::TakeOver(handoff) => return self.take_over(*handoff),
             Action::Edit(edit) => return self.set_up(self.setup.clone().edited(edit)),
             Action::NewRun | Action::StartOver => return self.start(),
             Action::NewSeed(seed) => {
@@ -211,45 +211,45 @@ impl View {
             Action::PlayPause if !self.has_run() => {}
             Action::PlayPause => {
                 let playing = !self.playing;
-                self.stand_still();
+                self.pause_playback();
                 self.playing = playing;
             }
-            Action::Pause => self.stand_still(),
+            Action::Pause => self.pause_playback(),
             Action::StepEvent => {
-                self.stand_still();
+                self.pause_playback();
                 return vec![Command::Step { look: self.look() }];
             }
             Action::BackEvent => {
-                self.stand_still();
+                self.pause_playback();
                 return vec![Command::StepBack { look: self.look() }];
             }
             Action::StepRound => {
-                self.stand_still();
+                self.pause_playback();
                 self.goal_us = Some(self.now_us + self.interval_us());
             }
             Action::BackRound => self.seek(self.now_us.saturating_sub(self.interval_us())),
             Action::Seek(to_us) => self.seek(to_us),
             Action::ToEnd => self.seek(self.end_us),
             Action::Fork if self.scenario.is_some() => {
-                self.stand_still();
+                self.pause_playback();
                 return vec![Command::Fork { look: self.look() }];
             }
             Action::Fork => {}
             Action::Branch(branch) => {
-                self.stand_still();
+                self.pause_playback();
                 // On a slow machine, reaching the same time on the other branch takes several ticks.
                 let end_us = self.branches.get(branch as usize).map_or(0, |branch| branch.end_us);
                 self.goal_us = Some(self.now_us.min(end_us));
                 return vec![Command::Switch { branch, look: self.look() }];
             }
-            Action::Legible(legible) => self.legible = legible,
+            Action::SlowMotion(slow_motion) => self.slow_motion = slow_motion,
             Action::Speed(speed) => self.speed = speed.clamp(SPEED_MIN, SPEED_MAX),
             Action::Select(node) => return self.select(node),
             Action::SelectBy(steps) => return self.select_by(steps),
             Action::SelectByRows(rows) => return self.select_by(rows * i64::from(self.stride)),
             Action::Do(operation) => return self.perform(operation),
-            Action::Fault(fault, node) => return self.inflict(fault, node),
-            Action::Try(trial) => return self.attempt(trial),
+            Action::Fault(fault, node) => return self.inject_fault(fault, node),
+            Action::Try(trial) => return self.quick_action(trial),
             Action::CutHalves => return self.cut_halves(),
             Action::Write => return self.write(),
             Action::Increment => {
@@ -260,10 +260,10 @@ impl View {
                 let key = self.form.key.clone();
                 return self.at_selected(|node| Operation::Delete { node, key: key.clone() });
             }
-            Action::AskOther(what) => return self.ask_other(what),
+            Action::PromptOther(what) => return self.prompt_other(what),
             Action::Other(other) => self.form.other = other,
             Action::OtherNamed => {
-                return self.form.between.map(|fault| self.inflict(fault, None)).unwrap_or_default();
+                return self.form.between.map(|fault| self.inject_fault(fault, None)).unwrap_or_default();
             }
             // Handled by the component, which owns the frame with the messages.
             Action::DropNext => {}
@@ -272,20 +272,20 @@ impl View {
             Action::Counter(counter) => self.form.counter = counter,
             Action::ViewKind(view_kind) => {
                 (self.view_kind, self.view_kind_is_own) = (view_kind, true);
-                return self.ask();
+                return self.request_report();
             }
             Action::ViewQuery(view_query) => return self.go_to(view_query),
             Action::Window(window_us) => {
                 self.window_us = window_us;
-                return self.ask();
+                return self.request_report();
             }
             Action::ByWrite(write) => {
                 self.write = write;
-                return self.ask();
+                return self.request_report();
             }
             Action::MessageOf(id, number) => {
                 let from = (0..self.nodes()).find(|&node| self.name(node).as_ref() == Some(&id));
-                return self.act(Action::Message(from.map(|from| MessageRef::Number(from, number))));
+                return self.dispatch(Action::Message(from.map(|from| MessageRef::Number(from, number))));
             }
             Action::Message(message) => {
                 (self.message, self.message_line) = (message, None);
@@ -294,7 +294,7 @@ impl View {
                 } else if self.selected.is_none() {
                     self.side = Side::Home;
                 }
-                return self.ask();
+                return self.request_report();
             }
             Action::Side(side) => self.side = side,
             Action::Back => return self.back(),
@@ -306,7 +306,7 @@ impl View {
             }
             Action::Page(page) => {
                 self.page = page.min(self.pages().saturating_sub(1));
-                return self.ask();
+                return self.request_report();
             }
             Action::Dismiss => self.refused = None,
             Action::DismissLink => self.link_note = None,
@@ -350,7 +350,7 @@ impl View {
     }
 
     /// Returns a node's name, or an empty string if it does not exist.
-    pub fn called(&self, node: u32) -> String {
+    pub fn display_name(&self, node: u32) -> String {
         self.name(node).map_or_else(String::new, |name| name.to_string())
     }
 
@@ -366,13 +366,13 @@ impl View {
         self.start()
     }
 
-    pub fn standing(&self) -> Standing {
+    pub fn cluster_status(&self) -> ClusterStatus {
         match () {
-            () if !self.has_run() => Standing::Nothing,
-            () if self.told_run == self.run => Standing::of(&self.spread),
+            () if !self.has_run() => ClusterStatus::Nothing,
+            () if self.reported_run == self.run => ClusterStatus::of(&self.spread),
             // The worker has not reported the run yet, or failed to start it.
-            () if self.refused.is_none() => Standing::Starting,
-            () => Standing::Nothing,
+            () if self.refused.is_none() => ClusterStatus::Starting,
+            () => ClusterStatus::Nothing,
         }
     }
 
@@ -417,15 +417,15 @@ impl View {
         asked.is_some_and(|asked| Some(asked) != self.scenario.as_ref().map(|s| (s.nodes, s.seed)))
     }
 
-    pub(in crate::lab) fn stand_still(&mut self) {
-        (self.playing, self.goal_us, self.seek_us, self.on_way) = (false, None, None, false);
-        (self.is_show, self.stops_us) = (false, None);
+    pub(in crate::lab) fn pause_playback(&mut self) {
+        (self.playing, self.goal_us, self.seek_us, self.seeking_link) = (false, None, None, false);
+        (self.is_autoplay, self.stops_us) = (false, None);
     }
 
     /// Autoplays the first preset from just before its write until the write is complete.
-    pub fn begin_show(&mut self) {
+    pub fn begin_autoplay(&mut self) {
         self.play_from(SHOW_FROM_US);
-        self.is_show = true;
+        self.is_autoplay = true;
     }
 
     /// Plays a new run, skipping to `from_us`.
@@ -435,12 +435,12 @@ impl View {
 
     /// Plays a linked run from its start to the link's time instead of seeking there.
     pub fn play_link(&mut self) {
-        (self.playing, self.legible, self.speed) = (true, true, presets::REAL_TIME);
+        (self.playing, self.slow_motion, self.speed) = (true, true, presets::REAL_TIME);
         self.stops_us = self.seek_us.take();
     }
 
     pub(in crate::lab) fn seek(&mut self, to_us: u64) {
-        self.stand_still();
+        self.pause_playback();
         self.seek_us = self.has_run().then_some(to_us);
     }
 
@@ -458,8 +458,8 @@ impl View {
         Some(Command::Seek { to_us, look: self.look() })
     }
 
-    pub(in crate::lab) fn ask(&self) -> Vec<Command> {
-        vec![Command::Look(self.look())]
+    pub(in crate::lab) fn request_report(&self) -> Vec<Command> {
+        vec![Command::ReportOptions(self.look())]
     }
 }
 

@@ -1,11 +1,11 @@
 use super::*;
 use crate::browser::files::Given;
 use crate::draw::nodes::News;
-use crate::lab::model::action::{Trial, ViewQuery};
+use crate::lab::model::action::{QuickAction, ViewQuery};
 use crate::lab::model::faults;
 use crate::lab::model::guide::guide;
 use crate::lab::model::log::LINES_MAX;
-use crate::lab::simulation::worker::Machine;
+use crate::lab::simulation::worker::SimWorker;
 use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Report};
 use crate::lab::wire::setup::{Edit, LimiterKind};
 use crate::replay::worker::Player;
@@ -16,15 +16,15 @@ use std::cell::Cell;
 
 /// The worker of the Lab or of Replay.
 enum Worker {
-    Simulates(Box<Machine>),
+    Simulates(Box<SimWorker>),
     Plays(Box<Player>),
 }
 
 impl Worker {
-    fn obey(&mut self, command: Command) -> Report {
+    fn execute(&mut self, command: Command) -> Report {
         match self {
-            Self::Simulates(machine) => machine.obey(command),
-            Self::Plays(player) => player.obey(command),
+            Self::Simulates(machine) => machine.execute(command),
+            Self::Plays(player) => player.execute(command),
         }
     }
 }
@@ -38,28 +38,28 @@ pub(in crate::lab) struct Pair {
 impl Pair {
     pub(in crate::lab) fn new() -> Self {
         let (view, commands) = View::new();
-        let mut pair = Self { view, worker: Worker::Simulates(Box::new(Machine::new(|| 0.0))) };
-        pair.obey(commands);
+        let mut pair = Self { view, worker: Worker::Simulates(Box::new(SimWorker::new(|| 0.0))) };
+        pair.execute(commands);
         pair
     }
 
-    pub(in crate::lab) fn act(&mut self, action: Action) {
-        let commands = self.view.act(action);
-        self.obey(commands);
+    pub(in crate::lab) fn dispatch(&mut self, action: Action) {
+        let commands = self.view.dispatch(action);
+        self.execute(commands);
         while let Some(seek) = self.view.take_seek() {
-            self.obey(vec![seek]);
+            self.execute(vec![seek]);
         }
     }
 
     /// Applies the fault with this shortcut to the selected node.
     fn fault(&mut self, key: &str) {
         let fault = faults::of_key(key, self.view.state_of_selected()).expect("the key is a fault shortcut");
-        self.act(Action::Fault(fault, None));
+        self.dispatch(Action::Fault(fault, None));
     }
 
-    pub(in crate::lab) fn obey(&mut self, commands: Vec<Command>) {
+    pub(in crate::lab) fn execute(&mut self, commands: Vec<Command>) {
         for command in commands {
-            match self.worker.obey(command) {
+            match self.worker.execute(command) {
                 Report::Frame(mut frame) => drop(self.view.take(&mut frame)),
                 other => panic!("{other:?}"),
             }
@@ -73,7 +73,7 @@ impl Pair {
     pub(in crate::lab) fn play_to(&mut self, to_us: u64) {
         while self.view.now_us < to_us {
             let look = self.view.look();
-            self.obey(vec![Command::Advance { to_us, look }]);
+            self.execute(vec![Command::Advance { to_us, look }]);
         }
     }
 }
@@ -81,21 +81,21 @@ impl Pair {
 #[test]
 fn run_is_starting_until_first_frame() {
     let (mut view, _) = View::new();
-    assert_eq!(view.standing(), Standing::Starting);
+    assert_eq!(view.cluster_status(), ClusterStatus::Starting);
     view.refused = Some("rejected".to_owned());
-    assert_eq!(view.standing(), Standing::Nothing);
+    assert_eq!(view.cluster_status(), ClusterStatus::Nothing);
     let mut pair = Pair::new();
     pair.play(3);
-    let commands = pair.view.act(Action::NewRun);
-    assert_eq!(pair.view.standing(), Standing::Starting, "the previous run's status is cleared");
-    pair.obey(commands);
-    assert_eq!(pair.view.standing(), Standing::Quiet);
+    let commands = pair.view.dispatch(Action::NewRun);
+    assert_eq!(pair.view.cluster_status(), ClusterStatus::Starting, "the previous run's status is cleared");
+    pair.execute(commands);
+    assert_eq!(pair.view.cluster_status(), ClusterStatus::Quiet);
 }
 
 #[test]
 fn figures_are_independent_of_seek_direction() {
     let mut pair = Pair::new();
-    pair.act(Action::Preset("partition".into()));
+    pair.dispatch(Action::Preset("partition".into()));
     let mut then = Vec::new();
     for _ in 0..5 {
         pair.play(1);
@@ -103,7 +103,7 @@ fn figures_are_independent_of_seek_direction() {
     }
     assert!(then.iter().filter(|(_, sent)| sent.is_some_and(|sent| !sent.is_whole)).count() >= 2, "{then:?}");
     for (us, sent) in then.into_iter().rev() {
-        pair.act(Action::Seek(us));
+        pair.dispatch(Action::Seek(us));
         assert_eq!((pair.view.now_us, pair.view.of_change()), (us, sent));
     }
 }
@@ -111,33 +111,33 @@ fn figures_are_independent_of_seek_direction() {
 #[test]
 fn guide_advances_with_each_action() {
     let mut pair = Pair::new();
-    let mut said = |trial: Option<Trial>, to_us: u64| {
+    let mut message_text = |trial: Option<QuickAction>, to_us: u64| {
         if let Some(trial) = trial {
-            pair.act(Action::Try(trial));
+            pair.dispatch(Action::Try(trial));
         }
         pair.play_to(to_us);
         guide(&pair.view).unwrap_or_default()
     };
-    assert_eq!(said(None, 100_000), "", "nothing has happened");
+    assert_eq!(message_text(None, 100_000), "", "nothing has happened");
     assert_eq!(
-        said(None, 520_000),
+        message_text(None, 520_000),
         "n00 has a new write. It sends the write to a few peers, which forward it to the rest."
     );
-    assert_eq!(said(None, 1_000_000), "All 50 nodes have the write after 2 hops. Now crash a node.");
-    assert!(said(Some(Trial::Crash), 2_000_000).contains("is down. Now write"));
-    let words = said(Some(Trial::Write), 9_000_000);
+    assert_eq!(message_text(None, 1_000_000), "All 50 nodes have the write after 2 hops. Now crash a node.");
+    assert!(message_text(Some(QuickAction::Crash), 2_000_000).contains("is down. Now write"));
+    let words = message_text(Some(QuickAction::Write), 9_000_000);
     assert!(
         words.starts_with("All 49 nodes have the write") && words.ends_with("Now partition the network."),
         "{words}"
     );
-    assert!(said(Some(Trial::Cut), 10_000_000).ends_with("Now write a value."));
+    assert!(message_text(Some(QuickAction::Cut), 10_000_000).ends_with("Now write a value."));
     assert_eq!(
-        said(Some(Trial::Write), 11_000_000),
+        message_text(Some(QuickAction::Write), 11_000_000),
         "The write cannot cross the partition. Now heal the network."
     );
-    assert_eq!(said(Some(Trial::Heal), 20_000_000), "The cluster has converged.");
-    pair.act(Action::Do(Operation::Pause(7)));
-    pair.act(Action::Try(Trial::Crash));
+    assert_eq!(message_text(Some(QuickAction::Heal), 20_000_000), "The cluster has converged.");
+    pair.dispatch(Action::Do(Operation::Pause(7)));
+    pair.dispatch(Action::Try(QuickAction::Crash));
     pair.play_to(21_000_000);
     assert_eq!(guide(&pair.view), None, "the guide does not cover pauses");
 }
@@ -147,20 +147,20 @@ fn run_starts_paused() {
     let pair = Pair::new();
     assert!(!pair.view.playing && pair.view.is_fresh());
     assert_eq!((pair.view.now_us, pair.view.spread.up), (0, 50));
-    assert_eq!(pair.view.standing(), Standing::Quiet);
+    assert_eq!(pair.view.cluster_status(), ClusterStatus::Quiet);
 }
 
 #[test]
 fn setup_change_at_start_creates_new_run() {
     let mut pair = Pair::new();
-    pair.act(Action::Edit(Edit::Type(Field::Nodes, "12".into())));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "12".into())));
     assert_eq!((pair.view.run, pair.view.spread.up, pair.view.changed), (2, 12, true));
-    pair.act(Action::Edit(Edit::Type(Field::Nodes, "0".into())));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "0".into())));
     assert!(pair.view.errors[&Field::Nodes].contains("1 to 1,000"));
     assert_eq!(pair.view.spread.up, 12, "the last valid run remains");
-    pair.act(Action::NewRun);
+    pair.dispatch(Action::NewRun);
     assert_eq!(pair.view.run, 2, "an invalid setup does not start a run");
-    pair.act(Action::Edit(Edit::Type(Field::Nodes, "20".into())));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "20".into())));
     assert!(pair.view.errors.is_empty());
     assert_eq!(pair.view.spread.up, 20);
 }
@@ -170,8 +170,8 @@ fn running_cluster_applies_runtime_settings() {
     let mut pair = Pair::new();
     pair.play(1);
     let run = pair.view.run;
-    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
-    pair.act(Action::Edit(Edit::Type(Field::Loss, "30".into())));
+    pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Loss, "30".into())));
     let operations: Vec<_> =
         pair.view.series.operations().iter().map(|(_, operation)| operation.clone()).collect();
     assert!(
@@ -184,9 +184,9 @@ fn running_cluster_applies_runtime_settings() {
     );
     assert_eq!((pair.view.run, pair.view.tree()), (run, None));
     assert!(!pair.view.wants_new_run());
-    pair.act(Action::Edit(Edit::Type(Field::Nodes, "7".into())));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "7".into())));
     assert!(pair.view.wants_new_run() && pair.view.run == run);
-    pair.act(Action::NewRun);
+    pair.dispatch(Action::NewRun);
     assert_eq!((pair.view.nodes(), pair.view.now_us), (7, 0));
     assert!(!pair.view.wants_new_run() && !pair.view.log.has_any(u64::MAX));
 }
@@ -195,12 +195,12 @@ fn running_cluster_applies_runtime_settings() {
 fn every_preset_loads_and_can_be_resized() {
     for preset in presets::all() {
         let mut pair = Pair::new();
-        pair.act(Action::Preset(preset.name.to_owned()));
+        pair.dispatch(Action::Preset(preset.name.to_owned()));
         for nodes in ["1", "2", "9"] {
-            pair.act(Action::Edit(Edit::Type(Field::Nodes, nodes.into())));
+            pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, nodes.into())));
             pair.play(3);
             assert_eq!(pair.view.refused, None, "{} with {nodes}", preset.name);
-            pair.act(Action::NewRun);
+            pair.dispatch(Action::NewRun);
         }
     }
 }
@@ -208,13 +208,13 @@ fn every_preset_loads_and_can_be_resized() {
 #[test]
 fn node_actions_require_a_selection() {
     let mut pair = Pair::new();
-    pair.act(Action::Write);
+    pair.dispatch(Action::Write);
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("Select a node")));
-    pair.act(Action::SelectBy(1));
-    pair.act(Action::SelectBy(-1));
+    pair.dispatch(Action::SelectBy(1));
+    pair.dispatch(Action::SelectBy(-1));
     assert_eq!(pair.view.selected, Some(49), "the selection wraps around");
-    pair.act(Action::Write);
-    pair.act(Action::Increment);
+    pair.dispatch(Action::Write);
+    pair.dispatch(Action::Increment);
     assert_eq!(pair.view.form.value, "blue", "the next value is proposed");
     let entries = &pair
         .view
@@ -227,8 +227,8 @@ fn node_actions_require_a_selection() {
     assert_eq!(entries, [("color", "\"red\""), ("visits", "1")]);
     pair.fault("k");
     assert_eq!(pair.view.detail.as_ref().map(|detail| detail.state), Some(NodeState::Down));
-    pair.act(Action::Write);
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not running")));
+    pair.dispatch(Action::Write);
+    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not up")));
     pair.fault("k");
     assert!(pair.view.detail.as_ref().is_some_and(|detail| detail.state.is_up()));
 }
@@ -236,9 +236,9 @@ fn node_actions_require_a_selection() {
 #[test]
 fn custom_value_stays_in_form() {
     let mut pair = Pair::new();
-    pair.act(Action::Select(Some(3)));
-    pair.act(Action::Value("{\"a\": [1]}".into()));
-    pair.act(Action::Write);
+    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(Action::Value("{\"a\": [1]}".into()));
+    pair.dispatch(Action::Write);
     assert_eq!(pair.view.form.value, "{\"a\": [1]}");
     let inside =
         pair.view.detail.as_ref().and_then(|detail| detail.inside.clone()).expect("the node is running");
@@ -248,12 +248,12 @@ fn custom_value_stays_in_form() {
 #[test]
 fn partition_and_heal_update_status() {
     let mut pair = Pair::new();
-    pair.act(Action::CutHalves);
-    assert_eq!((pair.view.standing(), pair.view.parts), (Standing::Partitioned, 2));
-    pair.act(Action::Select(Some(0)));
+    pair.dispatch(Action::CutHalves);
+    assert_eq!((pair.view.cluster_status(), pair.view.parts), (ClusterStatus::Partitioned, 2));
+    pair.dispatch(Action::Select(Some(0)));
     pair.fault("p");
     assert_eq!(pair.view.parts, 3);
-    pair.act(Action::Do(Operation::Heal));
+    pair.dispatch(Action::Do(Operation::Heal));
     assert_eq!(pair.view.parts, 1);
     assert!(!pair.view.spread.has_cuts());
 }
@@ -261,25 +261,25 @@ fn partition_and_heal_update_status() {
 #[test]
 fn one_way_cut_is_reported_and_healed_without_partition() {
     let mut pair = Pair::new();
-    pair.act(Action::Select(Some(3)));
-    pair.act(Action::Other("7".into()));
+    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(Action::Other("7".into()));
     pair.fault("o");
-    let words = |view: &View| view.standing().words(&view.spread);
+    let words = |view: &View| view.cluster_status().words(&view.spread);
     assert_eq!(words(&pair.view), "No writes yet, 1 path blocked");
     assert_eq!((pair.view.parts, pair.view.spread.has_cuts()), (1, true));
-    assert_eq!(pair.view.signs, PathSigns { cut: true, ..PathSigns::default() });
+    assert_eq!(pair.view.signs, PathSymbols { cut: true, ..PathSymbols::default() });
     let trouble = |view: &View| view.detail.as_ref().expect("selected").trouble.facts();
     assert_eq!(trouble(&pair.view), [("Blocked paths", "to n07".to_owned())]);
     pair.fault("l");
     assert_eq!(trouble(&pair.view)[1], ("Slow paths", "to and from n07".to_owned()));
-    pair.act(Action::Select(Some(7)));
+    pair.dispatch(Action::Select(Some(7)));
     assert_eq!(trouble(&pair.view)[0], ("Blocked paths", "from n03".to_owned()));
     pair.play(20);
     assert_eq!(words(&pair.view), "Converged, 50 of 50, 1 path blocked");
-    pair.act(Action::Do(Operation::Heal));
+    pair.dispatch(Action::Do(Operation::Heal));
     assert_eq!(words(&pair.view), "Converged, 50 of 50");
-    pair.act(Action::Do(Operation::Slow { node: 7, delay_us: 500_000 }));
-    pair.act(Action::Do(Operation::Skew { node: 7, skew_us: 60_000_000 }));
+    pair.dispatch(Action::Do(Operation::Slow { node: 7, delay_us: 500_000 }));
+    pair.dispatch(Action::Do(Operation::Skew { node: 7, skew_us: 60_000_000 }));
     let names: Vec<&str> = trouble(&pair.view).into_iter().map(|(name, _)| name).collect();
     assert_eq!(names, ["Processing delay", "Clock skew", "Slow paths"]);
 }
@@ -288,32 +288,32 @@ fn one_way_cut_is_reported_and_healed_without_partition() {
 fn url_preserves_view_state() {
     let mut pair = Pair::new();
     pair.play(5);
-    pair.act(Action::Select(Some(3)));
-    pair.act(Action::Write);
+    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(Action::Write);
     pair.play(5);
     assert_eq!(pair.view.writes.len(), 2);
-    pair.act(Action::ByWrite(Some(1)));
-    pair.act(Action::Beliefs(true));
-    pair.act(Action::ViewKind(ViewKind::Way));
+    pair.dispatch(Action::ByWrite(Some(1)));
+    pair.dispatch(Action::Beliefs(true));
+    pair.dispatch(Action::ViewKind(ViewKind::Way));
     let view_query = pair.view.view_query();
-    pair.act(Action::ViewQuery(ViewQuery::default()));
+    pair.dispatch(Action::ViewQuery(ViewQuery::default()));
     assert_eq!(pair.view.view_query(), ViewQuery { view_kind: Some(ViewKind::Ring), ..ViewQuery::default() });
-    pair.act(Action::ViewQuery(view_query.clone()));
+    pair.dispatch(Action::ViewQuery(view_query.clone()));
     assert_eq!(pair.view.view_query(), view_query);
     assert_eq!((view_query.write, view_query.beliefs, view_query.selected), (Some(1), true, Some(3)));
-    pair.act(Action::ViewQuery(ViewQuery { write: Some(9), ..view_query }));
+    pair.dispatch(Action::ViewQuery(ViewQuery { write: Some(9), ..view_query }));
     assert_eq!(pair.view.write, None, "there is no such write");
 }
 
 #[test]
 fn round_step_advances_one_interval() {
     let mut pair = Pair::new();
-    pair.act(Action::PlayPause);
-    pair.act(Action::StepRound);
+    pair.dispatch(Action::PlayPause);
+    pair.dispatch(Action::StepRound);
     assert_eq!((pair.view.playing, pair.view.goal_us), (false, Some(1_000_000)));
     pair.play(1);
     assert_eq!(pair.view.goal_us, None);
-    pair.act(Action::StepEvent);
+    pair.dispatch(Action::StepEvent);
     assert!(pair.view.now_us > 1_000_000);
 }
 
@@ -348,11 +348,11 @@ fn log_size_is_bounded() {
 #[test]
 fn table_requests_visible_rows() {
     let mut pair = Pair::new();
-    pair.act(Action::Preset("thousand".into()));
-    pair.act(Action::ViewKind(ViewKind::Table));
-    pair.act(Action::Page(99));
+    pair.dispatch(Action::Preset("thousand".into()));
+    pair.dispatch(Action::ViewKind(ViewKind::Table));
+    pair.dispatch(Action::Page(99));
     assert_eq!((pair.view.page, pair.view.rows.len(), pair.view.rows[0].node), (9, 100, 900));
-    pair.act(Action::ViewKind(ViewKind::Ring));
+    pair.dispatch(Action::ViewKind(ViewKind::Ring));
     assert!(pair.view.rows.is_empty());
 }
 
@@ -361,20 +361,20 @@ fn seeking_back_keeps_later_history() {
     let mut pair = Pair::new();
     pair.play(6);
     let (lines, samples) = (pair.view.shown_lines(usize::MAX), pair.view.series.samples().len());
-    pair.act(Action::Seek(2_000_000));
+    pair.dispatch(Action::Seek(2_000_000));
     assert_eq!((pair.view.now_us, pair.view.end_us, pair.view.goal_us), (2_000_000, 6_000_000, None));
     let expected: Vec<_> =
         lines.iter().filter(|line| line.at_us <= 2_000_000).map(|line| &line.text).collect();
     let shown = pair.view.shown_lines(usize::MAX);
     assert_eq!(shown.iter().map(|line| &line.text).collect::<Vec<_>>(), expected);
     assert_eq!(pair.view.series.samples().len(), samples, "the chart keeps what was played");
-    pair.act(Action::BackRound);
+    pair.dispatch(Action::BackRound);
     assert_eq!(pair.view.now_us, 1_000_000);
-    pair.act(Action::StepEvent);
+    pair.dispatch(Action::StepEvent);
     let stepped = pair.view.totals.events;
-    pair.act(Action::BackEvent);
+    pair.dispatch(Action::BackEvent);
     assert_eq!(pair.view.totals.events, stepped - 1);
-    pair.act(Action::ToEnd);
+    pair.dispatch(Action::ToEnd);
     assert_eq!((pair.view.now_us, pair.view.branches.len()), (6_000_000, 1));
 }
 
@@ -382,35 +382,35 @@ fn seeking_back_keeps_later_history() {
 fn fork_is_named_and_keeps_original_branch() {
     let mut pair = Pair::new();
     pair.play(5);
-    pair.act(Action::Seek(3_000_000));
-    pair.act(Action::Select(Some(12)));
+    pair.dispatch(Action::Seek(3_000_000));
+    pair.dispatch(Action::Select(Some(12)));
     pair.fault("k");
     assert_eq!((pair.view.branch, pair.view.branches[1].name.as_str()), (1, "crash n12"));
     assert_eq!(pair.view.series.operations().last(), Some(&(3_000_000, Operation::Crash(12))));
     assert!(pair.view.series.samples().iter().all(|sample| sample.at_us <= 3_000_000));
     pair.play(1);
     assert_eq!(pair.view.spread.up, 49);
-    pair.act(Action::Branch(0));
+    pair.dispatch(Action::Branch(0));
     assert_eq!((pair.view.now_us, pair.view.end_us, pair.view.spread.up), (4_000_000, 5_000_000, 50));
-    pair.act(Action::Branch(1));
+    pair.dispatch(Action::Branch(1));
     assert_eq!((pair.view.now_us, pair.view.spread.up), (4_000_000, 49));
-    pair.act(Action::NewRun);
+    pair.dispatch(Action::NewRun);
     assert_eq!((pair.view.branches.len(), pair.view.end_us), (1, 0));
 }
 
 #[test]
 fn link_faults_require_second_node() {
     let mut pair = Pair::new();
-    pair.act(Action::Select(Some(3)));
-    pair.act(Action::Other("3".into()));
+    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(Action::Other("3".into()));
     pair.fault("o");
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("n00 to n49")));
-    pair.act(Action::Other("n07".into()));
+    pair.dispatch(Action::Other("n07".into()));
     for what in ["v", "l", "L", "o"] {
         pair.fault(what);
     }
     pair.fault("a");
-    pair.act(Action::Do(Operation::Pause(5)));
+    pair.dispatch(Action::Do(Operation::Pause(5)));
     assert_eq!((pair.view.refused.clone(), pair.view.series.operations().len()), (None, 8));
     pair.play(20);
     let entries =
@@ -424,12 +424,12 @@ fn link_faults_require_second_node() {
 #[test]
 fn next_message_of_node_can_be_dropped() {
     let mut pair = Pair::new();
-    pair.act(Action::Select(Some(0)));
+    pair.dispatch(Action::Select(Some(0)));
     let mut flights = 0;
     while pair.view.now_us < 900_000 && flights == 0 {
         let look = pair.view.look();
         let to_us = pair.view.now_us + 10_000;
-        let Report::Frame(frame) = pair.worker.obey(Command::Advance { to_us, look }) else {
+        let Report::Frame(frame) = pair.worker.execute(Command::Advance { to_us, look }) else {
             panic!("no frame")
         };
         pair.view.now_us = frame.now_us;
@@ -441,7 +441,7 @@ fn next_message_of_node_can_be_dropped() {
                 matches!(commands[..], [Command::Do { ref operations, .. }] if matches!(operations[..], [Operation::Drop(_)])),
                 "{commands:?}"
             );
-            pair.obey(commands);
+            pair.execute(commands);
         }
     }
     assert!(
@@ -459,23 +459,23 @@ fn next_message_of_node_can_be_dropped() {
 fn setup_follows_current_time() {
     let mut pair = Pair::new();
     pair.play(2);
-    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
-    pair.act(Action::Edit(Edit::Type(Field::Loss, "20".into())));
+    pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Loss, "20".into())));
     pair.play(2);
     let shown = |pair: &Pair| (pair.view.setup.strategy, pair.view.setup.text(Field::Loss).to_owned());
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()));
-    pair.act(Action::Edit(Edit::Type(Field::Nodes, "60".into())));
-    pair.act(Action::Seek(1_000_000));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "60".into())));
+    pair.dispatch(Action::Seek(1_000_000));
     assert_eq!(shown(&pair), (Strategy::Hybrid, "0".to_owned()));
     assert_eq!(pair.view.scenario.as_ref().map(|scenario| scenario.tuning.strategy), Some(Strategy::Hybrid));
     assert_eq!(pair.view.setup.text(Field::Nodes), "60", "the node count applies to the next run");
     pair.play(2);
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "playing forward reapplies the settings");
-    pair.act(Action::Seek(1_000_000));
-    pair.act(Action::Edit(Edit::Strategy(Strategy::Tree)));
+    pair.dispatch(Action::Seek(1_000_000));
+    pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Tree)));
     pair.play(1);
     assert_eq!((pair.view.branch, shown(&pair)), (1, (Strategy::Tree, "0".to_owned())));
-    pair.act(Action::Branch(0));
+    pair.dispatch(Action::Branch(0));
     assert_eq!(shown(&pair).0, Strategy::Random);
 }
 
@@ -483,21 +483,21 @@ fn setup_follows_current_time() {
 fn setup_survives_operation_limit() {
     let mut pair = Pair::new();
     pair.play(2);
-    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
-    pair.act(Action::Edit(Edit::Type(Field::Loss, "20".into())));
+    pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Loss, "20".into())));
     for _ in 0..501 {
-        pair.act(Action::Do(Operation::Increment { node: 3, key: "visits".to_owned(), by: 1 }));
+        pair.dispatch(Action::Do(Operation::Increment { node: 3, key: "visits".to_owned(), by: 1 }));
     }
     pair.play(1);
     let shown = |pair: &Pair| (pair.view.setup.strategy, pair.view.setup.text(Field::Loss).to_owned());
-    pair.act(Action::Seek(1_000_000));
+    pair.dispatch(Action::Seek(1_000_000));
     assert_eq!(shown(&pair), (Strategy::Hybrid, "0".to_owned()));
-    pair.act(Action::ToEnd);
+    pair.dispatch(Action::ToEnd);
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()));
-    pair.act(Action::Seek(2_500_000));
-    pair.act(Action::Do(Operation::Crash(1)));
+    pair.dispatch(Action::Seek(2_500_000));
+    pair.dispatch(Action::Do(Operation::Crash(1)));
     assert_eq!(pair.view.branch, 1);
-    pair.act(Action::Seek(2_400_000));
+    pair.dispatch(Action::Seek(2_400_000));
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "a branch inherits the settings");
 }
 
@@ -506,30 +506,30 @@ fn branch_switch_completes_on_slow_machine() {
     let (view, commands) = View::new();
     let (tick_ms, now_ms) = (Rc::new(Cell::new(0.0)), Cell::new(0.0));
     let by_ms = Rc::clone(&tick_ms);
-    let machine = Machine::new(move || {
+    let machine = SimWorker::new(move || {
         now_ms.set(now_ms.get() + by_ms.get());
         now_ms.get()
     });
     let mut pair = Pair { view, worker: Worker::Simulates(Box::new(machine)) };
-    pair.obey(commands);
+    pair.execute(commands);
     pair.play(5);
-    pair.act(Action::Seek(3_000_000));
-    pair.act(Action::Do(Operation::Crash(12)));
+    pair.dispatch(Action::Seek(3_000_000));
+    pair.dispatch(Action::Do(Operation::Crash(12)));
     pair.play(1);
     assert_eq!((pair.view.branch, pair.view.now_us), (1, 4_000_000));
     tick_ms.set(100.0);
-    pair.act(Action::Branch(0));
+    pair.dispatch(Action::Branch(0));
     assert!(pair.view.now_us < 4_000_000, "one tick is not enough");
     while let Some(to_us) = pair.view.goal_us {
         let look = pair.view.look();
-        pair.obey(vec![Command::Advance { to_us, look }]);
+        pair.execute(vec![Command::Advance { to_us, look }]);
     }
     assert_eq!((pair.view.branch, pair.view.now_us), (0, 4_000_000));
 }
 
 /// Returns a link to the current run.
 fn link(pair: &mut Pair) -> String {
-    let Report::Record(record) = pair.worker.obey(Command::Record) else { panic!("a run is open") };
+    let Report::Record(record) = pair.worker.execute(Command::Record) else { panic!("a run is open") };
     write(&Shared { recipe: pair.view.recipe(), acts: record.log, at_us: record.now_us })
         .expect("within the size limit")
 }
@@ -537,25 +537,25 @@ fn link(pair: &mut Pair) -> String {
 #[test]
 fn link_reproduces_run_with_setting_changes() {
     let mut pair = Pair::new();
-    pair.act(Action::Preset("partition".into()));
+    pair.dispatch(Action::Preset("partition".into()));
     pair.play(2);
-    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
-    pair.act(Action::Do(Operation::Cut(vec![1, 2, 3])));
+    pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.dispatch(Action::Do(Operation::Cut(vec![1, 2, 3])));
     pair.play(1);
     let link = link(&mut pair);
     let mut other = Pair::new();
     let opened = read(&link).expect("the query contains a run").expect("the input is valid");
-    other.act(Action::OpenLink(Ok(Box::new(opened))));
+    other.dispatch(Action::OpenLink(Ok(Box::new(opened))));
     while other.view.now_us < pair.view.now_us {
         let look = other.view.look();
-        other.obey(vec![Command::Advance { to_us: pair.view.now_us, look }]);
+        other.execute(vec![Command::Advance { to_us: pair.view.now_us, look }]);
     }
     assert!(!other.view.playing && other.view.linked == Some(other.view.run));
     assert_eq!(other.view.link_note, Some(LinkNote::Opened(pair.view.series.operations().len() + 1)));
     let figures = |view: &View| (view.spread, view.parts, view.totals, view.preset, view.recipe());
     assert_eq!(figures(&other.view), figures(&pair.view));
     assert_eq!(other.view.parts, 3, "the partition is restored exactly, not as halves");
-    other.act(Action::NewRun);
+    other.dispatch(Action::NewRun);
     other.play(3);
     assert_eq!(other.view.parts, 3, "a new run keeps the exact partition");
 }
@@ -564,28 +564,28 @@ fn link_reproduces_run_with_setting_changes() {
 fn linked_run_shows_settings_at_link_time() {
     let mut pair = Pair::new();
     pair.play(2);
-    pair.act(Action::Edit(Edit::Strategy(Strategy::Random)));
-    pair.act(Action::Edit(Edit::Limiter(LimiterKind::Window)));
-    pair.act(Action::Edit(Edit::Type(Field::Loss, "2.5".into())));
-    pair.act(Action::Edit(Edit::Type(Field::Latency, "33.3".into())));
+    pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
+    pair.dispatch(Action::Edit(Edit::Limiter(LimiterKind::Window)));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Loss, "2.5".into())));
+    pair.dispatch(Action::Edit(Edit::Type(Field::Latency, "33.3".into())));
     pair.play(1);
     let link = link(&mut pair);
     let mut other = Pair::new();
-    other.act(Action::OpenLink(Ok(Box::new(
+    other.dispatch(Action::OpenLink(Ok(Box::new(
         read(&link).expect("the query contains a run").expect("the input is valid"),
     ))));
     while let Some(to_us) = other.view.goal_us {
         let look = other.view.look();
-        other.obey(vec![Command::Advance { to_us, look }]);
+        other.execute(vec![Command::Advance { to_us, look }]);
     }
     let shown = |pair: &Pair| {
         let scenario = pair.view.scenario.as_ref().expect("a run is open");
         (pair.view.now_us, pair.view.setup.clone(), scenario.tuning, scenario.network)
     };
     assert_eq!(shown(&other), shown(&pair));
-    assert!(!other.view.on_way && other.view.recipe() == pair.view.recipe());
+    assert!(!other.view.seeking_link && other.view.recipe() == pair.view.recipe());
     // Later manual edits update the panel again.
-    other.act(Action::Edit(Edit::Strategy(Strategy::Tree)));
+    other.dispatch(Action::Edit(Edit::Strategy(Strategy::Tree)));
     other.play(1);
     assert_eq!(shown(&other).1.strategy, Strategy::Tree);
 }
@@ -595,11 +595,11 @@ fn recording_opens_and_invalid_file_changes_nothing() {
     let mut pair = Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
     let open = |pair: &mut Pair, text: &str| {
         let given = Given { name: "run.jsonl".into(), bytes: Ok(text.as_bytes().to_vec()) };
-        for command in pair.view.act(Action::OpenFile(Box::new(given))) {
-            match pair.worker.obey(command) {
+        for command in pair.view.dispatch(Action::OpenFile(Box::new(given))) {
+            match pair.worker.execute(command) {
                 Report::Opened { run, opened: Ok(facts) } => {
                     let commands = pair.view.take_opened(run, *facts);
-                    pair.obey(commands);
+                    pair.execute(commands);
                 }
                 Report::Opened { opened: Err(why), .. } => pair.view.not_opened = Some(why),
                 other => panic!("{other:?}"),
@@ -611,7 +611,7 @@ fn recording_opens_and_invalid_file_changes_nothing() {
         "{\"at\":1000000,\"node\":\"a\",\"event\":\"crashed\"}\n{\"at\":3000000,\"node\":\"b\",\"event\":\"paused\"}",
     );
     assert_eq!((pair.view.run, pair.view.nodes(), pair.view.spread.up), (1, 2, 2));
-    pair.act(Action::Seek(2_000_000));
+    pair.dispatch(Action::Seek(2_000_000));
     assert_eq!((pair.view.now_us, pair.view.spread.up), (2_000_000, 1));
     open(&mut pair, "no trace");
     assert!(
@@ -621,7 +621,7 @@ fn recording_opens_and_invalid_file_changes_nothing() {
             .is_some_and(|(name, why)| name == "run.jsonl" && why.contains("not a recording"))
     );
     assert_eq!((pair.view.run, pair.view.nodes(), pair.view.now_us), (1, 2, 2_000_000));
-    pair.act(Action::Select(Some(1)));
+    pair.dispatch(Action::Select(Some(1)));
     pair.fault("k");
     assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("read-only")));
 }
@@ -638,16 +638,16 @@ fn last_valid_of_two_pending_files_is_played() {
         let mut pair =
             Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
         let both = format!("{CRASHED}\n{{\"at\":3000000,\"node\":\"b\",\"event\":\"crashed\"}}");
-        let commands = [pair.view.act(file(&both)), pair.view.act(file(last))].concat();
-        let reports: Vec<Report> = commands.into_iter().map(|command| pair.worker.obey(command)).collect();
+        let commands = [pair.view.dispatch(file(&both)), pair.view.dispatch(file(last))].concat();
+        let reports: Vec<Report> = commands.into_iter().map(|command| pair.worker.execute(command)).collect();
         for report in reports {
             let Report::Opened { run, opened } = report else { panic!("{report:?}") };
             if let Ok(facts) = opened {
                 let commands = pair.view.take_opened(run, *facts);
-                pair.obey(commands);
+                pair.execute(commands);
             }
         }
-        pair.act(Action::Seek(1_000_000));
+        pair.dispatch(Action::Seek(1_000_000));
         assert_eq!((pair.view.nodes(), pair.view.now_us), (nodes, 1_000_000), "then {last}");
         assert_eq!(pair.view.spread.up, nodes - 1, "frames are still applied after opening {last}");
     }
@@ -657,8 +657,8 @@ fn last_valid_of_two_pending_files_is_played() {
 fn replay_restarts_empty_after_worker_failure() {
     let mut pair = Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
     let mut open = |view: &mut View| {
-        let commands = view.act(file(CRASHED));
-        let Report::Opened { run, opened: Ok(facts) } = pair.worker.obey(commands[0].clone()) else {
+        let commands = view.dispatch(file(CRASHED));
+        let Report::Opened { run, opened: Ok(facts) } = pair.worker.execute(commands[0].clone()) else {
             panic!("a valid trace")
         };
         view.take_opened(run, *facts);
@@ -669,7 +669,7 @@ fn replay_restarts_empty_after_worker_failure() {
     assert_eq!(view.begin_again(), Vec::new());
     assert!(!view.has_run() && view.nodes() == 0);
     for action in [Action::NewRun, Action::NewSeed(3), Action::Preset("partition".into())] {
-        assert_eq!(view.act(action), Vec::new());
+        assert_eq!(view.dispatch(action), Vec::new());
         assert!(view.scenario.is_none());
     }
     open(view);

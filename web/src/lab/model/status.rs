@@ -6,7 +6,7 @@ use crate::lab::wire::protocol::Spread;
 use crate::ui::Tone;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum ClusterStatus {
     /// There is no run.
     Nothing,
     /// The run is being set up.
@@ -27,7 +27,7 @@ pub enum Standing {
     Diverged,
 }
 
-impl Standing {
+impl ClusterStatus {
     pub fn of(spread: &Spread) -> Self {
         let all = spread.informed == spread.up;
         match spread.since_us {
@@ -110,7 +110,7 @@ impl Standing {
 mod tests {
     use super::*;
 
-    fn check(change: impl FnOnce(&mut Spread), expected: Standing, words: &str) {
+    fn check(change: impl FnOnce(&mut Spread), expected: ClusterStatus, words: &str) {
         let mut spread = Spread {
             since_us: Some(1),
             informed: 74,
@@ -120,29 +120,29 @@ mod tests {
             ..Spread::default()
         };
         change(&mut spread);
-        assert_eq!(Standing::of(&spread), expected);
+        assert_eq!(ClusterStatus::of(&spread), expected);
         assert_eq!(expected.words(&spread), words);
     }
 
     #[test]
     fn every_status_has_a_label() {
-        check(|_| {}, Standing::Spreading, "Propagating, 74 of 100");
-        check(|s| s.since_us = None, Standing::Quiet, "No writes yet");
-        check(|s| s.cut = true, Standing::Partitioned, "Partitioned, 74 of 100 have the write");
+        check(|_| {}, ClusterStatus::Spreading, "Propagating, 74 of 100");
+        check(|s| s.since_us = None, ClusterStatus::Quiet, "No writes yet");
+        check(|s| s.cut = true, ClusterStatus::Partitioned, "Partitioned, 74 of 100 have the write");
         let converged = |s: &mut Spread| (s.informed, s.converged, s.paths_cut) = (100, true, 1);
-        check(converged, Standing::Converged, "Converged, 100 of 100, 1 path blocked");
-        check(|s| s.paths_cut = 3, Standing::Spreading, "Propagating, 74 of 100, 3 paths blocked");
+        check(converged, ClusterStatus::Converged, "Converged, 100 of 100, 1 path blocked");
+        check(|s| s.paths_cut = 3, ClusterStatus::Spreading, "Propagating, 74 of 100, 3 paths blocked");
         check(
             |s| (s.cut, s.paths_cut) = (true, 2),
-            Standing::Partitioned,
+            ClusterStatus::Partitioned,
             "Partitioned, 74 of 100 have the write, 2 paths blocked",
         );
-        check(|s| (s.informed, s.converged) = (100, true), Standing::Converged, "Converged, 100 of 100");
-        check(|s| s.informed = 100, Standing::Settling, "Converging, 100 of 100 have the write");
-        check(|s| (s.owed, s.repairs) = (false, false), Standing::Diverged, "Diverged, 74 of 100");
-        check(|s| s.owed = false, Standing::Spreading, "Propagating, 74 of 100");
-        check(|s| s.informed = 0, Standing::Missing, "Latest write missing, 0 of 100");
-        check(|s| s.up = 0, Standing::AllDown, "No node is running");
-        assert_eq!(Standing::Nothing.words(&Spread::default()), "No run");
+        check(|s| (s.informed, s.converged) = (100, true), ClusterStatus::Converged, "Converged, 100 of 100");
+        check(|s| s.informed = 100, ClusterStatus::Settling, "Converging, 100 of 100 have the write");
+        check(|s| (s.owed, s.repairs) = (false, false), ClusterStatus::Diverged, "Diverged, 74 of 100");
+        check(|s| s.owed = false, ClusterStatus::Spreading, "Propagating, 74 of 100");
+        check(|s| s.informed = 0, ClusterStatus::Missing, "Latest write missing, 0 of 100");
+        check(|s| s.up = 0, ClusterStatus::AllDown, "No node is running");
+        assert_eq!(ClusterStatus::Nothing.words(&Spread::default()), "No run");
     }
 }

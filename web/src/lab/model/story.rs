@@ -6,7 +6,7 @@ use crate::lab::model::action::{Action, Side, ViewKind};
 use crate::lab::model::presets::{self, REAL_TIME, SLOW};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Command, Operation};
-use crate::route::{Place, Route};
+use crate::route::{Route, Section};
 use rumormill_core::Strategy;
 
 /// The number of steps.
@@ -278,7 +278,7 @@ pub struct Caption {
 
 /// Returns the URL hash of the first step.
 pub fn address() -> String {
-    Route::to(Place::Lab, "story=1").to_string()
+    Route::to(Section::Lab, "story=1").to_string()
 }
 
 impl View {
@@ -321,7 +321,7 @@ impl View {
                 if story
                     .is_some_and(|it| it.phase != Phase::Left && SCENES[it.scene].strategy != FIRST.strategy)
                 {
-                    return self.act(Action::Preset(presets::all()[0].name.into()));
+                    return self.dispatch(Action::Preset(presets::all()[0].name.into()));
                 }
                 return Vec::new();
             }
@@ -343,7 +343,7 @@ impl View {
             before.clone().flat_map(|it| (it.operations)().into_iter().map(|what| (it.at_ms * 1_000, what)));
         self.load(&presets::all()[0]);
         (self.setup.strategy, self.script, self.script_is_exact) = (strategy, script.collect(), true);
-        (self.changed, self.legible) = (strategy != FIRST.strategy, false);
+        (self.changed, self.slow_motion) = (strategy != FIRST.strategy, false);
         let commands = self.start();
         let later = before.map(|before| before.at_ms).find(|before_ms| *before_ms > at_ms);
         self.seek(later.map_or(at_ms * 1_000, |at_ms| at_ms * 1_000 + RESULT_US));
@@ -352,10 +352,11 @@ impl View {
 
     /// Advances the scene after a worker report. Returns `None` if nothing changed.
     pub fn advance_story(&mut self) -> Option<Vec<Command>> {
-        let mut story =
-            self.story.filter(|_| self.told_run == self.run && self.seek_us.or(self.goal_us).is_none())?;
+        let mut story = self
+            .story
+            .filter(|_| self.reported_run == self.run && self.seek_us.or(self.goal_us).is_none())?;
         let (scene, done) = (&SCENES[story.scene], self.done().count());
-        let (operations, mut commands) = ((scene.operations)(), self.ask());
+        let (operations, mut commands) = ((scene.operations)(), self.request_report());
         story.phase = match story.phase {
             Phase::CatchingUp if operations.is_empty() => Phase::Acting(done),
             Phase::CatchingUp => {
@@ -370,7 +371,7 @@ impl View {
             }
             Phase::Acting(expected) if done < expected => return None,
             Phase::Acting(_) | Phase::Playing if (scene.is_over)(self) => {
-                self.stand_still();
+                self.pause_playback();
                 Phase::Over
             }
             Phase::Acting(_) => {

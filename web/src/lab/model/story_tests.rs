@@ -1,14 +1,14 @@
 use super::*;
-use crate::lab::model::action::Trial;
+use crate::lab::model::action::QuickAction;
 use crate::lab::model::state::tests::Pair;
 
 /// Applies a move, plays the scene to its end and returns the caption.
 fn go(pair: &mut Pair, wish: Move) -> String {
-    pair.act(Action::Story(wish));
+    pair.dispatch(Action::Story(wish));
     for _ in 0..2_000 {
         let commands = pair.view.advance_story().unwrap_or_default();
         let seek = pair.view.take_seek();
-        pair.obey(commands.into_iter().chain(seek).collect());
+        pair.execute(commands.into_iter().chain(seek).collect());
         let caption = pair.view.story_caption().expect("the story is open");
         if !caption.is_playing {
             return caption.text;
@@ -21,7 +21,7 @@ fn go(pair: &mut Pair, wish: Move) -> String {
 
 /// Returns the values stored on `node`.
 fn values(pair: &mut Pair, node: u32) -> String {
-    pair.act(Action::Select(Some(node)));
+    pair.dispatch(Action::Select(Some(node)));
     let inside =
         pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("the node is running");
     inside.entries.iter().map(|entry| entry.value.trim_matches('"')).collect::<Vec<_>>().join(" ")
@@ -36,7 +36,7 @@ fn captions_match_simulated_run() {
     go(pair, Move::Next);
     assert_eq!((pair.view.spread.up, &pair.view.suspect), (49, &None), "the crash is not detected yet");
     assert!(go(pair, Move::Next).contains("9 nodes are still waiting"));
-    pair.act(Action::Select(Some(25)));
+    pair.dispatch(Action::Select(Some(25)));
     let why = pair
         .view
         .detail
@@ -56,11 +56,11 @@ fn captions_match_simulated_run() {
         (["coffee 2"; 2].map(String::from), 1)
     );
     let before_us = took_us(&pair.view);
-    assert!(go(pair, Move::Next).contains(&format!("not {}.", span(before_us))));
+    assert!(go(pair, Move::Next).contains(&format!("instead of {}.", span(before_us))));
     assert!(took_us(&pair.view) < before_us && pair.view.branches.len() == 2);
     go(pair, Move::Next);
     assert!(took_us(&pair.view) > 2_000_000 && pair.view.story_step() == Some(STEPS));
-    pair.act(Action::Story(Move::Close));
+    pair.dispatch(Action::Story(Move::Close));
     assert_eq!(pair.view.setup.strategy, Strategy::Hybrid, "closing the story restores the default strategy");
 }
 
@@ -68,10 +68,10 @@ fn captions_match_simulated_run() {
 fn linked_step_matches_sequential_playback() {
     let (mut walked, mut step) = (Pair::new(), 0);
     for wish in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
-        let said = go(&mut walked, wish);
+        let message_text = go(&mut walked, wish);
         if walked.view.story_step() > Some(step) {
             step += 1;
-            assert_eq!(go(&mut Pair::new(), Move::To(step)), said);
+            assert_eq!(go(&mut Pair::new(), Move::To(step)), message_text);
         }
     }
     assert_eq!(step, 8);
@@ -80,10 +80,10 @@ fn linked_step_matches_sequential_playback() {
 #[test]
 fn changing_run_leaves_story_and_allows_return() {
     let pair = &mut Pair::new();
-    let said = go(pair, Move::To(3));
-    pair.act(Action::Try(Trial::Cut));
+    let message_text = go(pair, Move::To(3));
+    pair.dispatch(Action::Try(QuickAction::Cut));
     let (_, back) =
         pair.view.story_caption().and_then(|caption| caption.button).expect("the story can be resumed");
     assert_eq!((pair.view.story_step(), pair.view.spread.up, pair.view.spread.cut), (None, 49, true));
-    assert_eq!((go(pair, back), pair.view.spread.cut), (said, false));
+    assert_eq!((go(pair, back), pair.view.spread.cut), (message_text, false));
 }

@@ -3,7 +3,7 @@
 use crate::format::{group, seconds};
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::state::{ROWS_PER_PAGE, View};
-use crate::lab::wire::protocol::{Asked, Look, MATRIX_NODES_MAX, Shown};
+use crate::lab::wire::protocol::{MATRIX_NODES_MAX, ReportOptions, ViewData, ViewRequest};
 use rumormill_core::{Strategy, sort::sort};
 
 /// Above this node count, a grid is more readable than a ring.
@@ -19,9 +19,9 @@ pub const WINDOWS: [(u64, &str); 4] =
 
 impl View {
     /// Returns the request for a report with text.
-    pub fn look(&self) -> Look {
+    pub fn look(&self) -> ReportOptions {
         let rows = (self.view_kind == ViewKind::Table).then_some((self.page * ROWS_PER_PAGE, ROWS_PER_PAGE));
-        Look {
+        ReportOptions {
             text: true,
             node: self.selected,
             rows,
@@ -32,19 +32,19 @@ impl View {
     }
 
     /// Returns the request for an animation-only report.
-    pub fn glance(&self) -> Look {
-        let view = if self.view_kind == ViewKind::SpaceTime { self.asked() } else { Asked::Nothing };
-        Look { write: self.write, view, ..Look::default() }
+    pub fn frame_options(&self) -> ReportOptions {
+        let view = if self.view_kind == ViewKind::SpaceTime { self.asked() } else { ViewRequest::Nothing };
+        ReportOptions { write: self.write, view, ..ReportOptions::default() }
     }
 
-    fn asked(&self) -> Asked {
+    fn asked(&self) -> ViewRequest {
         match self.view_kind_shown() {
-            ViewKind::Way => Asked::Way,
-            ViewKind::Tree if self.tree().is_none() => Asked::Links,
-            ViewKind::Matrix => Asked::Beliefs(self.matrix_first()),
-            ViewKind::Writes => Asked::Writes(self.matrix_first()),
-            ViewKind::SpaceTime => Asked::Lanes(self.lanes(), self.window_us),
-            _ => Asked::Nothing,
+            ViewKind::Way => ViewRequest::Way,
+            ViewKind::Tree if self.tree().is_none() => ViewRequest::Links,
+            ViewKind::Matrix => ViewRequest::Beliefs(self.matrix_first()),
+            ViewKind::Writes => ViewRequest::Writes(self.matrix_first()),
+            ViewKind::SpaceTime => ViewRequest::Lanes(self.lanes(), self.window_us),
+            _ => ViewRequest::Nothing,
         }
     }
 
@@ -143,8 +143,8 @@ impl View {
         if nodes <= MATRIX_NODES_MAX {
             return of;
         }
-        let last = self.called((first + MATRIX_NODES_MAX).min(nodes) - 1);
-        format!("{of}. {} to {last} of {}", self.called(first), group(u64::from(nodes)))
+        let last = self.display_name((first + MATRIX_NODES_MAX).min(nodes) - 1);
+        format!("{of}. {} to {last} of {}", self.display_name(first), group(u64::from(nodes)))
     }
 
     /// Returns the value and label of each selectable write. The first entry follows the latest write.
@@ -157,7 +157,7 @@ impl View {
                 "“{}” {} {}, {}: {least}{} of {}",
                 write.key,
                 if write.is_recorded { "from" } else { "first seen on" },
-                self.called(write.node),
+                self.display_name(write.node),
                 seconds(write.at_us),
                 write.informed,
                 self.spread.up
@@ -176,8 +176,8 @@ impl View {
     /// Returns each node's parent, if the view requested that data. The origin is its own parent.
     pub fn parents(&self) -> Option<Vec<Option<u32>>> {
         match &self.shown {
-            Shown::Way(parents) => Some(parents.clone()),
-            Shown::Links(links) => {
+            ViewData::Way(parents) => Some(parents.clone()),
+            ViewData::Links(links) => {
                 Some(crate::draw::layout_rows::parents_over(links, self.spread.origin, self.nodes()))
             }
             _ => None,
@@ -197,9 +197,9 @@ mod tests {
     use crate::lab::wire::protocol::Command;
     use crate::lab::wire::setup::Edit;
 
-    fn looked(view: &mut View, view_kind: ViewKind) -> Asked {
-        match view.act(Action::ViewKind(view_kind)).pop() {
-            Some(Command::Look(look)) => look.view,
+    fn looked(view: &mut View, view_kind: ViewKind) -> ViewRequest {
+        match view.dispatch(Action::ViewKind(view_kind)).pop() {
+            Some(Command::ReportOptions(look)) => look.view,
             other => panic!("{other:?}"),
         }
     }
@@ -207,42 +207,42 @@ mod tests {
     #[test]
     fn each_view_requests_its_data() {
         let (mut view, _) = View::new();
-        assert_eq!(looked(&mut view, ViewKind::Grid), Asked::Nothing);
-        assert_eq!(looked(&mut view, ViewKind::Tree), Asked::Nothing, "the tree is computed locally");
-        assert_eq!(looked(&mut view, ViewKind::Matrix), Asked::Beliefs(0));
-        assert_eq!(looked(&mut view, ViewKind::Writes), Asked::Writes(0));
+        assert_eq!(looked(&mut view, ViewKind::Grid), ViewRequest::Nothing);
+        assert_eq!(looked(&mut view, ViewKind::Tree), ViewRequest::Nothing, "the tree is computed locally");
+        assert_eq!(looked(&mut view, ViewKind::Matrix), ViewRequest::Beliefs(0));
+        assert_eq!(looked(&mut view, ViewKind::Writes), ViewRequest::Writes(0));
         assert!(
-            matches!(looked(&mut view, ViewKind::SpaceTime), Asked::Lanes(lanes, _) if lanes.len() == LANES_OF_SOME)
+            matches!(looked(&mut view, ViewKind::SpaceTime), ViewRequest::Lanes(lanes, _) if lanes.len() == LANES_OF_SOME)
         );
-        assert_eq!(view.glance().view, view.look().view, "animated data is requested for every frame");
-        assert_eq!(looked(&mut view, ViewKind::Way), Asked::Way);
-        assert_eq!(view.glance().view, Asked::Nothing);
-        view.act(Action::ViewKind(ViewKind::Tree));
-        view.act(Action::Edit(Edit::Strategy(Strategy::Random)));
-        assert_eq!(view.look().view, Asked::Way, "the strategy has no fixed tree");
-        view.act(Action::Edit(Edit::Strategy(Strategy::Plumtree)));
-        assert_eq!(view.look().view, Asked::Links);
+        assert_eq!(view.frame_options().view, view.look().view, "animated data is requested for every frame");
+        assert_eq!(looked(&mut view, ViewKind::Way), ViewRequest::Way);
+        assert_eq!(view.frame_options().view, ViewRequest::Nothing);
+        view.dispatch(Action::ViewKind(ViewKind::Tree));
+        view.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
+        assert_eq!(view.look().view, ViewRequest::Way, "the strategy has no fixed tree");
+        view.dispatch(Action::Edit(Edit::Strategy(Strategy::Plumtree)));
+        assert_eq!(view.look().view, ViewRequest::Links);
     }
 
     #[test]
     fn large_cluster_switches_to_grid_with_caption() {
         let (mut view, _) = View::new();
-        view.act(Action::Preset("thousand".into()));
+        view.dispatch(Action::Preset("thousand".into()));
         assert_eq!(view.view_kind, ViewKind::Grid);
         assert!(view.caption(0).is_some_and(|caption| caption.contains("1,000 nodes")));
-        view.act(Action::Preset("first-rumor".into()));
+        view.dispatch(Action::Preset("first-rumor".into()));
         assert_eq!(view.view_kind, ViewKind::Tree, "the preset's view");
-        view.act(Action::Preset("thousand".into()));
-        view.act(Action::ViewKind(ViewKind::Ring));
+        view.dispatch(Action::Preset("thousand".into()));
+        view.dispatch(Action::ViewKind(ViewKind::Ring));
         assert_eq!(view.caption(5).as_deref(), Some("Staggered in 5 rows"));
-        view.act(Action::NewRun);
+        view.dispatch(Action::NewRun);
         assert_eq!(view.view_kind, ViewKind::Ring, "the user's choice is kept");
     }
 
     #[test]
     fn large_cluster_shows_subset_of_lanes() {
         let (mut view, _) = View::new();
-        view.act(Action::Select(Some(40)));
+        view.dispatch(Action::Select(Some(40)));
         assert_eq!(view.lanes(), [40]);
         assert_eq!(view.matrix_first(), 0);
     }

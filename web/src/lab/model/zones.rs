@@ -98,18 +98,18 @@ mod tests {
     #[test]
     fn dragged_node_stays_at_drop_position() {
         let (mut pair, size, far) = (Pair::new(), (900.0, 600.0), Point::new(820.0, 70.0));
-        pair.act(Action::Do(zones(2, 50)));
+        pair.dispatch(Action::Do(zones(2, 50)));
         pair.play_to(100_000);
         let (discs, before) = pair.view.zones(None).lay_out(size);
         for (to, expected) in [(far, far), (discs.centers[1], before.nodes[30]), (far, far)] {
-            pair.act(Action::Do(pair.view.move_to(30, to, &discs).expect("the node exists")));
+            pair.dispatch(Action::Do(pair.view.move_to(30, to, &discs).expect("the node exists")));
             assert!(
                 pair.view.zones(None).lay_out(size).1.nodes[30].distance(expected) < 6.0,
                 "{:?}",
                 pair.view.refused
             );
         }
-        pair.act(Action::Seek(50_000));
+        pair.dispatch(Action::Seek(50_000));
         assert_eq!(pair.view.zones(None).lay_out(size).1, before);
     }
 }

@@ -2,25 +2,25 @@
 
 use crate::format::{group, seconds};
 use crate::lab::panel::inspector::belief_cell;
-use crate::lab::wire::diagnostics::{AwaitedLine, DoubtLine, Opinion, Timers};
+use crate::lab::wire::diagnostics::{ProbeLine, StatusGroup, SuspicionLine, Timers};
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
 /// Renders the next round, pending probes and suspicions.
 pub(in crate::lab) fn timers(timers: &Timers) -> Html {
-    let is_quiet = timers.awaited.is_empty() && timers.doubts.is_empty();
+    let is_quiet = timers.probes.is_empty() && timers.suspicions.is_empty();
     html! {
         <section aria-label="Timers" data-testid="timers">
             <h3>{ "Timers" }</h3>
             <ul class="lines">
                 <li>{ "Next round in " }<b class="num">{ seconds(timers.round_us) }</b></li>
-                if timers.patience > 1 {
-                    <li>{ format!("Local health is degraded: probe timeout ×{}", timers.patience) }</li>
+                if timers.timeout_factor > 1 {
+                    <li>{ format!("Local health is degraded: probe timeout ×{}", timers.timeout_factor) }</li>
                 }
-                { for timers.awaited.iter().map(awaited) }
-                { more(timers.awaited_unseen, "more pending probes") }
-                { for timers.doubts.iter().map(doubt) }
-                { more(timers.doubts_unseen, "more suspects") }
+                { for timers.probes.iter().map(probes) }
+                { more(timers.probes_omitted, "more pending probes") }
+                { for timers.suspicions.iter().map(suspicion) }
+                { more(timers.suspicions_omitted, "more suspects") }
                 if is_quiet {
                     <li class="muted">{ "No pending probes or suspicions" }</li>
                 } else {
@@ -31,7 +31,7 @@ pub(in crate::lab) fn timers(timers: &Timers) -> Html {
     }
 }
 
-fn awaited(line: &AwaitedLine) -> Html {
+fn probes(line: &ProbeLine) -> Html {
     let helped = match line.helpers {
         0 => String::new(),
         1 => ", 1 indirect probe".to_owned(),
@@ -44,7 +44,7 @@ fn awaited(line: &AwaitedLine) -> Html {
     }
 }
 
-fn doubt(line: &DoubtLine) -> Html {
+fn suspicion(line: &SuspicionLine) -> Html {
     let confirmed = match line.confirmations {
         0 => String::new(),
         count => format!(", confirmed by {count}"),
@@ -61,13 +61,13 @@ fn doubt(line: &DoubtLine) -> Html {
 }
 
 /// Renders the other nodes' views of the node.
-pub(in crate::lab) fn opinions(opinions: &[Opinion]) -> Html {
+pub(in crate::lab) fn peer_views(peer_views: &[StatusGroup]) -> Html {
     html! {
         <section aria-label="Status on other nodes" data-testid="opinions">
             <h3>{ "Status on other nodes" }</h3>
             <ul class="lines">
-                { for opinions.iter().map(told) }
-                if opinions.is_empty() {
+                { for peer_views.iter().map(status_group) }
+                if peer_views.is_empty() {
                     <li class="muted">{ "No reports from other nodes" }</li>
                 }
             </ul>
@@ -76,15 +76,15 @@ pub(in crate::lab) fn opinions(opinions: &[Opinion]) -> Html {
 }
 
 /// Renders the number of nodes that share a view, and the first of their names.
-fn told(opinion: &Opinion) -> Html {
-    let unnamed = opinion.count.saturating_sub(opinion.who.len() as u32);
-    let names = opinion.who.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
+fn status_group(peer_view: &StatusGroup) -> Html {
+    let unnamed = peer_view.count.saturating_sub(peer_view.who.len() as u32);
+    let names = peer_view.who.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
     let names = match unnamed {
         0 => names,
         more => format!("{names} and {more} more"),
     };
     html! {
-        <li class="opinion">{ belief_cell(opinion.status) }<b class="num">{ group(u64::from(opinion.count)) }</b>
+        <li class="opinion">{ belief_cell(peer_view.status) }<b class="num">{ group(u64::from(peer_view.count)) }</b>
             <span class="muted">{ names }</span></li>
     }
 }

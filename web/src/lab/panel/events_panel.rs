@@ -25,7 +25,7 @@ pub fn events(view: &View, on: &Callback<Action>) -> Html {
     let is_only = view.filter.node.is_some();
     let scope = view.selected.map(|node| {
         let onclick = on.reform(move |_| Action::OnlySelected(!is_only));
-        switch(format!("Only {}", view.called(node)), None, "only-selected".into(), is_only, onclick)
+        switch(format!("Only {}", view.display_name(node)), None, "only-selected".into(), is_only, onclick)
     });
     EventList {
         prefix: "",

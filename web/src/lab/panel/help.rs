@@ -4,7 +4,7 @@ use crate::lab::model::action::Action;
 use crate::lab::model::faults::FAULTS;
 use crate::lab::model::keys::HELP;
 use crate::lab::picture::legend::{legend, path_legend};
-use crate::lab::wire::paths::PathSigns;
+use crate::lab::wire::paths::PathSymbols;
 use crate::ui::{Check, Dialog, key_list};
 use yew::prelude::*;
 
@@ -17,7 +17,7 @@ pub fn help(keys: bool, meter: bool, on: &Callback<Action>) -> Html {
                     simulated network. The same setup and seed always produce the same run." }
             </p>
             { legend(true, true) }
-            { path_legend(PathSigns { cut: true, slow: true, parts: true }) }
+            { path_legend(PathSymbols { cut: true, slow: true, parts: true }) }
             <h3>{ "Keyboard shortcuts" }</h3>
             { key_list(&HELP) }
             <h3>{ "Selected node" }</h3>

@@ -1,10 +1,10 @@
 //! The default side panel: the preset's description, quick actions and main settings.
 
 use crate::compare::cases;
-use crate::lab::model::action::{Action, Side, Trial};
+use crate::lab::model::action::{Action, QuickAction, Side};
 use crate::lab::model::presets;
 use crate::lab::wire::setup::{Errors, Field, Setup};
-use crate::route::{Place, Route};
+use crate::route::{Route, Section};
 use crate::ui::settings::Form;
 use crate::ui::{self, Button, ButtonKind, IconName, Notice, Panel, Tone};
 use yew::prelude::*;
@@ -42,12 +42,12 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                     </p>
                 }
                 <div class="trials">
-                    { attempt("Write a value", IconName::Write, "try-write", "Write a new value on a running node", Trial::Write) }
-                    { attempt("Crash a node", IconName::Crash, "try-crash", "Stop a node without notifying its peers", Trial::Crash) }
+                    { attempt("Write a value", IconName::Write, "try-write", "Write a new value on a running node", QuickAction::Write) }
+                    { attempt("Crash a node", IconName::Crash, "try-crash", "Stop a node without notifying its peers", QuickAction::Crash) }
                     if props.is_cut {
-                        { attempt("Heal network", IconName::Link, "try-heal", "Remove all partitions and blocked paths", Trial::Heal) }
+                        { attempt("Heal network", IconName::Link, "try-heal", "Remove all partitions and blocked paths", QuickAction::Heal) }
                     } else {
-                        { attempt("Partition network", IconName::Cut, "try-cut", "Split the network in half", Trial::Cut) }
+                        { attempt("Partition network", IconName::Cut, "try-cut", "Split the network in half", QuickAction::Cut) }
                     }
                 </div>
                 { form.row(&[Field::Nodes, Field::Loss]) }
@@ -60,7 +60,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                 }
                 { form.strategy() }
                 <nav class="ways" aria-label="More">
-                    <a class="way" href={Route::to(Place::Compare, &cases::write(&props.setup)).to_string()} data-testid="to-compare">
+                    <a class="way" href={Route::to(Section::Compare, &cases::write(&props.setup)).to_string()} data-testid="to-compare">
                         { "Compare strategies" }
                     </a>
                     { way("More settings", "open-settings", Side::Settings, on) }

@@ -4,23 +4,23 @@ use crate::browser::element;
 use crate::draw::layout::Point;
 use crate::draw::nodes::News;
 use crate::draw::nodes::Node;
-use crate::draw::symbols::node_sign;
+use crate::draw::symbols::node_symbol;
 use crate::format::{after, bytes, group, hops as hop_count, seconds};
 use crate::lab::model::action::{Action, Form};
 use crate::lab::model::state::View;
 use crate::lab::model::views::no_write;
 use crate::lab::panel::diagnostics_panel;
-use crate::lab::panel::node_actions::{buttons, node_acts};
+use crate::lab::panel::node_actions::{buttons, node_actions};
 use crate::lab::wire::protocol::{
-    Detail, EntryLine, Hop, Inside, MEMBERS_SHOWN_MAX, Mark, MemberLine, MessageLine, NodeState,
+    Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, Mark, MemberLine, MessageLine, NodeInternals, NodeState,
 };
-use crate::replay::inspector::told;
+use crate::replay::inspector::recorded_details;
 use crate::ui::{Badge, Button, Check, Column, Empty, Fact, IconName, Panel, Table, Tone, close, fact_list};
 use rumormill_core::{LimiterConfig, Status};
 use yew::prelude::*;
 
 pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
-    let (title, recorded) = (format!("Node {}", view.called(node)), view.replay.is_some());
+    let (title, recorded) = (format!("Node {}", view.display_name(node)), view.replay.is_some());
     let Some(detail) = view.detail.as_deref().filter(|detail| detail.node == node) else {
         return html! { <Panel key="node" {title} testid="inspector" class="lab-node" /> };
     };
@@ -35,13 +35,13 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
                     <div class="buttons">{ buttons(detail.state, &view.form, on, |fault| fault.icon.is_some()) }</div>
                     if detail.state.is_up() {
                         { write_form(&view.form, on) }
-                        { node_acts(detail.state, &view.form, on) }
+                        { node_actions(detail.state, &view.form, on) }
                     }
                 }
                 { trouble(detail) }
                 { knowledge(view, detail) }
                 if let (true, Some(inside)) = (recorded, &detail.inside) {
-                    { told(inside, members(view, detail, inside, on)) }
+                    { recorded_details(inside, members(view, detail, inside, on)) }
                 } else if recorded {
                     <Empty title="Not recorded">{ "The file has no events from this node up to this time. Its state is inferred \
                         from other nodes' events." }</Empty>
@@ -50,7 +50,7 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
                 } else {
                     <Empty title="Not running">{ "Restart the node to rejoin the cluster." }</Empty>
                 }
-                { diagnostics_panel::opinions(&detail.opinions) }
+                { diagnostics_panel::peer_views(&detail.peer_views) }
             </div>
         </Panel>
     }
@@ -109,7 +109,7 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
             if !detail.path.is_empty() {
                 <details class="path" data-testid="path">
                     <summary>{ "Path" }</summary>
-                    <ol>{ for detail.path.iter().map(|hop| html! { <li>{ hop_words(hop, |node| view.called(node)) }</li> }) }</ol>
+                    <ol>{ for detail.path.iter().map(|hop| html! { <li>{ hop_words(hop, |node| view.display_name(node)) }</li> }) }</ol>
                 </details>
             }
         </div>
@@ -117,10 +117,10 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
 }
 
 /// Describes one hop of a write.
-fn hop_words(hop: &Hop, called: impl Fn(u32) -> String) -> String {
+fn hop_words(hop: &Hop, display_name: impl Fn(u32) -> String) -> String {
     let how =
         hop.by.map_or_else(String::new, |(kind, cause)| format!(": {kind}, because {}", cause.as_str()));
-    format!("{} → {}, {}{how}", called(hop.from), called(hop.to), seconds(hop.at_us))
+    format!("{} → {}, {}{how}", display_name(hop.from), display_name(hop.to), seconds(hop.at_us))
 }
 
 /// Lists a message's contents.
@@ -153,14 +153,14 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
 /// Describes how the node received the write. For an unrecorded node or write, only receipts are known.
 fn news(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
-    let is_told = !recorded || detail.inside.is_some();
+    let is_covered = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {
         (Some((_, 0)), Some(_)) if recorded => "First node known to have the write.".to_owned(),
         (Some((_, 0)), Some(_)) => "Origin of the write.".to_owned(),
         (Some((at_us, _)), Some(_)) if recorded => {
             format!("Received the write, or a later one to its key, at {}.", seconds(at_us))
         }
-        (None, Some(_)) if !is_told || view.is_untold(detail.node) => {
+        (None, Some(_)) if !is_covered || view.is_unrecorded(detail.node) => {
             "Not known to have the write.".to_owned()
         }
         (Some((at_us, hops)), Some(since)) => {
@@ -172,7 +172,7 @@ fn news(detail: &Detail, view: &View) -> String {
     }
 }
 
-fn within(view: &View, on: &Callback<Action>, detail: &Detail, inside: &Inside) -> Html {
+fn within(view: &View, on: &Callback<Action>, detail: &Detail, inside: &NodeInternals) -> Html {
     html! {
         <>
             <section aria-label="Store">
@@ -191,7 +191,7 @@ fn within(view: &View, on: &Callback<Action>, detail: &Detail, inside: &Inside) 
     }
 }
 
-fn members(view: &View, detail: &Detail, inside: &Inside, on: &Callback<Action>) -> Html {
+fn members(view: &View, detail: &Detail, inside: &NodeInternals, on: &Callback<Action>) -> Html {
     let total: u32 = inside.believed.iter().sum();
     let shown = inside.members.len();
     html! {
@@ -216,7 +216,7 @@ fn writes_seen(count: u64) -> String {
     if count == 1 { "1 write seen".to_owned() } else { format!("{} writes seen", group(count)) }
 }
 
-fn store(inside: &Inside) -> Html {
+fn store(inside: &NodeInternals) -> Html {
     if inside.entries.is_empty() {
         return html! { <p class="field-hint">{ "The store is empty. Use the form above to write a value." }</p> };
     }
@@ -269,13 +269,13 @@ fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> Html {
     }
 }
 
-fn believed_words(inside: &Inside) -> String {
+fn believed_words(inside: &NodeInternals) -> String {
     let names = ["alive", "joining", "suspect", "down", "leaving", "left"];
     let parts = inside.believed.iter().zip(names).filter(|(count, _)| **count > 0);
     parts.map(|(count, name)| format!("{} {name}", group(u64::from(*count)))).collect::<Vec<_>>().join(", ")
 }
 
-fn facts(inside: &Inside) -> Vec<Fact> {
+fn facts(inside: &NodeInternals) -> Vec<Fact> {
     let tokens = match (inside.tokens, inside.limiter) {
         (None, _) | (_, LimiterConfig::Unlimited) => "unlimited".to_owned(),
         (Some(left), LimiterConfig::Bucket { capacity, refill_per_s, .. }) => {
@@ -348,5 +348,5 @@ pub(in crate::lab) fn belief_cell(believed: Option<Status>) -> Html {
 /// Renders the symbol for a node's state.
 pub fn state_shape(state: NodeState, news: impl Into<News>) -> Html {
     let Node { state, news, .. } = Mark { state, news: news.into() }.node(Point::default());
-    node_sign(state, news)
+    node_symbol(state, news)
 }

@@ -25,8 +25,8 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
         };
     };
     let flight = &line.flight;
-    let is_under_way = line.fate.is_none() && flight.sent_us + u64::from(flight.travels_us) > view.now_us;
-    let end = |node| Some((view.called(node), on.reform(move |()| Action::Select(Some(node)))));
+    let is_in_transit = line.fate.is_none() && flight.sent_us + u64::from(flight.travels_us) > view.now_us;
+    let end = |node| Some((view.display_name(node), on.reform(move |()| Action::Select(Some(node)))));
     let facts = vec![
         ("Sent", seconds(flight.sent_us)),
         ("Cause", line.cause.as_str().to_owned()),
@@ -37,7 +37,7 @@ pub fn message(view: &View, on: &Callback<Action>) -> Html {
         <Panel key="message" title={format!("Message: {}", line.kind.as_str())} testid="message" actions={close} scrolls=true class="lab-node">
             <div class="stack">
                 { message_ends("", [flight.from, flight.to].map(|node| end(node.into()))) }
-                if is_under_way && view.replay.is_none() {
+                if is_in_transit && view.replay.is_none() {
                     <div class="buttons">
                         <Button label="Drop message" icon={IconName::Close} kind={ButtonKind::Danger} shortcut="x" testid="message-drop"
                             title="Discard the message before it arrives" onclick={on.reform(|()| Action::DropNext)} />

@@ -26,7 +26,7 @@ pub(in crate::lab) fn buttons(
 }
 
 /// Renders the collapsed list of less common faults.
-pub(in crate::lab) fn node_acts(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
+pub(in crate::lab) fn node_actions(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     html! {
         <details class="node-acts" data-testid="node-acts">
             <summary>{ "More actions" }</summary>

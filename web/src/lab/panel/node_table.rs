@@ -24,11 +24,12 @@ pub const NODE_FIELDS: &[RowField<Row>] = &[
         News::Unknown => "unknown".into(),
         _ => "–".into(),
     }),
-    Field::new("keys", |row| row.told.then(|| row.keys.to_string())).count("Keys"),
-    Field::new("members_active", |row| row.told.then(|| row.active.to_string())).count("Active members"),
-    Field::new("links", |row| row.told.then(|| row.links.to_string())).count("Links"),
-    Field::new("sent", |row| row.told.then(|| row.sent.to_string())).count("Sent"),
-    Field::new("throttled", |row| row.told.then(|| row.throttled.to_string())).count("Throttled"),
+    Field::new("keys", |row| row.has_internals.then(|| row.keys.to_string())).count("Keys"),
+    Field::new("members_active", |row| row.has_internals.then(|| row.active.to_string()))
+        .count("Active members"),
+    Field::new("links", |row| row.has_internals.then(|| row.links.to_string())).count("Links"),
+    Field::new("sent", |row| row.has_internals.then(|| row.sent.to_string())).count("Sent"),
+    Field::new("throttled", |row| row.has_internals.then(|| row.throttled.to_string())).count("Throttled"),
     Field::new("suspected_by", |row| Some(row.suspected_by.to_string())).count("Suspected by"),
 ];
 

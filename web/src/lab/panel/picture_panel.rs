@@ -6,7 +6,7 @@ use crate::format::nodes;
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::keys::RING_ID;
 use crate::lab::picture::legend::{legend, matrix_legend, path_legend, writes_legend};
-use crate::lab::wire::paths::PathSigns;
+use crate::lab::wire::paths::PathSymbols;
 use yew::prelude::*;
 
 /// A mouse or touch event.
@@ -24,7 +24,7 @@ pub enum Pointer {
 pub struct PicturePanelProps {
     pub view_kind: ViewKind,
     /// The path symbols in use.
-    pub signs: PathSigns,
+    pub signs: PathSymbols,
     /// Whether any node's possession of the write is unknown.
     pub has_unknown: bool,
     /// Whether the nodes' actual states are known.
@@ -65,7 +65,7 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
                     <p class="picture-caption" data-testid="caption">{ caption }</p>
                 }
                 <div class="legends">
-                    if props.view_kind.has_places() {
+                    if props.view_kind.has_positions() {
                         { legend(false, props.has_unknown) }
                         { path_legend(props.signs) }
                     } else if props.view_kind == ViewKind::Writes {

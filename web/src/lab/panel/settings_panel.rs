@@ -13,7 +13,7 @@ pub struct SettingsPanelProps {
     pub setup: Setup,
     pub errors: Errors,
     /// Whether playback slows down while updates are in flight.
-    pub legible: bool,
+    pub slow_motion: bool,
     /// Whether the setup requires a new run.
     pub wants_new_run: bool,
     pub on: Callback<Action>,
@@ -44,7 +44,7 @@ pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
         </div>
     };
     let slow_motion = html! {
-        <Check label="Slow motion while writes are in flight" id="legible" checked={props.legible} onchange={on.reform(Action::Legible)} />
+        <Check label="Slow motion while writes are in flight" id="legible" checked={props.slow_motion} onchange={on.reform(Action::SlowMotion)} />
     };
     html! {
         <Panel title="More settings" testid="settings" scrolls=true class="lab-settings" actions={back(on)}>

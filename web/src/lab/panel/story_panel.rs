@@ -3,7 +3,7 @@
 use crate::compare::Curves;
 use crate::lab::model::action::Action;
 use crate::lab::model::story::{Caption, Move, STEPS};
-use crate::route::{Place, Route};
+use crate::route::{Route, Section};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
@@ -25,8 +25,8 @@ pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>, on_share: C
                     <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(wish)} />
                 } else {
                     <span class="story-away"><Button label="Share this run" testid="story-share" onclick={on_share} /></span>
-                    <a class="button story-away" href={Route::to(Place::Live, "").to_string()}>{ "Open Live" }</a>
-                    <a class="button button-primary story-away" href={Route::to(Place::Compare, "").to_string()}>{ "Compare strategies" }</a>
+                    <a class="button story-away" href={Route::to(Section::Live, "").to_string()}>{ "Open Live" }</a>
+                    <a class="button button-primary story-away" href={Route::to(Section::Compare, "").to_string()}>{ "Compare strategies" }</a>
                 }
             </nav>
             <Button label="Close the story" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet}

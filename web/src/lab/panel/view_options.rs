@@ -19,7 +19,7 @@ pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
                 { zones(view, on) }
             }
             if view.writes.len() > 1 && !view.view_kind.is_matrix() {
-                { who_has("by-write", view.write.map(|number| number.to_string()), view.write_choices(),
+                { track_selector("by-write", view.write.map(|number| number.to_string()), view.write_choices(),
                     on.reform(|number: String| Action::ByWrite(number.parse().ok()))) }
             }
             { views("view", view.view_kind_shown(), view.has_tree(), false, on.reform(Action::ViewKind)) }
@@ -79,7 +79,7 @@ pub(crate) fn window(
 }
 
 /// Renders the selector for the write or key by which nodes are coloured. Each choice is a value and a label.
-pub(crate) fn who_has(
+pub(crate) fn track_selector(
     name: &'static str,
     chosen: Option<String>,
     choices: Vec<(String, String)>,

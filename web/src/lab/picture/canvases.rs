@@ -7,14 +7,14 @@ use crate::draw::{figure::Figure, labels, layout::Point, painter::Painter, seque
 use crate::lab::model::state::View;
 use crate::lab::picture::chart::{self, Chart};
 use crate::lab::picture::theory_line::TheoryLine;
-use crate::lab::picture::{input, lanes, matrix_scene::Board, partitions};
+use crate::lab::picture::{input, lanes, matrix_scene::MatrixScene, partitions};
 use crate::lab::wire::paths::Path;
-use crate::lab::wire::protocol::{Frame, Matrix, Operation, Shown};
+use crate::lab::wire::protocol::{Frame, Matrix, Operation, ViewData};
 use crate::runs::Band;
 use yew::NodeRef;
 
 #[derive(Debug, Default)]
-pub struct Stage {
+pub struct Canvases {
     /// The view's canvases, bottom first: edges, labels and cuts; messages; nodes. They are separate because
     /// painting a thousand nodes takes most of a frame without a GPU.
     pub canvases: [NodeRef; 3],
@@ -44,7 +44,7 @@ type ChartKey = (u32, u64, usize, u64, u64, bool, u32);
 
 /// Painting inputs other than the frame and the view.
 #[derive(Clone, Copy, Debug)]
-pub struct Light<'a> {
+pub struct PaintOptions<'a> {
     /// The displayed time.
     pub shown_us: u64,
     pub is_dark: bool,
@@ -57,7 +57,7 @@ pub struct Light<'a> {
     pub revision: u64,
 }
 
-impl Stage {
+impl Canvases {
     /// Attaches to the canvases after they are mounted.
     pub fn attach(&mut self) {
         self.painters
@@ -77,17 +77,17 @@ impl Stage {
         &self,
         view: &View,
         frame: &Frame,
-        light: &Light<'_>,
+        paint_options: &PaintOptions<'_>,
         place: Point,
         slack: f32,
     ) -> Option<Hit> {
         match view.view_kind.form() {
             // Ignore messages, because the story requires clicks on nodes among hundreds of them.
-            Form::Places(_) if view.story_step().is_some() => {
+            Form::Positions(_) if view.story_step().is_some() => {
                 self.figure.layout.hit(place, slack).map(Hit::Node)
             }
-            Form::Places(_) => self.scene(view, frame, light).hit(&self.figure, place, slack),
-            Form::Lanes => match self.diagram(view, frame, light).hit(place)? {
+            Form::Positions(_) => self.scene(view, frame, paint_options).hit(&self.figure, place, slack),
+            Form::Lanes => match self.diagram(view, frame, paint_options).hit(place)? {
                 Hit::Node(lane) => self.lanes.get(lane as usize).copied().map(Hit::Node),
                 message => Some(message),
             },
@@ -97,12 +97,12 @@ impl Stage {
     }
 
     /// Repaints the canvases that changed.
-    pub fn paint(&mut self, view: &View, frame: &Frame, light: &Light<'_>) {
-        self.lay_out(view, frame, light);
-        let Light { shown_us, revision, is_dark, still, .. } = *light;
+    pub fn paint(&mut self, view: &View, frame: &Frame, paint_options: &PaintOptions<'_>) {
+        self.lay_out(view, frame, paint_options);
+        let PaintOptions { shown_us, revision, is_dark, still, .. } = *paint_options;
         if renew(&mut self.backdrop_of, (frame.groups.clone(), frame.paths.clone(), is_dark)) {
             let mut layers = self.figure.layers();
-            if view.view_kind.has_places() {
+            if view.view_kind.has_positions() {
                 layers.extend(partitions::layers(&self.figure.layout, frame));
             }
             self.painters[0].paint(layers, is_dark);
@@ -112,8 +112,8 @@ impl Stage {
             (frame.run, shown_us, revision, view.selected, view.beliefs, is_dark, still),
         ) {
             let [between, top] = match view.view_kind.form() {
-                Form::Places(_) => self.scene(view, frame, light).layers(&self.figure),
-                Form::Lanes => [Vec::new(), self.diagram(view, frame, light).layers()],
+                Form::Positions(_) => self.scene(view, frame, paint_options).layers(&self.figure),
+                Form::Lanes => [Vec::new(), self.diagram(view, frame, paint_options).layers()],
                 Form::Matrix => {
                     [Vec::new(), self.board(view, frame).map(|board| board.layers()).unwrap_or_default()]
                 }
@@ -122,16 +122,16 @@ impl Stage {
             self.painters[1].paint(between, is_dark);
             self.painters[2].paint(top, is_dark);
         }
-        self.paint_chart(view, light);
+        self.paint_chart(view, paint_options);
     }
 
     /// Updates the figure. Its input is rebuilt on text updates, not on every frame.
-    fn lay_out(&mut self, view: &View, frame: &Frame, light: &Light<'_>) {
+    fn lay_out(&mut self, view: &View, frame: &Frame, paint_options: &PaintOptions<'_>) {
         if self.painters.each_mut().map(Painter::fit).contains(&true) {
             (self.figure_of, self.backdrop_of, self.front_of) = (None, None, None);
         }
         if renew(&mut self.names_of, (frame.run, frame.marks.len())) {
-            self.whole_names = (0..frame.marks.len() as u32).map(|node| view.called(node)).collect();
+            self.whole_names = (0..frame.marks.len() as u32).map(|node| view.display_name(node)).collect();
             self.names = labels::cut(&self.whole_names, labels::CHARS_MAX);
             self.figure_of = None;
         }
@@ -139,7 +139,7 @@ impl Stage {
         if view_kind == ViewKind::SpaceTime {
             self.lanes = view.lanes();
         }
-        if renew(&mut self.figure_of, (view_kind, light.revision)) {
+        if renew(&mut self.figure_of, (view_kind, paint_options.revision)) {
             let cluster = input::cluster(view, frame, &self.whole_names, self.moving.as_ref());
             if self.figure.update(view_kind, cluster, self.painters[0].size()) {
                 (self.backdrop_of, self.front_of) = (None, None);
@@ -147,8 +147,14 @@ impl Stage {
         }
     }
 
-    fn scene(&self, view: &View, frame: &Frame, light: &Light<'_>) -> Scene {
-        let mut scene = input::scene(&self.figure.layout, frame, beliefs(view), light.still, light.shown_us);
+    fn scene(&self, view: &View, frame: &Frame, paint_options: &PaintOptions<'_>) -> Scene {
+        let mut scene = input::scene(
+            &self.figure.layout,
+            frame,
+            beliefs(view),
+            paint_options.still,
+            paint_options.shown_us,
+        );
         scene.selected = view.selected;
         scene.inspected = view.message_line.as_ref().map(|line| line.flight.id);
         if let Some(detail) = view.detail.as_ref().filter(|detail| Some(detail.node) == view.selected) {
@@ -158,14 +164,14 @@ impl Stage {
         scene
     }
 
-    fn board<'a>(&'a self, view: &'a View, frame: &'a Frame) -> Option<Board<'a>> {
+    fn board<'a>(&'a self, view: &'a View, frame: &'a Frame) -> Option<MatrixScene<'a>> {
         let (matrix, writes): (&Matrix, _) = match &view.shown {
-            Shown::Beliefs(matrix) => (matrix, None),
-            Shown::Writes(matrix) => (matrix, Some(view.writes.as_slice())),
+            ViewData::Beliefs(matrix) => (matrix, None),
+            ViewData::Writes(matrix) => (matrix, Some(view.writes.as_slice())),
             _ => return None,
         };
         let size = self.painters[0].size();
-        Some(Board {
+        Some(MatrixScene {
             matrix,
             names: &self.names,
             writes,
@@ -175,15 +181,15 @@ impl Stage {
         })
     }
 
-    fn diagram(&self, view: &View, frame: &Frame, light: &Light<'_>) -> Diagram {
-        let learned = if let Shown::Lanes(learned) = &view.shown { learned.as_slice() } else { &[] };
+    fn diagram(&self, view: &View, frame: &Frame, paint_options: &PaintOptions<'_>) -> Diagram {
+        let learned = if let ViewData::Lanes(learned) = &view.shown { learned.as_slice() } else { &[] };
         let diagram = lanes::diagram(&lanes::Subject {
             lanes: &self.lanes,
             names: &self.names,
             learned,
             frame,
             operations: view.series.operations(),
-            now_us: light.shown_us,
+            now_us: paint_options.shown_us,
             beliefs: beliefs(view),
         });
         Diagram {
@@ -196,16 +202,16 @@ impl Stage {
     }
 
     /// Repaints the chart at a reduced rate, because it usually moves less than a pixel per frame.
-    fn paint_chart(&mut self, view: &View, light: &Light<'_>) {
+    fn paint_chart(&mut self, view: &View, paint_options: &PaintOptions<'_>) {
         let samples = view.series.samples().last().map_or(0, |sample| sample.at_us / 50_000) as usize;
         let chart_of = (
             view.run,
-            light.shown_us / 50_000,
+            paint_options.shown_us / 50_000,
             samples,
             view.scale_us(),
-            light.revision,
-            light.is_dark,
-            light.band.map_or(0, |band| band.runs),
+            paint_options.revision,
+            paint_options.is_dark,
+            paint_options.band.map_or(0, |band| band.runs),
         );
         if !(self.chart_painter.fit() | renew(&mut self.chart_of, chart_of)) {
             return;
@@ -219,12 +225,12 @@ impl Stage {
                 .then(|| view.spread.informed as f32 / view.spread.up as f32),
             span_us: view.scale_us(),
             since_us: view.spread.since_us,
-            theory: light.theory.map(|line| line.points.as_slice()),
-            band: light.band,
+            theory: paint_options.theory.map(|line| line.points.as_slice()),
+            band: paint_options.band,
             width,
             height,
         };
-        self.chart_painter.paint(chart::layers(&chart), light.is_dark);
+        self.chart_painter.paint(chart::layers(&chart), paint_options.is_dark);
     }
 }
 

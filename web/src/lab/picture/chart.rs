@@ -95,7 +95,7 @@ fn part(sample: &Sample) -> f32 {
 
 /// Draws a line for each operation, labelled if there is space.
 fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
-    let called = |node: u32| chart.names.get(node as usize).cloned().unwrap_or_default();
+    let display_name = |node: u32| chart.names.get(node as usize).cloned().unwrap_or_default();
     let shown = || chart.series.operations().iter().filter(|(at_us, _)| *at_us <= plot.end_us);
     let line = |wanted: bool| -> Vec<(Point, Point)> {
         let of = shown().filter(|(_, operation)| is_fault(operation) == wanted);
@@ -109,7 +109,7 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
             0 => String::new(),
             more => format!(" and {}", crate::format::counted(more, "more action", "more actions")),
         };
-        let text = name(operation, &called) + &more;
+        let text = name(operation, &display_name) + &more;
         let x = plot.at(*at_us, 0.0).x;
         // Slightly more than the font's character width.
         let width = text.len() as f32 * 6.5;

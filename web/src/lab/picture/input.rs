@@ -6,7 +6,7 @@ use crate::draw::layout::{Layout, Point};
 use crate::draw::nodes::{Message, News, Node, State};
 use crate::draw::scene::Scene;
 use crate::lab::model::state::View;
-use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, Shown};
+use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
 use rumormill_core::Status;
 
 /// Builds the figure's input. `moving` is the move of a node that is being dragged.
@@ -20,7 +20,7 @@ pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Ope
         tree: view.tree(),
         tree_order: frame.marks.iter().enumerate().map(held).collect(),
         parents: view.parents().filter(|parents| parents.len() == names.len()).unwrap_or_default(),
-        eager_links: if let Shown::Links(links) = &view.shown { Some(links.clone()) } else { None },
+        eager_links: if let ViewData::Links(links) = &view.shown { Some(links.clone()) } else { None },
         zones: view.zones(moving),
         ..Cluster::default()
     }

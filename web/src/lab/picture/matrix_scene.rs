@@ -6,12 +6,12 @@ use crate::draw::layout::Point;
 use crate::draw::nodes::{News, Node, State, nodes};
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use crate::format::seconds;
-use crate::lab::wire::protocol::{Known, Mark, Matrix, WriteLine};
+use crate::lab::wire::protocol::{Mark, Matrix, MatrixCell, WriteLine};
 use rumormill_core::Status;
 
 /// A matrix on a canvas.
 #[derive(Clone, Copy, Debug)]
-pub struct Board<'a> {
+pub struct MatrixScene<'a> {
     pub matrix: &'a Matrix,
     /// All node names, shortened.
     pub names: &'a [String],
@@ -45,7 +45,7 @@ struct Cells {
     block_wide: f32,
 }
 
-impl Board<'_> {
+impl MatrixScene<'_> {
     fn cells(&self) -> Cells {
         let columns = self.matrix.columns.max(1);
         let rows = (self.matrix.cells.len() as u32).div_ceil(columns);
@@ -80,7 +80,7 @@ impl Board<'_> {
     pub fn layers(&self) -> Vec<Layer> {
         let cells = self.cells();
         let mut layers = vec![self.names(&cells), self.headings(&cells)];
-        layers.extend(self.columns_as_they_are(&cells));
+        layers.extend(self.actual_states(&cells));
         layers.extend(self.known(&cells));
         if let Some(row) = self.selected.and_then(|node| node.checked_sub(self.matrix.first))
             && row < cells.rows
@@ -132,7 +132,7 @@ impl Board<'_> {
     }
 
     /// Draws the members' actual states below the column labels, for comparison.
-    fn columns_as_they_are(&self, cells: &Cells) -> Vec<Layer> {
+    fn actual_states(&self, cells: &Cells) -> Vec<Layer> {
         if self.writes.is_some() {
             return Vec::new();
         }
@@ -155,11 +155,11 @@ impl Board<'_> {
             let (row, column) = (index / cells.columns, index % cells.columns);
             let at = cells.center(row, column);
             let (state, news) = match known {
-                Known::Nobody => continue,
-                Known::No => (State::Unknown, News::Lacks),
-                Known::Untold => (State::Alive, News::Unknown),
-                Known::Yes => (State::Alive, News::Has),
-                Known::Status(status) => (Some(*status).into(), News::Lacks),
+                MatrixCell::NotRunning => continue,
+                MatrixCell::No => (State::Unknown, News::Lacks),
+                MatrixCell::Untold => (State::Alive, News::Unknown),
+                MatrixCell::Yes => (State::Alive, News::Has),
+                MatrixCell::Status(status) => (Some(*status).into(), News::Lacks),
             };
             known_of.push(Node { at, state, news });
             let truth = self.marks.get((self.matrix.first + column) as usize).map(|mark| mark.state.is_up());
@@ -189,8 +189,8 @@ impl Cells {
 }
 
 /// Returns `true` if the observed status contradicts the member's actual state.
-fn is_wrong(known: Known, is_up: Option<bool>) -> bool {
-    let Known::Status(status) = known else { return false };
+fn is_wrong(known: MatrixCell, is_up: Option<bool>) -> bool {
+    let MatrixCell::Status(status) = known else { return false };
     match is_up {
         Some(true) => matches!(status, Status::Suspect | Status::Down | Status::Left),
         Some(false) => matches!(status, Status::Alive | Status::Joining),
@@ -210,28 +210,29 @@ mod tests {
     const UP: Mark = Mark { state: NodeState::Alive, news: News::Lacks };
     const DOWN: Mark = Mark { state: NodeState::Down, news: News::Lacks };
 
-    fn board<'a>(matrix: &'a Matrix, marks: &'a [Mark]) -> Board<'a> {
-        Board { matrix, names: &[], writes: None, marks, selected: Some(1), size: (600.0, 400.0) }
+    fn board<'a>(matrix: &'a Matrix, marks: &'a [Mark]) -> MatrixScene<'a> {
+        MatrixScene { matrix, names: &[], writes: None, marks, selected: Some(1), size: (600.0, 400.0) }
     }
 
     #[test]
     fn statuses_have_shapes_and_incorrect_ones_are_boxed() {
-        let alive = Known::Status(Status::Alive);
-        let cells = vec![alive, alive, Known::Nobody, Known::Nobody];
+        let alive = MatrixCell::Status(Status::Alive);
+        let cells = vec![alive, alive, MatrixCell::NotRunning, MatrixCell::NotRunning];
         let matrix = Matrix { first: 0, columns: 2, cells };
         let layers = board(&matrix, &[UP, DOWN]).layers();
         let boxes: Vec<_> = layers.iter().filter(|layer| matches!(layer.shapes, Shapes::Boxes(_))).collect();
         assert_eq!(boxes.len(), 2, "the selected row and one incorrect status");
         assert!(boxes.iter().any(|layer| layer.color == Color::Suspect));
-        assert!(!is_wrong(Known::Status(Status::Down), Some(false)));
-        assert!(is_wrong(Known::Status(Status::Suspect), Some(true)));
-        assert!(!is_wrong(Known::Status(Status::Suspect), Some(false)));
+        assert!(!is_wrong(MatrixCell::Status(Status::Down), Some(false)));
+        assert!(is_wrong(MatrixCell::Status(Status::Suspect), Some(true)));
+        assert!(!is_wrong(MatrixCell::Status(Status::Suspect), Some(false)));
     }
 
     #[test]
     fn click_hits_row_under_pointer() {
         for rows in [3_u32, 100] {
-            let matrix = Matrix { first: 50, columns: rows, cells: vec![Known::No; (rows * rows) as usize] };
+            let matrix =
+                Matrix { first: 50, columns: rows, cells: vec![MatrixCell::No; (rows * rows) as usize] };
             let board = board(&matrix, &[]);
             let cells = board.cells();
             for row in [0, 1, rows - 1] {
@@ -243,8 +244,8 @@ mod tests {
 
     #[test]
     fn write_rows_wrap_into_blocks_that_fit() {
-        let matrix = Matrix { first: 0, columns: 8, cells: vec![Known::Yes; 800] };
-        let board = Board { writes: Some(&[]), ..board(&matrix, &[]) };
+        let matrix = Matrix { first: 0, columns: 8, cells: vec![MatrixCell::Yes; 800] };
+        let board = MatrixScene { writes: Some(&[]), ..board(&matrix, &[]) };
         let cells = board.cells();
         for row in 0..100 {
             let place = cells.center(row, 7);

@@ -6,10 +6,10 @@ use crate::lab::simulation::run::Run;
 use crate::lab::simulation::timeline::Timeline;
 use crate::lab::simulation::view_data;
 use crate::lab::wire::diagnostics;
-use crate::lab::wire::paths::{Few, PATHS_MAX, Path, PathState, Trouble, cut_paths};
+use crate::lab::wire::paths::{NameList, NodeFaults, PATHS_MAX, Path, PathState, cut_paths};
 use crate::lab::wire::protocol::{
-    Course, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, Inside, Look, MEMBERS_SHOWN_MAX, Mark, MemberLine,
-    NodeState, Row, Spread, Text, Totals,
+    BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
+    NodeInternals, NodeState, ReportOptions, Row, Spread, Text, Totals,
 };
 use crate::ui::event_text::{self, Line, Topic};
 use rumormill_core::ordered::Set;
@@ -24,12 +24,12 @@ const PLAIN_MAX: usize = 150;
 /// Maximum number of messages drawn, to limit clutter.
 pub(crate) const FLIGHTS_MAX: usize = 4_000;
 
-/// The order of [`Inside::believed`].
+/// The order of [`NodeInternals::believed`].
 pub(crate) const STATUSES: [Status; 6] =
     [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
 
 /// Builds a frame with everything that `look` requests.
-pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
+pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
     let news = std::mem::take(&mut timeline.news);
     let course = (news.branches || news.series).then(|| Box::new(course(timeline)));
     // A full course already includes the new samples and operations.
@@ -37,11 +37,11 @@ pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
     let run = &timeline.run;
     let sim = &run.sim;
     let watch = view_data::watch(sim, look);
-    let cut = cut_by_themselves(sim);
-    let under_way = sim.in_flight().count();
+    let cut = blocked_paths(sim);
+    let in_transit = sim.in_flight().count();
     let flights = sim
         .in_flight()
-        .skip(under_way.saturating_sub(FLIGHTS_MAX))
+        .skip(in_transit.saturating_sub(FLIGHTS_MAX))
         .map(|flight| view_data::flight(&flight))
         .collect();
     let mut frame = Frame {
@@ -54,7 +54,7 @@ pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
         groups: run.groups.clone(),
         paths: paths(sim, &cut),
         flights,
-        flights_unseen: under_way.saturating_sub(FLIGHTS_MAX) as u32,
+        flights_unseen: in_transit.saturating_sub(FLIGHTS_MAX) as u32,
         landed: view_data::landed(sim, look),
         landed_from_us: run.landed_from_us(),
         spread: spread(run, cut.len() as u32),
@@ -72,9 +72,9 @@ pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &Look) -> Frame {
     frame
 }
 
-fn course(timeline: &Timeline) -> Course {
+fn course(timeline: &Timeline) -> BranchData {
     let series = timeline.series();
-    Course {
+    BranchData {
         branches: timeline.branches(),
         current: timeline.current(),
         samples: series.samples().to_vec(),
@@ -82,9 +82,9 @@ fn course(timeline: &Timeline) -> Course {
     }
 }
 
-fn text(timeline: &mut Timeline, look: &Look) -> Text {
+fn text(timeline: &mut Timeline, look: &ReportOptions) -> Text {
     let records = timeline.take_records();
-    timeline.run.clues.note(&timeline.run.sim, &records);
+    timeline.run.loss_log.note(&timeline.run.sim, &records);
     let run = &timeline.run;
     let sim = &run.sim;
     let watch = view_data::watch(sim, look);
@@ -160,24 +160,26 @@ fn paths(sim: &Sim, cut: &[Path]) -> Vec<Path> {
     cut.iter().copied().take(PATHS_MAX).chain(slow).collect()
 }
 
-fn cut_by_themselves(sim: &Sim) -> Vec<Path> {
+fn blocked_paths(sim: &Sim) -> Vec<Path> {
     let ways: Set<(u32, u32)> = sim.cut_ways().collect();
     cut_paths(ways.iter().copied(), |from, to| ways.contains(&(from, to))).collect()
 }
 
-fn trouble(sim: &Sim, view: &NodeView<'_>) -> Trouble {
+fn trouble(sim: &Sim, view: &NodeView<'_>) -> NodeFaults {
     let name = |node: u32| sim.node(node).id.clone();
     let other = |(a, b, _): (u32, u32, Latency)| match view.index {
         index if index == a => Some(b),
         index if index == b => Some(a),
         _ => None,
     };
-    Trouble {
+    NodeFaults {
         slow_us: view.delay.as_micros(),
         ahead_us: view.clock_ahead_us,
-        cut_to: Few::of(sim.cut_ways().filter(|(from, _)| *from == view.index).map(|(_, to)| name(to))),
-        cut_from: Few::of(sim.cut_ways().filter(|(_, to)| *to == view.index).map(|(from, _)| name(from))),
-        delayed: Few::of(sim.delayed_links().filter_map(other).map(name)),
+        cut_to: NameList::of(sim.cut_ways().filter(|(from, _)| *from == view.index).map(|(_, to)| name(to))),
+        cut_from: NameList::of(
+            sim.cut_ways().filter(|(_, to)| *to == view.index).map(|(from, _)| name(from)),
+        ),
+        delayed: NameList::of(sim.delayed_links().filter_map(other).map(name)),
     }
 }
 
@@ -241,7 +243,7 @@ fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32)
         state,
         news,
         suspected_by,
-        told: view.engine.is_some(),
+        has_internals: view.engine.is_some(),
         keys: of(|engine| engine.state().len() as u64) as u32,
         active: of(|engine| u64::from(engine.members().active_count())) as u32,
         links: of(|engine| engine.linked_peers().len() as u64) as u32,
@@ -261,17 +263,17 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
         trouble: trouble(&run.sim, view),
         learned: learned.map(|learned| (learned.at.as_micros(), learned.hops)),
         path: watch.map(|watch| view_data::path(watch, view.index)).unwrap_or_default(),
-        why: watch.and_then(|watch| missing_write::why(&run.sim, &run.clues, watch, view.index)),
+        why: watch.and_then(|watch| missing_write::why(&run.sim, &run.loss_log, watch, view.index)),
         inside: view.engine.map(|engine| inside(&run.sim, engine, view.clock)),
-        opinions: diagnostics::opinions(&run.sim, view),
+        peer_views: diagnostics::peer_views(&run.sim, view),
     }
 }
 
-fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Inside {
+fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> NodeInternals {
     let (sent, received) = (engine.stats().sent_total(), engine.stats().received_total());
     let count = |status| engine.members().iter().filter(|member| member.status == status).count() as u32;
     let store = engine.state();
-    Inside {
+    NodeInternals {
         version: store.version().writes,
         hash: store.version().hash.0,
         entries: store.iter().take(ENTRIES_SHOWN_MAX).map(entry).collect(),

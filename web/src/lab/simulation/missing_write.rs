@@ -4,7 +4,7 @@
 use crate::draw::layout_rows::parents_over;
 use crate::format::seconds;
 use crate::lab::simulation::view_data::links;
-use crate::lab::wire::diagnostics::{Reason, Why};
+use crate::lab::wire::diagnostics::{Explanation, Reason};
 use rumormill_core::event::{Fate, TraceEvent};
 use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy, TraceRecord};
 use rumormill_sim::{InFlight, Sim, Watch};
@@ -21,11 +21,11 @@ struct Loss {
 
 /// The latest observed loss for each receiver.
 #[derive(Clone, Debug, Default)]
-pub struct Clues {
+pub struct LossLog {
     losses: Vec<Option<Loss>>,
 }
 
-impl Clues {
+impl LossLog {
     /// Records the losses in `records`.
     pub fn note(&mut self, sim: &Sim, records: &[TraceRecord]) {
         self.losses.resize(sim.nodes() as usize, None);
@@ -47,14 +47,14 @@ impl Clues {
 }
 
 /// Explains why `node` lacks the write, or returns `None` if it has it.
-pub fn why(sim: &Sim, clues: &Clues, watch: &Watch, node: u32) -> Option<Why> {
+pub fn why(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Option<Explanation> {
     if watch.learned(node).is_some() {
         return None;
     }
-    let case = Case { sim, clues, watch, senders: OnceCell::new(), cut_off: OnceCell::new() };
+    let case = Case { sim, loss_log, watch, senders: OnceCell::new(), cut_off: OnceCell::new() };
     let (reason, because) = case.reason(node, 0);
     let next = case.next(node, reason);
-    Some(Why { reason, because, next })
+    Some(Explanation { reason, because, next })
 }
 
 /// Returns the phrase that follows a lost message's name.
@@ -69,7 +69,7 @@ pub(crate) fn lost_how(fate: Fate) -> &'static str {
 
 struct Case<'a> {
     sim: &'a Sim,
-    clues: &'a Clues,
+    loss_log: &'a LossLog,
     watch: &'a Watch,
     /// Each node's expected sender, computed lazily.
     senders: OnceCell<Vec<Option<u32>>>,
@@ -140,16 +140,16 @@ impl<'a> Case<'a> {
             let late = seconds(view.delay.as_micros());
             return (Reason::Slow, format!("{name} is slow: it handles each message {late} late."));
         }
-        if let Some(flight) = self.under_way(node) {
+        if let Some(flight) = self.in_transit(node) {
             let (kind, from) = (flight.kind.as_str(), self.name(flight.from));
             return (
-                Reason::UnderWay,
+                Reason::InFlightToNode,
                 format!("A {kind} message with the write is in flight from {from} to {name}."),
             );
         }
         if self.sources().next().is_none() {
             return (
-                Reason::Forgotten,
+                Reason::NoHolder,
                 "No running node has the write: all nodes that had it have stopped.".into(),
             );
         }
@@ -160,10 +160,13 @@ impl<'a> Case<'a> {
         let debt = |holder: u32| self.engine(holder).and_then(|engine| engine.backlog(id));
         if let Some(holder) = self.holders().find(|&holder| debt(holder).is_some_and(|debt| debt.denied)) {
             let from = self.name(holder);
-            return (Reason::Denied, format!("{from} has queued the write for {name}, but is rate limited."));
+            return (
+                Reason::Throttled,
+                format!("{from} has queued the write for {name}, but is rate limited."),
+            );
         }
         if let Some(loss) = self
-            .clues
+            .loss_log
             .loss(node)
             .filter(|loss| self.watch.learned(loss.from).is_some_and(|it| it.at <= loss.at))
         {
@@ -206,14 +209,14 @@ impl<'a> Case<'a> {
                 ),
             };
         }
-        (Reason::NotChosen, format!("No message with the write is in flight to {name}."))
+        (Reason::NoMessage, format!("No message with the write is in flight to {name}."))
     }
 
     fn brings(&self, flight: &InFlight) -> bool {
         flight.lost.is_none() && flight.writes > 0 && self.sim.carries(flight.id, self.watch)
     }
 
-    fn under_way(&self, node: u32) -> Option<InFlight> {
+    fn in_transit(&self, node: u32) -> Option<InFlight> {
         let to_it = self.sim.in_flight().filter(|flight| flight.to == node);
         to_it.filter(|flight| self.brings(flight)).min_by_key(|flight| flight.arrives_at)
     }
@@ -222,10 +225,10 @@ impl<'a> Case<'a> {
         let now = self.sim.now();
         let name = self.name(node);
         match reason {
-            Reason::Forgotten if self.sim.iter().all(|view| view.up) => {
+            Reason::NoHolder if self.sim.iter().all(|view| view.up) => {
                 return "None. Repeat the write.".into();
             }
-            Reason::Down | Reason::Forgotten if self.sources().next().is_none() => {
+            Reason::Down | Reason::NoHolder if self.sources().next().is_none() => {
                 return "Restart a node that had the write, with its data, or repeat the write.".into();
             }
             Reason::Down if self.is_cut_off(node) => {
@@ -238,14 +241,14 @@ impl<'a> Case<'a> {
                 return format!("Restart {name}. It then requests missing writes from its peers.");
             }
             Reason::Paused => return format!("Resume {name}. It then handles its queued messages."),
-            Reason::UnderWay => {
-                let left = self.under_way(node).map_or(0, |flight| flight.arrives_at.since(now).as_micros());
+            Reason::InFlightToNode => {
+                let left = self.in_transit(node).map_or(0, |flight| flight.arrives_at.since(now).as_micros());
                 return format!("The message arrives in {}.", seconds(left));
             }
             Reason::Cut => {
                 return "By anti-entropy, after the network is healed.".into();
             }
-            Reason::Denied => {
+            Reason::Throttled => {
                 let id = self.sim.node(node).id;
                 let debts =
                     self.holders().filter_map(|holder| Some((holder, self.engine(holder)?.backlog(id)?)));
@@ -272,7 +275,7 @@ impl<'a> Case<'a> {
             (Reason::Upstream | Reason::NoLink, _) => {
                 "From the expected sender, as soon as it can send. Fallback: "
             }
-            (Reason::NotChosen, Some(strategy)) if strategy.is_eager() => {
+            (Reason::NoMessage, Some(strategy)) if strategy.is_eager() => {
                 "From any node that is still forwarding the write. Fallback: "
             }
             (Reason::Slow, _) => "From its queued messages, after the delay. Fallback: ",

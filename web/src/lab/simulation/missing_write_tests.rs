@@ -5,7 +5,7 @@ use rumormill_sim::{Act, Latency, Network, Scenario};
 /// A run and its observed losses.
 struct Played {
     sim: Sim,
-    clues: Clues,
+    loss_log: LossLog,
 }
 
 impl Played {
@@ -13,7 +13,8 @@ impl Played {
         let tuning = Tuning { strategy, limiter, ..Tuning::default() };
         let network = Network { loss_ppm, ..Network::default() };
         let scenario = Scenario { nodes: 15, seed: 3, tuning, network, ..Scenario::default() };
-        let mut played = Self { sim: Sim::new(scenario).expect("a valid scenario"), clues: Clues::default() };
+        let mut played =
+            Self { sim: Sim::new(scenario).expect("a valid scenario"), loss_log: LossLog::default() };
         played.run(500);
         played
     }
@@ -22,7 +23,7 @@ impl Played {
         let at = self.sim.now() + Duration::from_millis(millis);
         self.sim.run_until(at, u32::MAX);
         let records = self.sim.take_trace();
-        self.clues.note(&self.sim, &records);
+        self.loss_log.note(&self.sim, &records);
     }
 
     fn act(&mut self, act: Act) {
@@ -33,8 +34,8 @@ impl Played {
         self.act(Act::Set { node, key: "color".into(), value: "red".into() });
     }
 
-    fn why(&self, node: u32) -> Option<Why> {
-        why(&self.sim, &self.clues, self.sim.latest().expect("there was a write"), node)
+    fn why(&self, node: u32) -> Option<Explanation> {
+        why(&self.sim, &self.loss_log, self.sim.latest().expect("there was a write"), node)
     }
 
     fn check(&self, node: u32, reason: Reason, because: &str, next: &str) {
@@ -62,7 +63,7 @@ fn explains_write_in_flight() {
     played.write(0);
     played.check(
         1,
-        Reason::UnderWay,
+        Reason::InFlightToNode,
         "A rumor message with the write is in flight from n00 to n01.",
         "The message arrives in 0.0",
     );
@@ -115,10 +116,10 @@ fn explains_throttling() {
     played.write(0);
     let denied: Vec<u32> = [1, 2]
         .into_iter()
-        .filter(|&node| played.why(node).is_some_and(|why| why.reason == Reason::Denied))
+        .filter(|&node| played.why(node).is_some_and(|why| why.reason == Reason::Throttled))
         .collect();
     assert!(!denied.is_empty());
-    played.check(denied[0], Reason::Denied, "n00 has queued the write for", "at the earliest");
+    played.check(denied[0], Reason::Throttled, "n00 has queued the write for", "at the earliest");
 }
 
 #[test]
@@ -136,11 +137,11 @@ fn explains_stopped_or_paused_node() {
 
 #[test]
 fn write_path_survives_writer_crash() {
-    use crate::lab::wire::protocol::{Asked, Look};
+    use crate::lab::wire::protocol::{ReportOptions, ViewRequest};
     let mut played = Played::new(Strategy::Hybrid, FREE, 0);
     played.write(0);
     played.run(1_000);
-    let look = Look { view: Asked::Way, ..Look::default() };
+    let look = ReportOptions { view: ViewRequest::Way, ..ReportOptions::default() };
     let before = crate::lab::simulation::view_data::shown(&played.sim, &look);
     played.act(Act::Crash { node: 0 });
     assert_eq!(crate::lab::simulation::view_data::shown(&played.sim, &look), before);
@@ -154,7 +155,7 @@ fn explains_node_not_yet_selected() {
     let mut played = Played::new(Strategy::Random, FREE, 0);
     played.write(0);
     let why = played.why(5).expect("the node is missing the write");
-    assert_eq!(why.reason, Reason::NotChosen);
+    assert_eq!(why.reason, Reason::NoMessage);
     assert!(
         why.next.contains(
             "synchronises with a random member if its rate limit allows; 1 of 14 candidates have the write"
@@ -168,7 +169,7 @@ fn explains_write_lost_with_writer() {
     let mut played = Played::new(Strategy::Random, FREE, 0);
     played.write(0);
     played.act(Act::Crash { node: 0 });
-    played.check(5, Reason::Forgotten, "No running node has the write", "Repeat the write");
+    played.check(5, Reason::NoHolder, "No running node has the write", "repeat the write");
     played.check(0, Reason::Down, "n00 made the write, but is not running", "with its data");
 }
 
@@ -183,10 +184,10 @@ fn predicted_sender_is_actual_sender() {
         }
         played.run(3_000);
         played.write(9);
-        let said: Vec<_> = (0..15).filter_map(|node| Some((node, played.why(node)?))).collect();
+        let message_text: Vec<_> = (0..15).filter_map(|node| Some((node, played.why(node)?))).collect();
         played.run(3_000);
         let records = played.sim.latest().expect("there was a write");
-        for (node, why) in said.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
+        for (node, why) in message_text.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
             let from = records.learned(node).expect("the write has arrived").from;
             let pushes = links(&played.sim).into_iter().filter(|(_, to)| *to == node).map(|(from, _)| from);
             let senders = pushes.filter(|_| strategy == Strategy::Tree).chain([from]);
@@ -216,14 +217,14 @@ fn predictions_match_run() {
             let mut played = Played::new(strategy, FREE, loss_ppm);
             played.write(0);
             trouble.iter().for_each(|act| played.act(act.clone()));
-            let mut said = Vec::new();
+            let mut message_text = Vec::new();
             for _ in 0..400 {
-                said.extend(
+                message_text.extend(
                     (0..15).filter_map(|node| Some((node, played.sim.now(), played.why(node)?.next))),
                 );
                 played.run(25);
             }
-            for (node, at, next) in said {
+            for (node, at, next) in message_text {
                 let learned = played.sim.latest().and_then(|watch| watch.learned(node)).map(|it| it.at);
                 let case = format!("{strategy}, {trouble:?}, {loss_ppm} ppm, node {node} at {at:?}: {next}");
                 if next.starts_with("Nothing") {

@@ -4,7 +4,7 @@
 use crate::lab::simulation::frames;
 use crate::lab::simulation::run::Run;
 use crate::lab::simulation::timeline::Timeline;
-use crate::lab::wire::protocol::{Operation, Record, Retraced};
+use crate::lab::wire::protocol::{Operation, Record, Replayed};
 use crate::replay::file::lines;
 use rumormill_core::{Duration, Instant};
 use rumormill_sim::Scenario;
@@ -49,12 +49,12 @@ fn yaml(scenario: &Scenario) -> String {
 }
 
 /// Replays a run up to `to_us`.
-pub(in crate::lab) fn retrace(
+pub(in crate::lab) fn rerun(
     scenario: Scenario,
     script: &[(u64, Operation)],
     to_us: u64,
     with_lines: bool,
-) -> Result<Retraced, String> {
+) -> Result<Replayed, String> {
     let header = scenario.trace_header("the Lab");
     let mut run = Run::new(scenario)?;
     run.sim.set_hashing(true);
@@ -66,7 +66,7 @@ pub(in crate::lab) fn retrace(
     }
     play(&mut run, to_us);
     let lines = if with_lines { lines(&header, &run.sim.take_trace()) } else { String::new() };
-    Ok(Retraced { hash: run.sim.trace_hash(), lines })
+    Ok(Replayed { hash: run.sim.trace_hash(), lines })
 }
 
 fn play(run: &mut Run, to_us: u64) {
@@ -90,23 +90,23 @@ mod tests {
         let scenario = preset.setup.scenario().expect("presets are valid");
         let mut timeline = Timeline::new(1, scenario.clone(), preset.script.clone()).expect("the run starts");
         timeline.advance(3_000_000, u32::MAX, || false);
-        timeline.act(Operation::Crash(5));
-        timeline.act(Operation::Crash(5));
-        timeline.act(Operation::Cut(vec![0, 1]));
+        timeline.apply(Operation::Crash(5));
+        timeline.apply(Operation::Crash(5));
+        timeline.apply(Operation::Cut(vec![0, 1]));
         timeline.advance(5_500_000, u32::MAX, || false);
         let kept = record(&timeline);
         assert_eq!((kept.now_us, kept.rows.len()), (5_500_000, 40));
         assert!(kept.log.iter().any(|(at_us, _)| *at_us > kept.now_us), "future operations are included");
 
-        let retraced = retrace(scenario, &kept.log, kept.now_us, true).expect("the run can be replayed");
-        let mut lines = retraced.lines.lines();
+        let replayed = rerun(scenario, &kept.log, kept.now_us, true).expect("the run can be replayed");
+        let mut lines = replayed.lines.lines();
         assert!(lines.next().is_some_and(|line| line.starts_with("{\"rumormill_trace\":1")));
         let records: Vec<TraceRecord> = lines.map(|line| serde_json::from_str(line).expect(line)).collect();
         assert!(records.len() > 1_000);
 
         let mut sim = Sim::new(run_of(&kept.scenario)).expect("a valid scenario");
         sim.run_to_end();
-        assert_eq!(sim.trace_hash(), retraced.hash);
+        assert_eq!(sim.trace_hash(), replayed.hash);
         assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
     }
 

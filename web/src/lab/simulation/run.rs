@@ -1,8 +1,8 @@
 //! A run's state at one time: the simulator and supplementary data. History and seeking are handled by the
 //! timeline.
 
-use crate::lab::simulation::missing_write::Clues;
-use crate::lab::wire::operation::{act, split};
+use crate::lab::simulation::missing_write::LossLog;
+use crate::lab::wire::operation::{split, to_sim_action};
 use crate::lab::wire::protocol::{Operation, Sample, WRITES_MAX};
 use rumormill_core::Instant;
 use rumormill_sim::{NodeView, Scenario, Sim, Totals};
@@ -41,7 +41,7 @@ pub(in crate::lab) struct Run {
     sample_every_us: u64,
     pub(in crate::lab) next_sample_us: u64,
     /// Observed message losses.
-    pub(in crate::lab) clues: Clues,
+    pub(in crate::lab) loss_log: LossLog,
 }
 
 impl Run {
@@ -61,7 +61,7 @@ impl Run {
             done: 0,
             sample_every_us,
             next_sample_us: 0,
-            clues: Clues::default(),
+            loss_log: LossLog::default(),
         })
     }
 
@@ -97,7 +97,7 @@ impl Run {
             Operation::Heal => Vec::new(),
             _ => self.groups.clone(),
         };
-        self.sim.apply(act(operation, &groups)).map_err(|error| error.to_string())?;
+        self.sim.apply(to_sim_action(operation, &groups)).map_err(|error| error.to_string())?;
         self.groups = groups;
         match *operation {
             Operation::Leave(node) => self.left[node as usize] = true,

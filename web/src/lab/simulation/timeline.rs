@@ -45,7 +45,7 @@ struct Entry {
 }
 
 #[derive(Clone, Debug)]
-struct Line {
+struct BranchState {
     name: String,
     parent: Option<usize>,
     /// The point at which the branch diverges from its parent.
@@ -58,7 +58,7 @@ struct Line {
 }
 
 #[derive(Debug)]
-struct Copy {
+struct Snapshot {
     branch: usize,
     moment: Moment,
     /// The size in addition to the previous snapshot.
@@ -68,7 +68,7 @@ struct Copy {
 
 /// Updates not yet sent to the UI.
 #[derive(Debug, Default)]
-pub(in crate::lab) struct News {
+pub(in crate::lab) struct PendingUpdates {
     pub(in crate::lab) samples: Vec<Sample>,
     pub(in crate::lab) done: Vec<(u64, Operation)>,
     pub(in crate::lab) refused: Option<String>,
@@ -81,7 +81,7 @@ pub(in crate::lab) struct News {
 }
 
 /// Returns the snapshot budget for a device with `memory_bytes` of memory.
-pub(in crate::lab) fn room_for_copies(memory_bytes: Option<u64>) -> u64 {
+pub(in crate::lab) fn snapshot_budget(memory_bytes: Option<u64>) -> u64 {
     memory_bytes.map_or(KEPT_BYTES, |bytes| (bytes / KEPT_PART).min(KEPT_BYTES_MAX))
 }
 
@@ -90,11 +90,11 @@ pub(in crate::lab) fn room_for_copies(memory_bytes: Option<u64>) -> u64 {
 pub(in crate::lab) struct Timeline {
     pub(in crate::lab) number: u32,
     pub(in crate::lab) run: Run,
-    pub(in crate::lab) news: News,
-    lines: Vec<Line>,
+    pub(in crate::lab) news: PendingUpdates,
+    lines: Vec<BranchState>,
     current: usize,
     /// Snapshots, sorted by branch and then by position.
-    copies: Vec<Copy>,
+    snapshots: Vec<Snapshot>,
     /// The snapshot budget.
     room_bytes: u64,
     /// The event count of the last snapshot that was discarded for lack of space.
@@ -114,7 +114,7 @@ impl Timeline {
         let mut log: Vec<Entry> =
             script.into_iter().map(|(at_us, operation)| Entry { at_us, operation, by_hand: false }).collect();
         sort_by(&mut log, |a, b| a.at_us.cmp(&b.at_us));
-        let line = Line {
+        let line = BranchState {
             name: FIRST_NAME.to_owned(),
             parent: None,
             from: Moment::default(),
@@ -125,10 +125,10 @@ impl Timeline {
         Ok(Self {
             number,
             run: Run::new(scenario)?,
-            news: News { branches: true, ..News::default() },
+            news: PendingUpdates { branches: true, ..PendingUpdates::default() },
             lines: vec![line],
             current: 0,
-            copies: Vec::new(),
+            snapshots: Vec::new(),
             room_bytes: KEPT_BYTES,
             unkept: 0,
             #[cfg(test)]
@@ -145,7 +145,7 @@ impl Timeline {
 
     /// Takes the initial snapshot on first use, so that read-only queries do not wait for it.
     fn begin(&mut self) {
-        if self.copies.is_empty() && self.room_bytes > 0 {
+        if self.snapshots.is_empty() && self.room_bytes > 0 {
             self.keep();
         }
     }
@@ -161,7 +161,7 @@ impl Timeline {
     }
 
     pub(in crate::lab) fn branches(&self) -> Vec<Branch> {
-        let branch = |line: &Line| Branch {
+        let branch = |line: &BranchState| Branch {
             name: line.name.clone(),
             parent: line.parent.map(|parent| parent as u32),
             from_us: line.from.us,
@@ -239,7 +239,7 @@ impl Timeline {
     pub(in crate::lab) fn step_back(&mut self) {
         self.begin();
         let Some(events) = self.run.moment().events.checked_sub(1) else { return };
-        let Some(at) = self.copy_before(|moment| moment.events <= events) else { return };
+        let Some(at) = self.snapshot_before(|moment| moment.events <= events) else { return };
         self.restore(at);
         while self.run.moment().events < events {
             self.step();
@@ -250,9 +250,9 @@ impl Timeline {
     pub(in crate::lab) fn seek(&mut self, to_us: u64, is_over: impl Fn() -> bool) -> bool {
         self.begin();
         let now = self.run.moment();
-        if let Some(at) = self.copy_before(|moment| moment.us <= to_us) {
+        if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
             // Continue from the current position unless a snapshot is closer.
-            if to_us < now.us || self.copies[at].moment > now {
+            if to_us < now.us || self.snapshots[at].moment > now {
                 self.restore(at);
             }
         }
@@ -260,7 +260,7 @@ impl Timeline {
     }
 
     /// Applies an operation now. A rejection is reported in `news`.
-    pub(in crate::lab) fn act(&mut self, operation: Operation) {
+    pub(in crate::lab) fn apply(&mut self, operation: Operation) {
         self.begin();
         self.news.refused = None;
         let is_past = self.run.moment() < self.line().end;
@@ -279,8 +279,8 @@ impl Timeline {
         if is_past {
             // The operation itself counts as one event.
             let from = Moment { us: now.us, events: now.events - 1 };
-            let called = |node| self.run.sim.node(node).id.to_string();
-            self.branch_off(name(&operation, &called), from);
+            let display_name = |node| self.run.sim.node(node).id.to_string();
+            self.branch_off(name(&operation, &display_name), from);
         }
         let at = self.run.done;
         self.lines[self.current]
@@ -290,11 +290,11 @@ impl Timeline {
     }
 
     /// Applies operations in order. A rejected one does not affect the others.
-    pub(in crate::lab) fn act_all(&mut self, operations: Vec<Operation>) {
+    pub(in crate::lab) fn apply_all(&mut self, operations: Vec<Operation>) {
         let (more, branches) = (operations.len().saturating_sub(1), self.lines.len());
         let mut refused = None;
         for operation in operations {
-            self.act(operation);
+            self.apply(operation);
             refused = refused.or(self.news.refused.take());
         }
         self.news.refused = refused;
@@ -325,13 +325,13 @@ impl Timeline {
         self.current = branch;
         (self.news.branches, self.news.series) = (true, true);
         let to_us = self.run.now_us().min(self.line().end.us);
-        if let Some(at) = self.copy_before(|moment| moment.us <= to_us) {
+        if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
             self.restore(at);
         }
         self.advance(to_us, u32::MAX, is_over)
     }
 
-    fn line(&self) -> &Line {
+    fn line(&self) -> &BranchState {
         &self.lines[self.current]
     }
 
@@ -416,7 +416,7 @@ impl Timeline {
         let planned = line.log[done..].iter().filter(|entry| !entry.by_hand);
         let log = line.log[..done].iter().chain(planned).cloned().collect();
         let series = line.series.until(from.us);
-        let line = Line { name, parent: Some(self.current), from, end: from, log, series };
+        let line = BranchState { name, parent: Some(self.current), from, end: from, log, series };
         self.current = self.lines.len();
         self.lines.push(line);
         (self.news.branches, self.news.series) = (true, true);
@@ -424,15 +424,15 @@ impl Timeline {
     }
 
     /// Returns the latest snapshot in the current branch's ancestry that satisfies `will_do`.
-    fn copy_before(&self, will_do: impl Fn(Moment) -> bool) -> Option<usize> {
+    fn snapshot_before(&self, will_do: impl Fn(Moment) -> bool) -> Option<usize> {
         let mut best: Option<usize> = None;
         let mut branch = self.current;
         let mut upto = Moment { us: u64::MAX, events: u64::MAX };
         loop {
-            for (at, copy) in self.copies.iter().enumerate() {
-                let is_on_the_way = copy.branch == branch && copy.moment <= upto;
-                let is_later = best.is_none_or(|best| copy.moment > self.copies[best].moment);
-                if is_on_the_way && is_later && will_do(copy.moment) {
+            for (at, snapshot) in self.snapshots.iter().enumerate() {
+                let is_on_the_way = snapshot.branch == branch && snapshot.moment <= upto;
+                let is_later = best.is_none_or(|best| snapshot.moment > self.snapshots[best].moment);
+                if is_on_the_way && is_later && will_do(snapshot.moment) {
                     best = Some(at);
                 }
             }
@@ -443,10 +443,10 @@ impl Timeline {
     }
 
     fn restore(&mut self, at: usize) {
-        let copy = &self.copies[at];
-        self.run = copy.run.clone();
+        let snapshot = &self.snapshots[at];
+        self.run = snapshot.run.clone();
         self.records.clear();
-        let turned_us = self.news.turned_us.map_or(copy.moment.us, |us| us.min(copy.moment.us));
+        let turned_us = self.news.turned_us.map_or(snapshot.moment.us, |us| us.min(snapshot.moment.us));
         self.news.turned_us = Some(turned_us);
         // A parent's snapshot refers to the parent's log, which is identical up to the fork.
     }
@@ -456,7 +456,8 @@ impl Timeline {
             return;
         }
         let now = self.run.moment();
-        let last = self.copy_before(|moment| moment <= now).map_or(0, |at| self.copies[at].moment.events);
+        let last =
+            self.snapshot_before(|moment| moment <= now).map_or(0, |at| self.snapshots[at].moment.events);
         // Do not immediately retake a snapshot that was just discarded.
         let last = if self.unkept <= now.events { last.max(self.unkept) } else { last };
         if now.events >= last + SPACING_EVENTS && self.run.is_between_times() {
@@ -467,32 +468,37 @@ impl Timeline {
     /// Takes a snapshot. Pending trace records are moved out first, so that it excludes them.
     fn keep(&mut self) {
         let records = self.run.sim.take_trace();
-        self.run.clues.note(&self.run.sim, &records);
+        self.run.loss_log.note(&self.run.sim, &records);
         self.records.extend(records);
         let excess = self.records.len().saturating_sub(crate::lab::simulation::run::RECORDS_MAX as usize);
         self.records.drain(..excess);
-        let copy =
-            Copy { branch: self.current, moment: self.run.moment(), weight_bytes: 0, run: self.run.clone() };
-        let place =
-            self.copies.partition_point(|kept| (kept.branch, kept.moment) <= (copy.branch, copy.moment));
-        let made = copy.moment;
+        let snapshot = Snapshot {
+            branch: self.current,
+            moment: self.run.moment(),
+            weight_bytes: 0,
+            run: self.run.clone(),
+        };
+        let place = self
+            .snapshots
+            .partition_point(|kept| (kept.branch, kept.moment) <= (snapshot.branch, snapshot.moment));
+        let made = snapshot.moment;
         #[cfg(test)]
         {
             self.made += 1;
         }
-        self.copies.insert(place, copy);
+        self.snapshots.insert(place, snapshot);
         self.weigh(&[place, place + 1]);
         self.thin(self.room_bytes);
-        if !self.copies.iter().any(|kept| (kept.branch, kept.moment) == (self.current, made)) {
+        if !self.snapshots.iter().any(|kept| (kept.branch, kept.moment) == (self.current, made)) {
             self.unkept = made.events;
         }
     }
 
     /// Drops the least useful snapshots until they fit in `room_bytes`. This makes some seeks slower.
     pub(in crate::lab) fn thin(&mut self, room_bytes: u64) {
-        while self.weight_bytes() > room_bytes && self.copies.len() > KEPT_MIN {
+        while self.weight_bytes() > room_bytes && self.snapshots.len() > KEPT_MIN {
             let Some(at) = self.least_useful() else { break };
-            self.copies.remove(at);
+            self.snapshots.remove(at);
             self.weigh(&[at]);
         }
     }
@@ -500,25 +506,25 @@ impl Timeline {
     /// Recomputes the size of snapshots whose predecessor may have changed: those in `of` and the first of
     /// each branch.
     fn weigh(&mut self, of: &[usize]) {
-        for at in 0..self.copies.len() {
+        for at in 0..self.snapshots.len() {
             let before = self.before(at);
             if of.contains(&at) || before.is_none_or(|before| before + 1 != at) {
-                let beside = before.map(|before| &self.copies[before].run);
-                self.copies[at].weight_bytes = self.copies[at].run.weight_bytes(beside);
+                let beside = before.map(|before| &self.snapshots[before].run);
+                self.snapshots[at].weight_bytes = self.snapshots[at].run.weight_bytes(beside);
             }
         }
     }
 
     /// Returns the preceding snapshot on the same branch or an ancestor.
     fn before(&self, at: usize) -> Option<usize> {
-        let mut branch = self.copies[at].branch;
-        if at > 0 && self.copies[at - 1].branch == branch {
+        let mut branch = self.snapshots[at].branch;
+        if at > 0 && self.snapshots[at - 1].branch == branch {
             return Some(at - 1);
         }
         loop {
             let (parent, from) = (self.lines[branch].parent?, self.lines[branch].from);
-            let is_before = |copy: &Copy| copy.branch == parent && copy.moment <= from;
-            if let Some(before) = self.copies.iter().rposition(is_before) {
+            let is_before = |snapshot: &Snapshot| snapshot.branch == parent && snapshot.moment <= from;
+            if let Some(before) = self.snapshots.iter().rposition(is_before) {
                 return Some(before);
             }
             branch = parent;
@@ -526,7 +532,7 @@ impl Timeline {
     }
 
     fn weight_bytes(&self) -> u64 {
-        self.copies.iter().map(|copy| copy.weight_bytes).sum()
+        self.snapshots.iter().map(|snapshot| snapshot.weight_bytes).sum()
     }
 
     /// Returns the snapshot with the smallest resulting gap relative to its distance from the current
@@ -535,25 +541,25 @@ impl Timeline {
         let here = self.run.moment().events;
         let far = self.line().end.events.max(here) * 2 + SPACING_EVENTS;
         let cost = |at: usize| {
-            let copy = &self.copies[at];
-            let before = self.copies[at - 1].moment.events;
-            let first = self.copies[at - 1].branch != copy.branch;
-            let before = if first { self.lines[copy.branch].from.events } else { before };
-            let after = self.copies.get(at + 1).filter(|next| next.branch == copy.branch);
-            let end = self.lines[copy.branch].end.events;
-            let end = if copy.branch == self.current { end.max(here) } else { end };
+            let snapshot = &self.snapshots[at];
+            let before = self.snapshots[at - 1].moment.events;
+            let first = self.snapshots[at - 1].branch != snapshot.branch;
+            let before = if first { self.lines[snapshot.branch].from.events } else { before };
+            let after = self.snapshots.get(at + 1).filter(|next| next.branch == snapshot.branch);
+            let end = self.lines[snapshot.branch].end.events;
+            let end = if snapshot.branch == self.current { end.max(here) } else { end };
             let after = after.map_or(end, |next| next.moment.events);
             let gap = after.saturating_sub(before) as f64;
-            let is_elsewhere = if copy.branch == self.current { 1.0 } else { 4.0 };
-            gap / (is_elsewhere * (copy.moment.events.abs_diff(here) + far) as f64)
+            let is_elsewhere = if snapshot.branch == self.current { 1.0 } else { 4.0 };
+            gap / (is_elsewhere * (snapshot.moment.events.abs_diff(here) + far) as f64)
         };
-        (1..self.copies.len()).min_by(|a, b| cost(*a).total_cmp(&cost(*b)))
+        (1..self.snapshots.len()).min_by(|a, b| cost(*a).total_cmp(&cost(*b)))
     }
 
     /// Returns the number and total size of the snapshots.
     #[cfg(test)]
     pub(in crate::lab) fn kept(&self) -> (usize, u64) {
-        (self.copies.len(), self.weight_bytes())
+        (self.snapshots.len(), self.weight_bytes())
     }
 }
 

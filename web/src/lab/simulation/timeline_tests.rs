@@ -10,7 +10,7 @@ fn timeline(nodes: u32, script: Vec<(u64, Operation)>) -> Timeline {
     let scenario = Scenario { nodes, seed: 9, ..Scenario::default() };
     let mut timeline = Timeline::new(1, scenario, script).expect("a valid scenario");
     timeline.run.sim.set_hashing(true);
-    timeline.copies.clear();
+    timeline.snapshots.clear();
     timeline.keep();
     timeline
 }
@@ -45,7 +45,7 @@ fn seek_reproduces_played_state() {
     for &stop in &stops {
         play(&mut timeline, stop);
         if stop == 9_000_000 {
-            timeline.act(Operation::Pause(3));
+            timeline.apply(Operation::Pause(3));
         }
         played.push(fingerprint(&timeline));
     }
@@ -82,13 +82,13 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     let script = vec![(500_000, write(0, "red")), (4_000_000, write(5, "blue"))];
     let mut timeline = timeline(12, script.clone());
     play(&mut timeline, 5_000_000);
-    timeline.act(Operation::Crash(3));
+    timeline.apply(Operation::Crash(3));
     play(&mut timeline, 8_000_000);
     let first = fingerprint(&timeline);
     assert_eq!(timeline.branches().len(), 1, "an operation at the end does not fork");
 
     seek(&mut timeline, 2_000_000);
-    timeline.act(Operation::Crash(11));
+    timeline.apply(Operation::Crash(11));
     assert_eq!((timeline.current(), timeline.branches().len()), (1, 2));
     let fork = timeline.branches().swap_remove(1);
     assert_eq!((fork.name.as_str(), fork.parent, fork.from_us), ("crash n11", Some(0), 2_000_000));
@@ -108,7 +108,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     let before = fingerprint(&timeline);
     timeline.fork();
     assert_eq!(timeline.branches()[2].parent, Some(1));
-    timeline.act(Operation::Restart(11));
+    timeline.apply(Operation::Restart(11));
     play(&mut timeline, 3_500_000);
     seek(&mut timeline, 1_000_000);
     seek(&mut timeline, 2_999_999);
@@ -126,7 +126,7 @@ fn records_are_resent_from_seek_point() {
     play(&mut timeline, 30_000_000);
     let whole: Vec<_> = timeline.take_records();
     let samples = timeline.series().samples().to_vec();
-    timeline.news = News::default();
+    timeline.news = PendingUpdates::default();
     seek(&mut timeline, 12_345_000);
     let turned_us = timeline.news.turned_us.expect("the run was rewound");
     let again = timeline.take_records();
@@ -147,21 +147,21 @@ fn snapshots_are_bounded_and_dense_near_position() {
     for second in 1..=120 {
         play(&mut timeline, second * 1_000_000);
     }
-    let (copies, bytes) = timeline.kept();
-    assert!(bytes <= KEPT_BYTES && copies >= 20, "{copies} snapshots of {bytes} bytes");
-    let events: Vec<u64> = timeline.copies.iter().map(|copy| copy.moment.events).collect();
+    let (snapshots, bytes) = timeline.kept();
+    assert!(bytes <= KEPT_BYTES && snapshots >= 20, "{snapshots} snapshots of {bytes} bytes");
+    let events: Vec<u64> = timeline.snapshots.iter().map(|copy| copy.moment.events).collect();
     let end = timeline.run.moment().events;
     assert_eq!(events[0], 0, "the start is kept");
-    assert!(end - events[copies - 1] <= 2 * SPACING_EVENTS, "{events:?} of {end}");
+    assert!(end - events[snapshots - 1] <= 2 * SPACING_EVENTS, "{events:?} of {end}");
     let gap = events.windows(2).map(|pair| pair[1] - pair[0]).max();
     assert!(gap <= Some(end / 4), "{events:?} of {end}");
 }
 
 #[test]
 fn snapshot_budget_follows_device_memory() {
-    assert_eq!(room_for_copies(None), KEPT_BYTES);
-    assert_eq!(room_for_copies(Some(2_400_000_000)), 200_000_000, "a small device has a smaller budget");
-    assert_eq!(room_for_copies(Some(64_000_000_000)), KEPT_BYTES_MAX);
+    assert_eq!(snapshot_budget(None), KEPT_BYTES);
+    assert_eq!(snapshot_budget(Some(2_400_000_000)), 200_000_000, "a small device has a smaller budget");
+    assert_eq!(snapshot_budget(Some(64_000_000_000)), KEPT_BYTES_MAX);
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn branches_are_limited_and_rejection_has_no_effect() {
     let mut timeline = timeline(3, vec![]);
     play(&mut timeline, 1_000_000);
     seek(&mut timeline, 500_000);
-    timeline.act(Operation::Crash(9));
+    timeline.apply(Operation::Crash(9));
     assert!(timeline.news.refused.take().is_some_and(|why| why.contains("node 9")));
     assert_eq!(timeline.branches().len(), 1);
     for _ in 0..BRANCHES_MAX + 3 {

@@ -1,14 +1,14 @@
 //! Read-only queries for view-specific data: links, matrices, recent messages and message details.
 
 use crate::lab::wire::protocol::{
-    Asked, CARRIED_SHOWN_MAX, Flight, Hop, Known, Look, MATRIX_NODES_MAX, Matrix, MessageLine, MessageRef,
-    Shown, WriteLine,
+    CARRIED_SHOWN_MAX, Flight, Hop, MATRIX_NODES_MAX, Matrix, MatrixCell, MessageLine, MessageRef,
+    ReportOptions, ViewData, ViewRequest, WriteLine,
 };
 use rumormill_core::{Engine, Store};
 use rumormill_sim::{InFlight, Learned, Sim, Watch};
 
 /// Returns the requested write if it is still tracked, otherwise the latest.
-pub(in crate::lab) fn watch<'a>(sim: &'a Sim, look: &Look) -> Option<&'a Watch> {
+pub(in crate::lab) fn watch<'a>(sim: &'a Sim, look: &ReportOptions) -> Option<&'a Watch> {
     let asked = look.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
     asked.or_else(|| sim.latest())
 }
@@ -41,8 +41,8 @@ pub(in crate::lab) fn flight(flight: &InFlight) -> Flight {
 }
 
 /// Returns the recent messages between nodes that have lanes.
-pub(in crate::lab) fn landed(sim: &Sim, look: &Look) -> Vec<Flight> {
-    let Asked::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
+pub(in crate::lab) fn landed(sim: &Sim, look: &ReportOptions) -> Vec<Flight> {
+    let ViewRequest::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
     let since_us = sim.now().as_micros().saturating_sub(*window_us);
     let mut on_lane = vec![false; sim.nodes() as usize];
     for lane in lanes {
@@ -58,17 +58,17 @@ pub(in crate::lab) fn landed(sim: &Sim, look: &Look) -> Vec<Flight> {
     sim.landed().filter(is_shown).map(flight).collect()
 }
 
-pub(in crate::lab) fn shown(sim: &Sim, look: &Look) -> Shown {
+pub(in crate::lab) fn shown(sim: &Sim, look: &ReportOptions) -> ViewData {
     let watch = watch(sim, look);
     let learned = |node: u32| watch.and_then(|watch| watch.learned(node));
     match &look.view {
-        Asked::Nothing => Shown::Nothing,
-        Asked::Links => Shown::Links(links(sim)),
-        Asked::Way => Shown::Way(way(sim, watch)),
-        Asked::Beliefs(first) => Shown::Beliefs(beliefs(sim, *first)),
-        Asked::Writes(first) => Shown::Writes(who_has(sim, *first)),
-        Asked::Lanes(lanes, _) => {
-            Shown::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at.as_micros())).collect())
+        ViewRequest::Nothing => ViewData::Nothing,
+        ViewRequest::Links => ViewData::Links(links(sim)),
+        ViewRequest::Way => ViewData::Way(way(sim, watch)),
+        ViewRequest::Beliefs(first) => ViewData::Beliefs(beliefs(sim, *first)),
+        ViewRequest::Writes(first) => ViewData::Writes(write_matrix(sim, *first)),
+        ViewRequest::Lanes(lanes, _) => {
+            ViewData::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at.as_micros())).collect())
         }
     }
 }
@@ -105,21 +105,23 @@ fn beliefs(sim: &Sim, first: u32) -> Matrix {
     for engine in rows(sim, first) {
         for node in first..first + matrix.columns {
             matrix.cells.push(match engine {
-                None => Known::Nobody,
-                Some(engine) => engine.members().status(sim.node(node).id).map_or(Known::No, Known::Status),
+                None => MatrixCell::NotRunning,
+                Some(engine) => {
+                    engine.members().status(sim.node(node).id).map_or(MatrixCell::No, MatrixCell::Status)
+                }
             });
         }
     }
     matrix
 }
 
-fn who_has(sim: &Sim, first: u32) -> Matrix {
+fn write_matrix(sim: &Sim, first: u32) -> Matrix {
     let mut matrix = Matrix { first, columns: sim.watches().count() as u32, cells: Vec::new() };
     for engine in rows(sim, first) {
         matrix.cells.extend(sim.watches().rev().map(|watch| match engine {
-            None => Known::Nobody,
-            Some(engine) if watch.is_seen(engine) => Known::Yes,
-            Some(_) => Known::No,
+            None => MatrixCell::NotRunning,
+            Some(engine) if watch.is_seen(engine) => MatrixCell::Yes,
+            Some(_) => MatrixCell::No,
         }));
     }
     matrix

@@ -3,8 +3,8 @@
 
 use crate::lab::simulation::frames;
 use crate::lab::simulation::record;
-use crate::lab::simulation::timeline::{Timeline, room_for_copies};
-use crate::lab::wire::protocol::{Command, Frame, Look, Report};
+use crate::lab::simulation::timeline::{Timeline, snapshot_budget};
+use crate::lab::wire::protocol::{Command, Frame, Report, ReportOptions};
 use rumormill_sim::trace_hash_of;
 
 /// Maximum number of events per tick.
@@ -16,37 +16,37 @@ const TICK_MS: f64 = 12.0;
 /// Time budget per seek. It is larger because nothing is animated during a seek.
 const SEEK_MS: f64 = 40.0;
 
-pub struct Machine {
+pub struct SimWorker {
     clock: Box<dyn Fn() -> f64>,
     /// The snapshot budget.
     room_bytes: u64,
     timeline: Option<Timeline>,
 }
 
-impl std::fmt::Debug for Machine {
+impl std::fmt::Debug for SimWorker {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Machine").field("runs", &self.timeline.is_some()).finish_non_exhaustive()
     }
 }
 
-impl Machine {
+impl SimWorker {
     /// Creates a machine without a run. `clock` returns real time in milliseconds.
     pub fn new(clock: impl Fn() -> f64 + 'static) -> Self {
-        Self { clock: Box::new(clock), room_bytes: room_for_copies(None), timeline: None }
+        Self { clock: Box::new(clock), room_bytes: snapshot_budget(None), timeline: None }
     }
 
     /// Sets the snapshot budget from the device's memory, if known.
     pub fn on_device(mut self, memory_bytes: Option<u64>) -> Self {
-        self.room_bytes = room_for_copies(memory_bytes);
+        self.room_bytes = snapshot_budget(memory_bytes);
         self
     }
 
     /// Executes an encoded command and returns the encoded report.
-    pub fn answer(&mut self, bytes: &[u8]) -> Vec<u8> {
-        crate::lab::wire::protocol::answer(bytes, |command| self.obey(command))
+    pub fn respond(&mut self, bytes: &[u8]) -> Vec<u8> {
+        crate::lab::wire::protocol::respond(bytes, |command| self.execute(command))
     }
 
-    pub fn obey(&mut self, command: Command) -> Report {
+    pub fn execute(&mut self, command: Command) -> Report {
         let started_ms = (self.clock)();
         match command {
             Command::TraceHash { id, name } => trace_hash(id, &name),
@@ -71,22 +71,24 @@ impl Machine {
             Command::Switch { branch, look } => self.with(&look, |timeline, clock| {
                 timeline.switch(branch as usize, || clock() - started_ms >= SEEK_MS);
             }),
-            Command::Do { operations, look } => self.with(&look, |timeline, _| timeline.act_all(operations)),
+            Command::Do { operations, look } => {
+                self.with(&look, |timeline, _| timeline.apply_all(operations))
+            }
             Command::Record => match &self.timeline {
                 Some(timeline) => Report::Record(Box::new(record::record(timeline))),
                 None => Report::Idle,
             },
-            Command::Retrace { scenario, script, to_us, with_lines } => {
-                Report::Retraced(record::retrace(*scenario, &script, to_us, with_lines))
+            Command::Rerun { scenario, script, to_us, with_lines } => {
+                Report::Replayed(record::rerun(*scenario, &script, to_us, with_lines))
             }
             Command::Rest { look } => self.with(&look, |timeline, _| timeline.thin(0)),
-            Command::Look(look) => self.report(&look, started_ms),
+            Command::ReportOptions(look) => self.report(&look, started_ms),
             Command::Open { .. } => Report::Idle,
         }
     }
 
     /// Applies `does` to the current run, if any, and returns a report.
-    fn with(&mut self, look: &Look, does: impl FnOnce(&mut Timeline, &dyn Fn() -> f64)) -> Report {
+    fn with(&mut self, look: &ReportOptions, does: impl FnOnce(&mut Timeline, &dyn Fn() -> f64)) -> Report {
         let started_ms = (self.clock)();
         if let Some(timeline) = &mut self.timeline {
             does(timeline, &*self.clock);
@@ -94,7 +96,7 @@ impl Machine {
         self.report(look, started_ms)
     }
 
-    fn report(&mut self, look: &Look, started_ms: f64) -> Report {
+    fn report(&mut self, look: &ReportOptions, started_ms: f64) -> Report {
         let Some(timeline) = &mut self.timeline else { return Report::Idle };
         let mut frame: Frame = frames::frame(timeline, look);
         frame.took_us = (((self.clock)() - started_ms) * 1_000.0) as u32;

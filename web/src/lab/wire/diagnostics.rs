@@ -12,7 +12,7 @@ pub const NAMES_MAX: usize = 8;
 
 /// Why a node lacks a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Why {
+pub struct Explanation {
     pub reason: Reason,
     /// The reason as a sentence.
     pub because: String,
@@ -25,13 +25,13 @@ pub enum Reason {
     Down,
     Paused,
     /// No running node has the write.
-    Forgotten,
+    NoHolder,
     /// The write is in flight to the node.
-    UnderWay,
+    InFlightToNode,
     /// All holders are on the other side of a cut.
     Cut,
     /// A holder is throttled.
-    Denied,
+    Throttled,
     Lost,
     /// The expected sender has no link to the node yet.
     NoLink,
@@ -40,7 +40,7 @@ pub enum Reason {
     /// The node has a processing delay.
     Slow,
     /// No other reason applies, and no message with the write is in flight to the node.
-    NotChosen,
+    NoMessage,
 }
 
 /// A node's timers, by its own clock.
@@ -49,20 +49,20 @@ pub struct Timers {
     /// Time until the next round.
     pub round_us: u64,
     /// The probe timeout multiplier, which rises if the node considers itself slow. The normal value is 1.
-    pub patience: u32,
+    pub timeout_factor: u32,
     /// Pending probes, oldest first; at most [`LINES_MAX`].
-    pub awaited: Vec<AwaitedLine>,
+    pub probes: Vec<ProbeLine>,
     /// The number of pending probes omitted.
-    pub awaited_unseen: u32,
+    pub probes_omitted: u32,
     /// Suspicions, earliest deadline first; at most [`LINES_MAX`].
-    pub doubts: Vec<DoubtLine>,
+    pub suspicions: Vec<SuspicionLine>,
     /// The number of suspicions omitted.
-    pub doubts_unseen: u32,
+    pub suspicions_omitted: u32,
 }
 
 /// A member with a pending probe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AwaitedLine {
+pub struct ProbeLine {
     pub id: NodeId,
     /// Time since the probe was sent.
     pub since_us: u64,
@@ -74,7 +74,7 @@ pub struct AwaitedLine {
 
 /// A suspected member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DoubtLine {
+pub struct SuspicionLine {
     pub id: NodeId,
     /// Time left to refute the suspicion.
     pub left_us: u64,
@@ -84,7 +84,7 @@ pub struct DoubtLine {
 
 /// A group of nodes that see a member with the same status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Opinion {
+pub struct StatusGroup {
     /// The status; `None` if they do not know the member.
     pub status: Option<Status>,
     /// The size of the group.
@@ -95,56 +95,56 @@ pub struct Opinion {
 
 /// Returns a node's timers.
 pub(in crate::lab) fn timers(engine: &Engine<Store>, now: Instant) -> Timers {
-    let mut awaited: Vec<AwaitedLine> = engine
+    let mut probes: Vec<ProbeLine> = engine
         .pending_probes()
-        .map(|awaited| AwaitedLine {
-            id: awaited.id.clone(),
-            since_us: now.since(awaited.since).as_micros(),
-            left_us: awaited.suspected_at.since(now).as_micros(),
-            helpers: u32::from(awaited.helpers),
+        .map(|probes| ProbeLine {
+            id: probes.id.clone(),
+            since_us: now.since(probes.since).as_micros(),
+            left_us: probes.suspected_at.since(now).as_micros(),
+            helpers: u32::from(probes.helpers),
         })
         .collect();
-    rumormill_core::sort::sort_by(&mut awaited, |a, b| b.since_us.cmp(&a.since_us));
-    let mut doubts: Vec<DoubtLine> = engine
+    rumormill_core::sort::sort_by(&mut probes, |a, b| b.since_us.cmp(&a.since_us));
+    let mut suspicions: Vec<SuspicionLine> = engine
         .suspicions()
-        .map(|doubt| DoubtLine {
-            id: doubt.id.clone(),
-            left_us: doubt.ends_at.since(now).as_micros(),
-            confirmations: doubt.confirmations,
+        .map(|suspicion| SuspicionLine {
+            id: suspicion.id.clone(),
+            left_us: suspicion.ends_at.since(now).as_micros(),
+            confirmations: suspicion.confirmations,
         })
         .collect();
-    rumormill_core::sort::sort_by(&mut doubts, |a, b| a.left_us.cmp(&b.left_us));
+    rumormill_core::sort::sort_by(&mut suspicions, |a, b| a.left_us.cmp(&b.left_us));
     Timers {
         round_us: engine.next_round().since(now).as_micros(),
-        patience: u32::from(engine.local_health()) + 1,
-        awaited_unseen: cut(&mut awaited),
-        awaited,
-        doubts_unseen: cut(&mut doubts),
-        doubts,
+        timeout_factor: u32::from(engine.local_health()) + 1,
+        probes_omitted: cut(&mut probes),
+        probes,
+        suspicions_omitted: cut(&mut suspicions),
+        suspicions,
     }
 }
 
 /// Returns the running nodes' views of a node.
-pub(in crate::lab) fn opinions(sim: &Sim, view: &NodeView<'_>) -> Vec<Opinion> {
+pub(in crate::lab) fn peer_views(sim: &Sim, view: &NodeView<'_>) -> Vec<StatusGroup> {
     let believers = sim.iter().filter(|other| other.index != view.index);
     counted(believers.filter_map(|other| Some((other.id, other.engine?.members().status(view.id)))))
 }
 
 /// Groups nodes by observed status, most common first.
-pub(crate) fn counted<'a>(beliefs: impl Iterator<Item = (&'a NodeId, Option<Status>)>) -> Vec<Opinion> {
-    let mut opinions: Vec<Opinion> = Vec::new();
+pub(crate) fn counted<'a>(beliefs: impl Iterator<Item = (&'a NodeId, Option<Status>)>) -> Vec<StatusGroup> {
+    let mut peer_views: Vec<StatusGroup> = Vec::new();
     for (who, status) in beliefs {
-        let at = opinions.iter().position(|opinion| opinion.status == status).unwrap_or_else(|| {
-            opinions.push(Opinion { status, count: 0, who: Vec::new() });
-            opinions.len() - 1
+        let at = peer_views.iter().position(|peer_view| peer_view.status == status).unwrap_or_else(|| {
+            peer_views.push(StatusGroup { status, count: 0, who: Vec::new() });
+            peer_views.len() - 1
         });
-        opinions[at].count += 1;
-        if opinions[at].who.len() < NAMES_MAX {
-            opinions[at].who.push(who.clone());
+        peer_views[at].count += 1;
+        if peer_views[at].who.len() < NAMES_MAX {
+            peer_views[at].who.push(who.clone());
         }
     }
-    rumormill_core::sort::sort_by(&mut opinions, |a, b| b.count.cmp(&a.count));
-    opinions
+    rumormill_core::sort::sort_by(&mut peer_views, |a, b| b.count.cmp(&a.count));
+    peer_views
 }
 
 /// Truncates `lines` to the limit and returns the number removed.
@@ -166,8 +166,8 @@ mod tests {
             4 | 5 => Some(Status::Suspect),
             _ => Some(Status::Alive),
         };
-        let opinions = counted(names.iter().enumerate().map(|(at, name)| (name, status(at))));
-        let counts: Vec<_> = opinions.iter().map(|is| (is.status, is.count, is.who.len())).collect();
+        let peer_views = counted(names.iter().enumerate().map(|(at, name)| (name, status(at))));
+        let counts: Vec<_> = peer_views.iter().map(|is| (is.status, is.count, is.who.len())).collect();
         let expected = [(Some(Status::Alive), 17, NAMES_MAX), (Some(Status::Suspect), 2, 2), (None, 1, 1)];
         assert_eq!(counts, expected);
     }

@@ -1,8 +1,8 @@
 //! The frame types that the worker sends to the UI. Times are microseconds of simulated time.
 
 use crate::draw::nodes::News;
-use crate::lab::wire::diagnostics::{Opinion, Timers, Why};
-use crate::lab::wire::paths::{Path, Trouble};
+use crate::lab::wire::diagnostics::{Explanation, StatusGroup, Timers};
+use crate::lab::wire::paths::{NodeFaults, Path};
 use crate::lab::wire::protocol::Operation;
 use crate::ui::event_text::Line;
 use rumormill_core::event::Fate;
@@ -104,14 +104,14 @@ pub struct Frame {
     /// After a seek, the time from which events are resent.
     pub turned_us: Option<u64>,
     /// The branches, if the list or the current branch changed.
-    pub course: Option<Box<Course>>,
+    pub course: Option<Box<BranchData>>,
     /// Text data, if requested.
     pub text: Option<Box<Text>>,
 }
 
 /// A run's branches and the current branch's data.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Course {
+pub struct BranchData {
     /// All branches in creation order.
     pub branches: Vec<Branch>,
     /// The current branch.
@@ -197,7 +197,7 @@ pub struct Text {
     /// The tracked writes, newest first.
     pub writes: Vec<WriteLine>,
     /// View-specific data.
-    pub shown: Shown,
+    pub shown: ViewData,
     /// The most suspected node, if any, and the number of nodes that suspect it.
     pub suspect: Option<(NodeId, u32)>,
     /// The inspected message, if available.
@@ -206,7 +206,7 @@ pub struct Text {
 
 /// View-specific data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Shown {
+pub enum ViewData {
     #[default]
     Nothing,
     /// Pairs of sender and receiver.
@@ -229,14 +229,14 @@ pub struct Matrix {
     pub first: u32,
     /// The number of cells per row.
     pub columns: u32,
-    pub cells: Vec<Known>,
+    pub cells: Vec<MatrixCell>,
 }
 
 /// A node's knowledge of a member or write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Known {
+pub enum MatrixCell {
     /// The node is not running.
-    Nobody,
+    NotRunning,
     /// The node does not know the member or write.
     No,
     /// The node has the write.
@@ -322,7 +322,7 @@ pub struct Row {
     /// The number of running nodes that suspect it.
     pub suspected_by: u32,
     /// Whether the node's internal state is known. If not, the following fields are meaningless.
-    pub told: bool,
+    pub has_internals: bool,
     /// Entries in its store.
     pub keys: u32,
     /// The number of active members in its view.
@@ -345,17 +345,17 @@ pub struct Detail {
     /// The partition group.
     pub group: Option<u8>,
     /// Process, clock and path faults.
-    pub trouble: Trouble,
+    pub trouble: NodeFaults,
     /// The time and hop count of its receipt of the latest write.
     pub learned: Option<(u64, u32)>,
     /// The hops that delivered the write, in order; empty if the node lacks it.
     pub path: Vec<Hop>,
     /// Why the node lacks the write, if it does.
-    pub why: Option<Why>,
+    pub why: Option<Explanation>,
     /// The internal state, while the node is running.
-    pub inside: Option<Inside>,
+    pub inside: Option<NodeInternals>,
     /// Other nodes' views of this node.
-    pub opinions: Vec<Opinion>,
+    pub peer_views: Vec<StatusGroup>,
 }
 
 /// A message that delivered a write.
@@ -371,7 +371,7 @@ pub struct Hop {
 
 /// A running node's internal state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Inside {
+pub struct NodeInternals {
     /// The number of writes seen.
     pub version: u64,
     /// The hash of the writes seen.

@@ -6,7 +6,7 @@ use rumormill_sim::{Act, Latency};
 
 /// Converts an operation to a simulator action. `groups` contains each node's partition group after the
 /// operation.
-pub(in crate::lab) fn act(operation: &Operation, groups: &[u8]) -> Act {
+pub(in crate::lab) fn to_sim_action(operation: &Operation, groups: &[u8]) -> Act {
     let json = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.into());
     match operation {
         Operation::Write { node, key, value } => {
@@ -48,8 +48,8 @@ pub(in crate::lab) fn act(operation: &Operation, groups: &[u8]) -> Act {
 }
 
 /// Returns a short label for chart marks and branch names.
-pub fn name(operation: &Operation, called: &dyn Fn(u32) -> String) -> String {
-    let of = |what: &str, node: u32| [what, " ", &called(node)].concat();
+pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> String {
+    let of = |what: &str, node: u32| [what, " ", &display_name(node)].concat();
     match operation {
         Operation::Write { node, .. } => of("write", *node),
         Operation::Put { node, .. } => of("put", *node),
@@ -65,11 +65,11 @@ pub fn name(operation: &Operation, called: &dyn Fn(u32) -> String) -> String {
         Operation::Skew { node, .. } => of("clock", *node),
         Operation::Cut(nodes) if nodes.len() == 1 => of("isolate", nodes[0]),
         Operation::Cut(_) => "partition".to_owned(),
-        Operation::CutOneWay { from, to } => format!("block {} > {}", called(*from), called(*to)),
+        Operation::CutOneWay { from, to } => format!("block {} > {}", display_name(*from), display_name(*to)),
         Operation::DelayLink { a, b, latency_us: None } => {
-            format!("no delay {} - {}", called(*a), called(*b))
+            format!("no delay {} - {}", display_name(*a), display_name(*b))
         }
-        Operation::DelayLink { a, b, .. } => format!("delay {} - {}", called(*a), called(*b)),
+        Operation::DelayLink { a, b, .. } => format!("delay {} - {}", display_name(*a), display_name(*b)),
         Operation::Drop(_) => "drop".to_owned(),
         Operation::Zones { .. } => "zones".to_owned(),
         Operation::Move { node, .. } => of("move", *node),

@@ -31,14 +31,14 @@ pub enum PathState {
 
 /// The path symbols used in the view.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PathSigns {
+pub struct PathSymbols {
     pub cut: bool,
     pub slow: bool,
     /// The symbol for nodes in another partition group.
     pub parts: bool,
 }
 
-impl PathSigns {
+impl PathSymbols {
     pub fn of(paths: &[Path]) -> Self {
         let slow = paths.iter().filter(|path| path.state == PathState::Slow).count();
         Self { cut: paths.len() > slow, slow: slow > 0, parts: false }
@@ -63,27 +63,27 @@ pub(crate) fn cut_paths(
 
 /// A node's process, clock and path faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Trouble {
+pub struct NodeFaults {
     /// The processing delay in microseconds.
     pub slow_us: u64,
     /// The clock offset in microseconds; positive is ahead.
     pub ahead_us: i64,
     /// Peers that cannot receive from this node.
-    pub cut_to: Few,
+    pub cut_to: NameList,
     /// Peers from which this node cannot receive.
-    pub cut_from: Few,
+    pub cut_from: NameList,
     /// Peers whose path has its own latency.
-    pub delayed: Few,
+    pub delayed: NameList,
 }
 
 /// A truncated list of nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Few {
+pub struct NameList {
     pub names: Vec<NodeId>,
     pub more: u32,
 }
 
-impl Few {
+impl NameList {
     /// Keeps the first names and counts the rest.
     pub(crate) fn of(nodes: impl Iterator<Item = NodeId>) -> Self {
         let mut few = Self::default();
@@ -107,7 +107,7 @@ impl Few {
     }
 }
 
-impl Trouble {
+impl NodeFaults {
     /// Returns a label and value for each fault.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let late = (self.slow_us > 0).then(|| ("Processing delay", seconds(self.slow_us)));
@@ -140,8 +140,8 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    fn names(count: u32) -> Few {
-        Few::of((0..count).map(|node| NodeId::new(&format!("n{node}")).expect("a valid name")))
+    fn names(count: u32) -> NameList {
+        NameList::of((0..count).map(|node| NodeId::new(&format!("n{node}")).expect("a valid name")))
     }
 
     #[test]
@@ -158,8 +158,8 @@ mod tests {
 
     #[test]
     fn only_present_faults_are_described() {
-        assert_eq!(Trouble::default().facts(), []);
-        let trouble = Trouble {
+        assert_eq!(NodeFaults::default().facts(), []);
+        let trouble = NodeFaults {
             slow_us: 500_000,
             ahead_us: -60_000_000,
             cut_to: names(2),

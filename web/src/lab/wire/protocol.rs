@@ -2,7 +2,7 @@
 //! are microseconds of simulated time. Frames are defined in `frame`.
 
 pub use crate::lab::wire::frame::*;
-use crate::replay::recording::Facts;
+use crate::replay::recording::RecordingSummary;
 use rumormill_core::Tuning;
 use rumormill_sim::{Network, Scenario};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -21,7 +21,7 @@ pub struct Record {
 
 /// The result of replaying a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Retraced {
+pub struct Replayed {
     /// The trace hash.
     pub hash: u64,
     /// The trace as JSON Lines with a header, if requested.
@@ -42,47 +42,47 @@ pub enum Command {
         script: Vec<(u64, Operation)>,
         /// Whether to keep snapshots for backward seeking.
         goes_back: bool,
-        look: Look,
+        look: ReportOptions,
     },
     /// Advances towards `to_us` for at most one tick.
     Advance {
         /// The target time.
         to_us: u64,
-        look: Look,
+        look: ReportOptions,
     },
     /// Handles the next event.
     Step {
-        look: Look,
+        look: ReportOptions,
     },
     /// Goes back by one event.
     StepBack {
-        look: Look,
+        look: ReportOptions,
     },
     /// Seeks within the current branch. If one tick is not enough, [`Command::Advance`] continues.
     Seek {
         to_us: u64,
-        look: Look,
+        look: ReportOptions,
     },
     /// Starts an identical branch at the current position.
     Fork {
-        look: Look,
+        look: ReportOptions,
     },
     /// Switches to another branch, at the same time if it extends that far.
     Switch {
         branch: u32,
-        look: Look,
+        look: ReportOptions,
     },
     /// Applies operations now. Doing so in the past starts a branch.
     Do {
         /// The operations, in order.
         operations: Vec<Operation>,
-        look: Look,
+        look: ReportOptions,
     },
     /// Releases spare memory while the Lab is hidden.
     Rest {
-        look: Look,
+        look: ReportOptions,
     },
-    Look(Look),
+    ReportOptions(ReportOptions),
     /// Runs a named scenario, independently of the current run, and reports its trace hash.
     TraceHash {
         /// The request ID.
@@ -99,7 +99,7 @@ pub enum Command {
     /// Exports the current run.
     Record,
     /// Replays a run up to `to_us`, independently of the current run.
-    Retrace {
+    Rerun {
         /// As for [`Command::Start`].
         #[serde(with = "bare")]
         scenario: Box<Scenario>,
@@ -113,7 +113,7 @@ pub enum Command {
 
 /// Selects the optional contents of a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Look {
+pub struct ReportOptions {
     /// Whether to include text: totals, events, and the data selected by `node` and `rows`.
     pub text: bool,
     /// The inspected node.
@@ -123,7 +123,7 @@ pub struct Look {
     /// The write by which nodes are coloured. If absent or no longer tracked, the latest is used.
     pub write: Option<u64>,
     /// The view-specific data to include.
-    pub view: Asked,
+    pub view: ViewRequest,
     /// The inspected message.
     pub message: Option<MessageRef>,
 }
@@ -139,7 +139,7 @@ pub enum MessageRef {
 
 /// A request for view-specific data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Asked {
+pub enum ViewRequest {
     #[default]
     Nothing,
     /// Each node's push targets.
@@ -277,22 +277,22 @@ pub enum Report {
         /// The command's number, because the UI may have sent another file since.
         run: u32,
         /// The recording's summary, or the file name and error. On error, the previous recording stays open.
-        opened: Result<Box<Facts>, (String, String)>,
+        opened: Result<Box<RecordingSummary>, (String, String)>,
     },
     /// The response to [`Command::Record`].
     Record(Box<Record>),
-    /// The response to [`Command::Retrace`].
-    Retraced(Result<Retraced, String>),
+    /// The response to [`Command::Rerun`].
+    Replayed(Result<Replayed, String>),
 }
 
 pub fn encode(message: &impl Serialize) -> Vec<u8> {
     postcard::to_allocvec(message).expect("serialising to memory cannot fail")
 }
 
-/// Decodes a command, executes it with `obey` and encodes the report.
-pub fn answer(bytes: &[u8], obey: impl FnOnce(Command) -> Report) -> Vec<u8> {
+/// Decodes a command, executes it with `execute` and encodes the report.
+pub fn respond(bytes: &[u8], execute: impl FnOnce(Command) -> Report) -> Vec<u8> {
     let report = match decode(bytes) {
-        Ok(command) => obey(command),
+        Ok(command) => execute(command),
         Err(error) => Report::NotStarted(format!("failed to decode the command: {error}")),
     };
     encode(&report)

@@ -8,7 +8,7 @@ use crate::lab::wire::protocol::{Operation, Sample};
 const SAMPLES_MAX: usize = 4_096;
 
 /// Maximum number of operations kept, excluding setting changes.
-const DEEDS_MAX: usize = 500;
+const OPERATIONS_MAX: usize = 500;
 
 /// Samples and operations, oldest first.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -57,7 +57,7 @@ impl Series {
     /// them; they are made manually, so they are few.
     fn forget_operations(&mut self) {
         let passing = self.operations.iter().filter(|(_, operation)| !sets(operation)).count();
-        let mut too_many = passing.saturating_sub(DEEDS_MAX);
+        let mut too_many = passing.saturating_sub(OPERATIONS_MAX);
         if too_many > 0 {
             self.operations.retain(|(_, operation)| {
                 let goes = too_many > 0 && !sets(operation);
@@ -118,7 +118,7 @@ mod tests {
         for at in 0..100_000 {
             series.extend(&[sample(at, at)], &[(at, Operation::Heal)]);
         }
-        assert!(series.samples().len() <= SAMPLES_MAX && series.operations().len() == DEEDS_MAX);
+        assert!(series.samples().len() <= SAMPLES_MAX && series.operations().len() == OPERATIONS_MAX);
         assert!(series.samples().is_sorted_by_key(|sample| sample.at_us));
         assert_eq!(series.samples()[0].at_us, 0);
         assert_eq!(series.samples().last().map(|sample| sample.at_us), Some(99_999_000));
@@ -143,10 +143,10 @@ mod tests {
         for at in 4..=2_000 {
             series.extend(&[], &[(at, Operation::Heal)]);
         }
-        assert_eq!((&series.operations()[..2], series.operations().len()), (&set[..], DEEDS_MAX + 2));
+        assert_eq!((&series.operations()[..2], series.operations().len()), (&set[..], OPERATIONS_MAX + 2));
         assert_eq!(
             series.operations()[2],
-            (2_001 - DEEDS_MAX as u64, Operation::Heal),
+            (2_001 - OPERATIONS_MAX as u64, Operation::Heal),
             "the newest other operations are kept"
         );
         assert_eq!(series.until(2).operations(), &set[..1]);

@@ -2,7 +2,7 @@
 //! holds, and messages that travel as long as they were seen to. Pure. It is a model: real networks do not keep to it.
 
 use crate::format::counted;
-use crate::lab::model::handoff::Handover;
+use crate::lab::model::handoff::Handoff;
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Field, NODES_MAX, Setup, Variation};
 use crate::live::model::state::{SeenMember, View};
@@ -47,7 +47,7 @@ pub(in crate::live) fn fitted(view: &View) -> Option<Fitted> {
 }
 
 /// The cluster in sight, to be simulated; none before a node spoke.
-pub(in crate::live) fn handover(view: &View) -> Option<Handover> {
+pub(in crate::live) fn handover(view: &View) -> Option<Handoff> {
     let status = view.status.as_deref()?;
     let Fitted { setup, trip } = fitted(view)?;
     let cast = Cast::of(view);
@@ -82,7 +82,7 @@ pub(in crate::live) fn handover(view: &View) -> Option<Handover> {
         counted(entries, "entry", "entries"),
     );
     let name = "As a live cluster".to_owned();
-    Some(Handover { name, setup, script: operations, from_us: 0, model_of: Some(words) })
+    Some(Handoff { name, setup, script: operations, from_us: 0, model_of: Some(words) })
 }
 
 /// Which simulated node stands for which member.

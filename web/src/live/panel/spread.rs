@@ -19,7 +19,7 @@ use crate::{
         wire::setup::{Field, NODES_MAX, Setup},
     },
     runs::{
-        Band, Heard, Plan, Workers,
+        Band, Plan, WorkerEvent, Workers,
         band::{RUNS, band},
     },
     ui::{Column, Empty, Panel, Table},
@@ -53,7 +53,7 @@ pub(in crate::live) struct SpreadProps {
 
 #[derive(Debug)]
 pub(in crate::live) enum Msg {
-    Heard(Heard),
+    WorkerEvent(WorkerEvent),
 }
 
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl Component for SpreadPanel {
 
     fn create(ctx: &Context<Self>) -> Self {
         let mut panel = Self {
-            workers: Workers::new(ctx.link().callback(Msg::Heard)),
+            workers: Workers::new(ctx.link().callback(Msg::WorkerEvent)),
             band: None,
             setup: None,
             of: 0,
@@ -92,8 +92,8 @@ impl Component for SpreadPanel {
         true
     }
 
-    fn update(&mut self, _ctx: &Context<Self>, Msg::Heard(heard): Msg) -> bool {
-        let heard = self.workers.hear(heard);
+    fn update(&mut self, _ctx: &Context<Self>, Msg::WorkerEvent(heard): Msg) -> bool {
+        let heard = self.workers.handle(heard);
         let is_news = heard != Ok(false);
         match heard {
             Ok(true) => self.band = band(self.workers.queue().outcomes(0)),
@@ -160,7 +160,7 @@ impl SpreadPanel {
         });
         self.setup = Some((fitted.setup, found_in));
         self.failed = None;
-        if self.workers.aim_at(plan.into_iter().collect(), RUNS) {
+        if self.workers.schedule(plan.into_iter().collect(), RUNS) {
             self.band = None;
         }
         self.go_on();
@@ -174,7 +174,7 @@ impl SpreadPanel {
     fn go_on(&mut self) {
         let most = page::cores().saturating_sub(1).clamp(1, WORKERS_MAX);
         if self.failed.is_none() {
-            self.failed = self.workers.go_on(most).err();
+            self.failed = self.workers.assign_work(most).err();
         }
     }
 
@@ -388,7 +388,7 @@ mod tests {
 
     fn band(low: u64, high: u64) -> Band {
         let took_us = Some([low, low, high]);
-        Band { points: vec![(high, [1.0; 3])], runs: 100, reached: 100, took_us, unluckiest: (1, None) }
+        Band { points: vec![(high, [1.0; 3])], runs: 100, reached: 100, took_us, worst_run: (1, None) }
     }
 
     #[test]

@@ -65,7 +65,7 @@ mod tests {
             runs: 100,
             reached: 100,
             took_us: Some([600, 900, 1_800]),
-            unluckiest: (7, Some(1_800)),
+            worst_run: (7, Some(1_800)),
         }
     }
 

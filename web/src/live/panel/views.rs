@@ -2,7 +2,7 @@
 //! what that shows is its own business.
 
 use crate::lab::model::view_kind::ViewKind;
-use crate::lab::panel::view_options::{views, who_has, window};
+use crate::lab::panel::view_options::{track_selector, views, window};
 use crate::live::component::Live;
 use crate::live::model::state::{Revisions, View};
 use crate::live::msg::Msg;
@@ -103,7 +103,7 @@ impl Live {
         let value = |key: &str| ["=", key].concat();
         let keys = key_choices(&view, self.sought.as_deref()).into_iter().map(|key| (value(&key), key));
         let choices = [(String::new(), "a recent key".to_owned())].into_iter().chain(keys).collect();
-        who_has("live-by-key", self.sought.as_deref().map(value), choices, onchange)
+        track_selector("live-by-key", self.sought.as_deref().map(value), choices, onchange)
     }
 
     /// How the view is to be read, if that is not plain.

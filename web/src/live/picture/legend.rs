@@ -3,7 +3,7 @@
 use crate::draw::{
     nodes::{News, State},
     shapes::{Color, Ink},
-    symbols::{LegendEntry, Sign, legend, node_sign},
+    symbols::{LegendEntry, Symbol, legend, node_symbol},
 };
 use crate::live::model::knowledge::{Health, MemberRow};
 use yew::prelude::*;
@@ -16,9 +16,9 @@ pub(in crate::live) fn of_members(
 ) -> Html {
     let healths =
         [Health::Alive, Health::Silent, Health::Suspect, Health::Joining, Health::Down, Health::Left]
-            .map(|health| (is_shown(health), Sign::Node(health.into(), News::Lacks), health.as_str()));
+            .map(|health| (is_shown(health), Symbol::Node(health.into(), News::Lacks), health.as_str()));
     let news = [News::Has, News::Lacks, News::Unknown]
-        .map(|has| (is_sought, Sign::Node(State::Alive, has), has.words()));
+        .map(|has| (is_sought, Symbol::Node(State::Alive, has), has.words()));
     legend("live-legend", &[&healths, &news[..], more].concat())
 }
 
@@ -29,20 +29,20 @@ pub(super) fn of_scene(rows: &[MemberRow]) -> Html {
         _ => rows.iter().any(|row| row.health == health),
     };
     let more = [
-        (!is_sought, Sign::Node(State::Alive, News::Unknown), "not known yet"),
-        (true, Sign::Message { is_payload: true }, "message with writes"),
-        (true, Sign::Message { is_payload: false }, "other message"),
+        (!is_sought, Symbol::Node(State::Alive, News::Unknown), "not known yet"),
+        (true, Symbol::Message { is_payload: true }, "message with writes"),
+        (true, Symbol::Message { is_payload: false }, "other message"),
     ];
     of_members(&is_shown, is_sought, &more)
 }
 
 pub(super) fn of_lanes(from_all: bool, has_signs: bool) -> Html {
     let entries = [
-        (true, Sign::Arrow(Color::Fresh, Ink::Stroke(1.75)), "with writes"),
-        (true, Sign::Arrow(Color::Left, Ink::Stroke(1.75)), "other message"),
-        (true, Sign::Line(Color::Left, Ink::Dashed(1.5)), "sent only"),
-        (from_all, Sign::Lost, "message missing"),
-        (has_signs, Sign::Node(State::Alive, News::Has), "key changed"),
+        (true, Symbol::Arrow(Color::Fresh, Ink::Stroke(1.75)), "with writes"),
+        (true, Symbol::Arrow(Color::Left, Ink::Stroke(1.75)), "other message"),
+        (true, Symbol::Line(Color::Left, Ink::Dashed(1.5)), "sent only"),
+        (from_all, Symbol::Lost, "message missing"),
+        (has_signs, Symbol::Node(State::Alive, News::Has), "key changed"),
     ];
     legend("live-legend", &entries)
 }
@@ -54,14 +54,14 @@ pub(in crate::live) fn has_mark(has: News) -> Html {
 
 /// The shape for it, as the picture has it.
 fn mark_of(has: News) -> Html {
-    node_sign(State::Alive, has)
+    node_symbol(State::Alive, has)
 }
 
 /// A health as shape and word.
 pub(in crate::live) fn health_mark(health: Health) -> Html {
     html! {
         <span class="health">
-            { node_sign(health.into(), News::Lacks) }
+            { node_symbol(health.into(), News::Lacks) }
             <span class="health-word">{ health.as_str() }</span>
         </span>
     }
