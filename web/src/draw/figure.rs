@@ -5,7 +5,7 @@ use super::broadcast_tree::BroadcastTree;
 use super::labels;
 use super::layout::{Layout, Point};
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
-use super::views::{Form, ViewKind};
+use super::views::ViewKind;
 use super::zones::{Discs, Zones};
 
 /// The input for a figure, from a simulated, recorded or live cluster.
@@ -43,9 +43,13 @@ pub struct Figure {
 impl Figure {
     /// Lays out a figure. It is empty for views without node positions.
     pub fn new(view_kind: ViewKind, cluster: Cluster, size: (f32, f32)) -> Self {
-        let figure = match view_kind.form() {
-            Form::Positions(place) => place(&cluster, size),
-            _ => Self::default(),
+        let figure = match view_kind {
+            ViewKind::Ring => ring(&cluster, size),
+            ViewKind::Tree => tree(&cluster, size),
+            ViewKind::Way => way(&cluster, size),
+            ViewKind::Grid => grid(&cluster, size),
+            ViewKind::Zones => zones(&cluster, size),
+            ViewKind::Matrix | ViewKind::SpaceTime | ViewKind::Table | ViewKind::Writes => Self::default(),
         };
         let first = cluster.observer.filter(|_| view_kind.has_positions());
         let names = labels::beside(&figure.layout, &cluster.names, cluster.name_chars_max, first);
@@ -84,7 +88,7 @@ impl Figure {
     }
 }
 
-pub(super) fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
+fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
     let layout = labels::ring(&labels::cut(&cluster.names, cluster.name_chars_max), width, height);
     match cluster.observer {
         Some(_) => Figure::with_edges(layout, &cluster.observer_links),
@@ -92,7 +96,7 @@ pub(super) fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
     }
 }
 
-pub(super) fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
+fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let Some(tree) = cluster.tree else { return way(cluster, size) };
     let mut layout = cluster.in_rows(size, &|count, width, height| tree.layout(count, width, height));
     // Nodes that do not forward are moved to the end of the tree.
@@ -106,7 +110,7 @@ pub(super) fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     figure
 }
 
-pub(super) fn way(cluster: &Cluster, size: (f32, f32)) -> Figure {
+fn way(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let mut parents = cluster.parents.clone();
     parents.resize(cluster.names.len(), None);
     let layout = cluster.in_rows(size, &|_, width, height| Layout::by_parents(&parents, width, height));
@@ -115,11 +119,11 @@ pub(super) fn way(cluster: &Cluster, size: (f32, f32)) -> Figure {
     Figure::with_edges(layout, cluster.eager_links.as_ref().unwrap_or(&edges))
 }
 
-pub(super) fn grid(cluster: &Cluster, size: (f32, f32)) -> Figure {
+fn grid(cluster: &Cluster, size: (f32, f32)) -> Figure {
     Figure::with_edges(cluster.in_rows(size, &Layout::grid), &[])
 }
 
-pub(super) fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
+fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let (discs, layout) = cluster.zones.lay_out(size);
     // Leave space for the circle around the observer.
     let names_px = if cluster.observer.is_some() { 4.0 } else { 0.0 };

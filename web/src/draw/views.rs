@@ -1,7 +1,5 @@
-//! The view registry. A [`Form::Positions`] view needs only an entry here and a function in [`figure`] to appear
+//! The view registry. A [`Form::Positions`] view needs only an entry here and a function in `figure` to appear
 //! in Lab, Replay and Live.
-
-use super::figure::{self, Cluster, Figure};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ViewKind {
@@ -28,8 +26,8 @@ pub enum ViewKind {
 
 #[derive(Clone, Copy, Debug)]
 pub enum Form {
-    /// Nodes are positioned by this function, given the canvas size.
-    Positions(fn(&Cluster, (f32, f32)) -> Figure),
+    /// Each node has a position, computed by [`Figure::new`](super::figure::Figure::new).
+    Positions,
     Lanes,
     Matrix,
     Table,
@@ -45,20 +43,15 @@ struct Entry {
 
 /// Ordered like [`ViewKind`], which is also the order of the shortcut keys, starting at `1`.
 const VIEWS: &[Entry] = &[
-    Entry { kind: ViewKind::Ring, word: "ring", title: "Ring", form: Form::Positions(figure::ring) },
-    Entry {
-        kind: ViewKind::Tree,
-        word: "tree",
-        title: "Broadcast tree",
-        form: Form::Positions(figure::tree),
-    },
-    Entry { kind: ViewKind::Way, word: "way", title: "Propagation tree", form: Form::Positions(figure::way) },
-    Entry { kind: ViewKind::Grid, word: "grid", title: "Grid", form: Form::Positions(figure::grid) },
+    Entry { kind: ViewKind::Ring, word: "ring", title: "Ring", form: Form::Positions },
+    Entry { kind: ViewKind::Tree, word: "tree", title: "Broadcast tree", form: Form::Positions },
+    Entry { kind: ViewKind::Way, word: "way", title: "Propagation tree", form: Form::Positions },
+    Entry { kind: ViewKind::Grid, word: "grid", title: "Grid", form: Form::Positions },
     Entry { kind: ViewKind::Matrix, word: "matrix", title: "Membership matrix", form: Form::Matrix },
     Entry { kind: ViewKind::SpaceTime, word: "space-time", title: "Sequence diagram", form: Form::Lanes },
     Entry { kind: ViewKind::Table, word: "table", title: "Table", form: Form::Table },
     Entry { kind: ViewKind::Writes, word: "writes", title: "Write matrix", form: Form::Matrix },
-    Entry { kind: ViewKind::Zones, word: "zones", title: "Zones", form: Form::Positions(figure::zones) },
+    Entry { kind: ViewKind::Zones, word: "zones", title: "Zones", form: Form::Positions },
 ];
 
 impl ViewKind {
@@ -93,11 +86,11 @@ impl ViewKind {
     /// Returns `true` if the view always uses a canvas. The matrix is a canvas in the Lab but a table in
     /// Live.
     pub fn is_drawn(self) -> bool {
-        matches!(self.form(), Form::Positions(_) | Form::Lanes)
+        matches!(self.form(), Form::Positions | Form::Lanes)
     }
 
     pub fn has_positions(self) -> bool {
-        matches!(self.form(), Form::Positions(_))
+        matches!(self.form(), Form::Positions)
     }
 
     pub fn is_matrix(self) -> bool {

@@ -3,15 +3,14 @@
 use super::model::action::{Action, Side, ViewKind, ViewQuery};
 use super::model::handoff::Handoff;
 use super::model::keys::{self, Intent, OTHER_ID, RING_ID, SEARCH_ID};
-use super::model::loading::LinkNote;
 use super::model::meter::Meter;
 use super::model::pace::Pace;
-use super::model::state::View;
+use super::model::state::{LinkNote, View};
 use super::model::story::Move;
 use super::panel::picture_panel::Pointer;
 use super::picture::canvases::Canvases;
 use super::picture::theory_line::TheoryLine;
-use super::sharing::{ShareMsg, Sharing};
+use super::share_state::{ShareMsg, Sharing};
 use super::wire::protocol::{self, Command, Frame};
 use crate::browser::files;
 use crate::browser::hook::Hook;

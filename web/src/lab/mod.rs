@@ -10,7 +10,8 @@ pub mod panel;
 mod render;
 pub mod component;
 mod pointer;
-pub mod sharing;
+pub mod share_state;
+mod sharing;
 mod frame_loop;
 
 pub use component::{Lab, LabInput, LabProps};

@@ -4,6 +4,7 @@
 use super::component::{Lab, Msg};
 use super::model::action::{Action, ViewKind};
 use super::panel::node_table::NODE_FIELDS;
+use super::share_state::{ShareMsg, Sharing};
 use super::wire::protocol::{self, Command, Report};
 use super::wire::protocol::{Record, Replayed};
 use crate::browser::{Background, Job, files, page};
@@ -23,50 +24,6 @@ use yew::prelude::*;
 /// The advice shown if no link can be created.
 const SEND_A_FILE: &str =
     "Send the scenario file instead. Drop it on the dashboard to open it, or run it from the command line.";
-
-/// The state of the open dialog.
-#[derive(Debug, Default)]
-pub(super) struct Sharing {
-    record: Option<Rc<Record>>,
-    link: AttrValue,
-    linkless: Option<AttrValue>,
-    hash: Option<Result<u64, AttrValue>>,
-    tracing: bool,
-    /// The error from the last download.
-    unsaved: Option<AttrValue>,
-    copied: Option<Copied>,
-    /// The worker that replays the run; terminated when the dialog closes.
-    background: Option<Background>,
-}
-
-impl Sharing {
-    fn unready(&self) -> Option<&'static str> {
-        self.record.is_none().then_some("Preparing the export")
-    }
-
-    /// Records a failed replay. An already computed hash stays valid.
-    fn replay_failed(&mut self, why: impl Into<AttrValue>) {
-        let why = why.into();
-        if std::mem::take(&mut self.tracing) {
-            self.unsaved = Some(format!("Failed to create the recording: {why}").into());
-        }
-        if !matches!(self.hash, Some(Ok(_))) {
-            self.hash = Some(Err(why));
-        }
-        self.background = None;
-    }
-}
-
-#[derive(Debug)]
-pub enum ShareMsg {
-    Intent(Intent),
-    /// The replay finished.
-    Replayed(Vec<u8>),
-    /// The replay failed.
-    Failed(String),
-    /// A clipboard copy succeeded or failed.
-    Copied(Copied),
-}
 
 impl Lab {
     pub(super) fn on_share(&mut self, ctx: &Context<Self>, message: ShareMsg) {

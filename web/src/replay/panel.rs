@@ -1,9 +1,9 @@
 //! The recording summary panel and Replay's empty state.
 
 use super::file::BYTES_MAX;
-use super::recording::RecordingSummary as Recorded;
 use crate::browser::files::{self, Given};
 use crate::format::{group, nodes, seconds, zone};
+use crate::lab::wire::recording_summary::RecordingSummary as Recorded;
 use crate::ui::{Button, ButtonKind, Fact, IconName, Panel, fact_list};
 use rumormill_core::Instant;
 use yew::prelude::*;

@@ -5,11 +5,11 @@ use super::file::Read;
 use super::matching::{Transfers, ways};
 use crate::format::seconds;
 use crate::lab::wire::protocol::{Operation, Sample};
+use crate::lab::wire::recording_summary::RecordingSummary;
 use rumormill_core::event::{Event, TraceEvent, TraceHeader};
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Instant, NodeId, TraceRecord};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -43,33 +43,6 @@ const BEFORE_WRITE_US: u64 = 200_000;
 /// Explains when live nodes record messages.
 const TRACED_WHILE: &str =
     "nodes trace messages only while observed or at log level debug, and evict them first.";
-
-/// A summary of a recording for the UI.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordingSummary {
-    pub name: String,
-    /// The recording's origin; empty if the file does not state it.
-    pub of: String,
-    /// The initial position: just before the last write for long live recordings.
-    pub opens_us: u64,
-    pub names: Vec<NodeId>,
-    /// The number of nodes that have their own records.
-    pub own: u32,
-    pub records: u64,
-    /// The number of messages with both ends recorded.
-    pub messages: u64,
-    /// The duration in microseconds.
-    pub span_us: u64,
-    /// The round length in microseconds.
-    pub round_us: u64,
-    /// For wall-clock recordings, the Unix time of the first record in microseconds. Other times are relative
-    /// to it.
-    pub first_us: Option<u64>,
-    /// Whether it comes from real nodes, which have separate clocks and do not always trace messages.
-    pub is_live: bool,
-    /// One sentence for each kind of missing or unreadable data.
-    pub gaps: Vec<String>,
-}
 
 /// A recording at a playback position.
 #[derive(Debug)]

@@ -32,7 +32,7 @@ pub fn Dialog(props: &DialogProps) -> Html {
             data-testid={props.testid.clone()}>
             <header class="dialog-head">
                 <h2 id={title_id}>{ &props.title }</h2>
-                { super::close("Close", format!("{}-close", props.testid).into(), close) }
+                { super::panel::close("Close", format!("{}-close", props.testid).into(), close) }
             </header>
             <div class="dialog-body">{ props.children.clone() }</div>
         </dialog>

@@ -1,6 +1,8 @@
 //! A searchable list that shows more rows on demand and keeps names on one line.
 
-use super::{Button, ButtonKind, Column, Empty, Table};
+use super::button::{Button, ButtonKind};
+use super::notice::Empty;
+use super::table::{Column, Table};
 use crate::browser::element;
 use crate::format::group;
 use yew::prelude::*;

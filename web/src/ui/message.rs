@@ -1,6 +1,6 @@
 //! The sender and receiver of an inspected message.
 
-use super::Button;
+use super::button::Button;
 use yew::prelude::*;
 
 /// Renders both endpoints. Each is a name and a callback that selects the node, or `None` for an unidentified

@@ -1,6 +1,6 @@
 //! Notices, empty states and screen reader announcements.
 
-use super::{Tone, close};
+use super::{badge::Tone, panel::close};
 use crate::browser::time::{Timeout, now_ms};
 use yew::prelude::*;
 

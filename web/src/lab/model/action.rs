@@ -3,7 +3,7 @@
 use crate::browser::files::Given;
 use crate::lab::model::faults::Fault;
 use crate::lab::model::handoff::Handoff;
-use crate::lab::model::story::Move;
+use crate::lab::model::story_state::Move;
 use crate::lab::wire::protocol::{MessageRef, Operation};
 use crate::lab::wire::setup::Edit;
 use crate::share::link::Opened;

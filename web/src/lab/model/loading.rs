@@ -5,28 +5,14 @@ use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::model::handoff::Handoff;
 use crate::lab::model::log::Log;
 use crate::lab::model::presets::{self, REAL_TIME};
-use crate::lab::model::state::View;
+use crate::lab::model::state::{LinkNote, OWN, View};
 use crate::lab::model::views::RING_NODES_MAX;
 use crate::lab::wire::protocol::{Command, Operation, ViewData};
+use crate::lab::wire::recording_summary::RecordingSummary;
 use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::Setup;
-use crate::replay::recording::RecordingSummary;
 use crate::share::link::{Opened, Recipe};
 use std::rc::Rc;
-
-/// The name of a setup that is not a preset.
-pub(in crate::lab) const OWN: &str = "Custom setup";
-
-/// The result of opening a link.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LinkNote {
-    /// Opened with this many actions.
-    Opened(usize),
-    /// Opened, except for the parts described.
-    Partly(String),
-    /// Not opened, for this reason.
-    Refused(String),
-}
 
 impl View {
     /// Returns the script for a run with `nodes` nodes.

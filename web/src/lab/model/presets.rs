@@ -1,8 +1,8 @@
 //! Predefined runs that each demonstrate one concept, with a setup, a script and a description.
 
-use crate::lab::model::action::ViewKind;
+use crate::draw::views::ViewKind;
 use crate::lab::model::pace::SPEED_DEFAULT;
-use crate::lab::model::zones;
+use crate::lab::wire::operation::even_zones;
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Field, LimiterKind, Setup, Variation};
 use rumormill_core::{Mode, Strategy};
@@ -57,7 +57,7 @@ pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operatio
             Operation::Cut(_) if nodes < 2 => return None,
             // A scripted partition always splits the cluster in half.
             Operation::Cut(_) => Operation::Cut((nodes / 2..nodes).collect()),
-            Operation::Zones { sizes, .. } => zones::zones(sizes.len() as u32, nodes),
+            Operation::Zones { sizes, .. } => even_zones(sizes.len() as u32, nodes),
             operation if node_of(operation).is_some_and(|node| node >= nodes) => return None,
             operation => operation.clone(),
         };
@@ -289,7 +289,7 @@ fn slow() -> Preset {
 fn ocean() -> Preset {
     Preset {
         setup: steady(Strategy::Hybrid, "24"),
-        script: vec![(250_000, zones::zones(2, 24)), write(2_000, 0, "color", "green")],
+        script: vec![(250_000, even_zones(2, 24)), write(2_000, 0, "color", "green")],
         view_kind: Some(ViewKind::Zones),
         speed: -0.4,
         ..preset(

@@ -3,47 +3,9 @@
 
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Field, Setup};
+use crate::lab::wire::setup::Field;
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
-
-/// Maximum number of setups remembered per run. Typing produces many.
-const SETUPS_MAX: usize = 256;
-
-/// The setups used during a run.
-#[derive(Clone, Debug, Default)]
-pub(in crate::lab) struct History {
-    begun: Option<(Tuning, Network)>,
-    setups: Vec<Setup>,
-}
-
-impl History {
-    /// Records the initial setup of a new run.
-    pub(in crate::lab) fn begin(&mut self, setup: &Setup) {
-        self.setups.clear();
-        self.begun = meant(setup);
-        self.note(setup);
-    }
-
-    /// Records a change of setup.
-    pub(in crate::lab) fn note(&mut self, setup: &Setup) {
-        if self.setups.len() == SETUPS_MAX {
-            self.setups.remove(0);
-        }
-        if !self.setups.contains(setup) {
-            self.setups.push(setup.clone());
-        }
-    }
-
-    /// Returns the panel setup that produced these settings.
-    fn of(&self, tuning: Tuning, network: Network) -> Option<&Setup> {
-        self.setups.iter().rev().find(|setup| meant(setup) == Some((tuning, network)))
-    }
-}
-
-fn meant(setup: &Setup) -> Option<(Tuning, Network)> {
-    setup.scenario().ok().map(|scenario| (scenario.tuning, scenario.network))
-}
 
 impl View {
     /// Returns the settings in effect at `at_us` on this branch.

@@ -3,23 +3,21 @@
 
 use crate::draw::broadcast_tree::BroadcastTree;
 use crate::lab::model::action::{Action, Form, Side, ViewKind};
-use crate::lab::model::loading::{LinkNote, OWN};
 use crate::lab::model::log::Log;
 use crate::lab::model::pace::{SPEED_MAX, SPEED_MIN};
 use crate::lab::model::presets;
-use crate::lab::model::settings_sync::History;
+use crate::lab::model::setup_history::History;
 use crate::lab::model::status::ClusterStatus;
-use crate::lab::model::story::Story;
+use crate::lab::model::story_state::Story;
 use crate::lab::model::time_scale::scale_us;
-use crate::lab::model::views::WINDOWS;
 use crate::lab::wire::paths::PathSymbols;
 use crate::lab::wire::protocol::{
     Branch, Command, Detail, Mark, MessageLine, MessageRef, Operation, Row, Sent, Spread, Totals, ViewData,
     WriteLine,
 };
+use crate::lab::wire::recording_summary::RecordingSummary;
 use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::{Errors, Field, Setup};
-use crate::replay::recording::RecordingSummary;
 use crate::runs::Plan;
 use crate::ui::event_text::{Filter, Line};
 use rumormill_sim::Scenario;
@@ -30,6 +28,24 @@ const SHOW_FROM_US: u64 = 400_000;
 
 /// Rows per table page, which keeps large tables responsive.
 pub const ROWS_PER_PAGE: u32 = 100;
+
+/// The selectable durations of the space-time diagram, with their labels.
+pub const WINDOWS: [(u64, &str); 4] =
+    [(250_000, "0.25 s"), (1_000_000, "1 s"), (4_000_000, "4 s"), (16_000_000, "16 s")];
+
+/// The name of a setup that is not a preset.
+pub(in crate::lab) const OWN: &str = "Custom setup";
+
+/// The result of opening a link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkNote {
+    /// Opened with this many actions.
+    Opened(usize),
+    /// Opened, except for the parts described.
+    Partly(String),
+    /// Not opened, for this reason.
+    Refused(String),
+}
 
 /// All displayed state except the animation.
 #[derive(Clone, Debug, Default)]

@@ -5,6 +5,8 @@ use crate::format::{hops, span};
 use crate::lab::model::action::{Action, Side, ViewKind};
 use crate::lab::model::presets::{self, REAL_TIME, SLOW};
 use crate::lab::model::state::View;
+pub use crate::lab::model::story_state::Move;
+use crate::lab::model::story_state::{Phase, Story};
 use crate::lab::wire::protocol::{Command, Operation};
 use crate::route::{Route, Section};
 use rumormill_core::Strategy;
@@ -230,39 +232,6 @@ const SCENES: &[Scene] = &[
         ..FIRST
     },
 ];
-
-/// The story's progress.
-#[derive(Clone, Copy, Debug)]
-pub struct Story {
-    scene: usize,
-    phase: Phase,
-    /// How long the previous write took to reach all nodes.
-    took_before_us: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
-    /// Fast-forwarding through the earlier scenes.
-    CatchingUp,
-    /// Seeking to the scene's start.
-    Seeking,
-    /// Waiting until the worker reports this many operations.
-    Acting(usize),
-    Playing,
-    Over,
-    /// The user has changed the run.
-    Left,
-}
-
-/// Navigation within the story.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Move {
-    /// Goes to a step, numbered from 1.
-    To(u8),
-    Next,
-    /// Closes the story. The run is kept unless it uses the strategy that the story advises against.
-    Close,
-}
 
 /// The caption above the view.
 #[derive(Clone, Debug, PartialEq)]

@@ -13,10 +13,6 @@ pub const RING_NODES_MAX: u32 = 200;
 pub const LANES_MAX: u32 = 30;
 const LANES_OF_SOME: usize = 20;
 
-/// The selectable durations of the space-time diagram, with their labels.
-pub const WINDOWS: [(u64, &str); 4] =
-    [(250_000, "0.25 s"), (1_000_000, "1 s"), (4_000_000, "4 s"), (16_000_000, "16 s")];
-
 impl View {
     /// Returns the request for a report with text.
     pub fn look(&self) -> ReportOptions {

@@ -7,18 +7,9 @@ use crate::format::{nodes, span};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
 
-/// Latency between zones; noticeably above the Lab's default of 100 ms.
-const BETWEEN_US: u64 = 300_000;
-
 /// Extra latency per zone radius outside the zone, and its maximum.
 const RADIUS_US: f32 = 600_000.0;
 const AWAY_MAX_US: u64 = 2_000_000;
-
-/// Returns an operation that splits the nodes into `count` zones of similar size.
-pub fn zones(count: u32, nodes: u32) -> Operation {
-    let sizes = (0..count).map(|zone| (zone + 1) * nodes / count - zone * nodes / count);
-    Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
-}
 
 /// Returns a node's zone. Nodes beyond `sizes` form an additional zone.
 fn zone_of(node: u32, sizes: &[u32]) -> usize {
@@ -98,7 +89,7 @@ mod tests {
     #[test]
     fn dragged_node_stays_at_drop_position() {
         let (mut pair, size, far) = (Pair::new(), (900.0, 600.0), Point::new(820.0, 70.0));
-        pair.dispatch(Action::Do(zones(2, 50)));
+        pair.dispatch(Action::Do(crate::lab::wire::operation::even_zones(2, 50)));
         pair.play_to(100_000);
         let (discs, before) = pair.view.zones(None).lay_out(size);
         for (to, expected) in [(far, far), (discs.centers[1], before.nodes[30]), (far, far)] {

@@ -1,7 +1,7 @@
 //! The inspected node's timers and other nodes' views of it.
 
 use crate::format::{group, seconds};
-use crate::lab::panel::inspector::belief_cell;
+use crate::lab::panel::node_state::belief_cell;
 use crate::lab::wire::diagnostics::{ProbeLine, StatusGroup, SuspicionLine, Timers};
 use rumormill_core::NodeId;
 use yew::prelude::*;

@@ -1,18 +1,15 @@
 //! The node inspector: actions, store, membership view, rate limiter and links.
 
 use crate::browser::element;
-use crate::draw::layout::Point;
-use crate::draw::nodes::News;
-use crate::draw::nodes::Node;
-use crate::draw::symbols::node_symbol;
 use crate::format::{after, bytes, group, hops as hop_count, seconds};
 use crate::lab::model::action::{Action, Form};
 use crate::lab::model::state::View;
 use crate::lab::model::views::no_write;
 use crate::lab::panel::diagnostics_panel;
 use crate::lab::panel::node_actions::{buttons, node_actions};
+use crate::lab::panel::node_state::{state_tone, state_word};
 use crate::lab::wire::protocol::{
-    Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, Mark, MemberLine, MessageLine, NodeInternals, NodeState,
+    Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, MemberLine, MessageLine, NodeInternals,
 };
 use crate::replay::inspector::recorded_details;
 use crate::ui::{Badge, Button, Check, Column, Empty, Fact, IconName, Panel, Table, Tone, close, fact_list};
@@ -300,53 +297,4 @@ fn facts(inside: &NodeInternals) -> Vec<Fact> {
         ("Received", format!("{} messages, {}", group(inside.messages[1]), bytes(inside.bytes[1]))),
         ("State hash", format!("{:016x}", inside.hash)),
     ]
-}
-
-/// Returns the badge text for a state.
-pub fn state_word(state: NodeState) -> &'static str {
-    match state {
-        NodeState::Alive => "ALIVE",
-        NodeState::Joining => "JOINING",
-        NodeState::Down => "DOWN",
-        NodeState::Left => "LEFT",
-        NodeState::Paused => "PAUSED",
-        NodeState::Absent => "NOT JOINED",
-    }
-}
-
-pub fn state_tone(state: NodeState) -> Tone {
-    match state {
-        NodeState::Alive => Tone::Good,
-        NodeState::Joining => Tone::Busy,
-        NodeState::Down => Tone::Bad,
-        NodeState::Left | NodeState::Absent => Tone::Still,
-        NodeState::Paused => Tone::Warn,
-    }
-}
-
-/// Renders a member's observed status with its symbol.
-pub(in crate::lab) fn belief_cell(believed: Option<Status>) -> Html {
-    let (shape, word) = match believed {
-        Some(Status::Alive) => (state_shape(NodeState::Alive, false), "alive"),
-        Some(Status::Joining) => (state_shape(NodeState::Joining, false), "joining"),
-        Some(Status::Suspect) => (
-            html! {
-                <svg width="16" height="16" viewBox="0 0 16 16" aria-hidden="true" class="shape">
-                    <path d="M8 2l6 6l-6 6l-6-6z" fill="var(--suspect)" />
-                </svg>
-            },
-            "suspect",
-        ),
-        Some(Status::Down) => (state_shape(NodeState::Down, false), "down"),
-        Some(Status::Leaving) => (state_shape(NodeState::Left, false), "leaving"),
-        Some(Status::Left) => (state_shape(NodeState::Left, false), "left"),
-        None => (Html::default(), "unknown"),
-    };
-    html! { <span class="state-cell">{ shape }{ word }</span> }
-}
-
-/// Renders the symbol for a node's state.
-pub fn state_shape(state: NodeState, news: impl Into<News>) -> Html {
-    let Node { state, news, .. } = Mark { state, news: news.into() }.node(Point::default());
-    node_symbol(state, news)
 }

@@ -8,6 +8,7 @@ pub mod diagnostics_panel;
 pub mod inspector;
 pub mod message_panel;
 pub mod node_actions;
+pub mod node_state;
 pub mod node_table;
 pub mod picture_panel;
 pub mod settings_panel;

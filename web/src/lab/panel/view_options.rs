@@ -3,8 +3,8 @@
 use crate::format::counted;
 use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::model::state::View;
-use crate::lab::model::views::WINDOWS;
-use crate::lab::model::zones;
+use crate::lab::model::state::WINDOWS;
+use crate::lab::wire::operation::even_zones;
 use crate::ui::{Choice, Segmented, Select};
 use yew::prelude::*;
 
@@ -59,7 +59,7 @@ fn zones(view: &View, on: &Callback<Action>) -> Html {
         <>
             <label class="sr-only" for="zones">{ "Zones" }</label>
             <Select testid="zones" id="zones" value={count.to_string()} {options}
-                onchange={on.reform(move |count: String| Action::Do(zones::zones(count.parse().unwrap_or(1), nodes)))} />
+                onchange={on.reform(move |count: String| Action::Do(even_zones(count.parse().unwrap_or(1), nodes)))} />
         </>
     }
 }

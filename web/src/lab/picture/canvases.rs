@@ -83,10 +83,10 @@ impl Canvases {
     ) -> Option<Hit> {
         match view.view_kind.form() {
             // Ignore messages, because the story requires clicks on nodes among hundreds of them.
-            Form::Positions(_) if view.story_step().is_some() => {
+            Form::Positions if view.story_step().is_some() => {
                 self.figure.layout.hit(place, slack).map(Hit::Node)
             }
-            Form::Positions(_) => self.scene(view, frame, paint_options).hit(&self.figure, place, slack),
+            Form::Positions => self.scene(view, frame, paint_options).hit(&self.figure, place, slack),
             Form::Lanes => match self.diagram(view, frame, paint_options).hit(place)? {
                 Hit::Node(lane) => self.lanes.get(lane as usize).copied().map(Hit::Node),
                 message => Some(message),
@@ -112,7 +112,7 @@ impl Canvases {
             (frame.run, shown_us, revision, view.selected, view.beliefs, is_dark, still),
         ) {
             let [between, top] = match view.view_kind.form() {
-                Form::Positions(_) => self.scene(view, frame, paint_options).layers(&self.figure),
+                Form::Positions => self.scene(view, frame, paint_options).layers(&self.figure),
                 Form::Lanes => [Vec::new(), self.diagram(view, frame, paint_options).layers()],
                 Form::Matrix => {
                     [Vec::new(), self.board(view, frame).map(|board| board.layers()).unwrap_or_default()]

@@ -2,8 +2,8 @@
 
 use crate::draw::nodes::News;
 use crate::lab::wire::diagnostics::{Explanation, StatusGroup, Timers};
+use crate::lab::wire::operation::Operation;
 use crate::lab::wire::paths::{NodeFaults, Path};
-use crate::lab::wire::protocol::Operation;
 use crate::ui::event_text::Line;
 use rumormill_core::event::Fate;
 use rumormill_core::{Cause, Generation, Incarnation, LimiterConfig, MessageKind, NodeId, Status};

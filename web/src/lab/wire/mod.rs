@@ -5,5 +5,6 @@ pub mod frame;
 pub mod diagnostics;
 pub mod paths;
 pub mod protocol;
+pub mod recording_summary;
 pub mod series;
 pub mod setup;

@@ -2,9 +2,9 @@
 //! are microseconds of simulated time. Frames are defined in `frame`.
 
 pub use crate::lab::wire::frame::*;
-use crate::replay::recording::RecordingSummary;
-use rumormill_core::Tuning;
-use rumormill_sim::{Network, Scenario};
+pub use crate::lab::wire::operation::Operation;
+use crate::lab::wire::recording_summary::RecordingSummary;
+use rumormill_sim::Scenario;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 /// The exportable data of the current run.
@@ -159,102 +159,6 @@ pub const MATRIX_NODES_MAX: u32 = 100;
 
 /// The number of recent writes that are tracked.
 pub const WRITES_MAX: u32 = 8;
-
-/// An external operation on the cluster. Append new variants, because stored links encode the variant index.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Operation {
-    /// Sets a register on a node. The value is parsed as JSON if possible, otherwise used as a string.
-    Write {
-        node: u32,
-        key: String,
-        value: String,
-    },
-    /// Writes to a multi-value register, which keeps concurrent writes.
-    Put {
-        node: u32,
-        key: String,
-        /// The value, as for [`Operation::Write`].
-        value: String,
-    },
-    /// Adds to a counter on a node.
-    Increment {
-        node: u32,
-        key: String,
-        by: i64,
-    },
-    /// Deletes a key on a node.
-    Delete {
-        node: u32,
-        key: String,
-    },
-    /// Crashes a node.
-    Crash(u32),
-    /// Restarts a stopped node without its data.
-    Restart(u32),
-    /// Restarts a stopped node with its data.
-    RestartWithData(u32),
-    /// Suspends a node's process until it is resumed.
-    Pause(u32),
-    Resume(u32),
-    /// Adds a processing delay to a node.
-    Slow {
-        node: u32,
-        /// The delay in microseconds; 0 removes it.
-        delay_us: u64,
-    },
-    /// Offsets a node's clock from the true time.
-    Skew {
-        node: u32,
-        /// The offset in microseconds; positive is ahead.
-        skew_us: i64,
-    },
-    /// Makes a node leave gracefully.
-    Leave(u32),
-    /// Partitions these nodes from the rest, subdividing any existing groups.
-    Cut(Vec<u32>),
-    /// Blocks messages in one direction between two nodes.
-    CutOneWay {
-        from: u32,
-        /// The receiver.
-        to: u32,
-    },
-    /// Overrides the latency between two nodes.
-    DelayLink {
-        a: u32,
-        b: u32,
-        /// The latency in microseconds; `None` restores the default.
-        latency_us: Option<u64>,
-    },
-    /// Drops the in-flight message with this ID.
-    Drop(u64),
-    Heal,
-    /// Changes the gossip settings of all nodes.
-    Tune(Tuning),
-    /// Changes the network settings.
-    Network(Network),
-    /// Adds an element to a set on a node.
-    Add {
-        node: u32,
-        key: String,
-        /// The element, parsed like the value of [`Operation::Write`].
-        element: String,
-    },
-    /// Assigns the nodes to zones.
-    Zones {
-        /// The zone sizes, starting at the first node. Remaining nodes form an additional zone.
-        sizes: Vec<u32>,
-        /// The latency between zones in microseconds.
-        latency_us: u64,
-    },
-    /// Moves a node away from all others.
-    Move {
-        node: u32,
-        /// The extra latency in each direction, in microseconds; 0 moves the node back.
-        away_us: u64,
-        /// The drawn direction from its zone, in degrees clockwise from the right.
-        degrees: i16,
-    },
-}
 
 /// A response from the worker to the UI.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,0 +1,51 @@
+//! The state and messages of the Lab's share dialog.
+
+use super::wire::protocol::Record;
+use crate::browser::Background;
+use crate::share::dialog::{Copied, Intent};
+use std::rc::Rc;
+use yew::AttrValue;
+
+/// The state of the open dialog.
+#[derive(Debug, Default)]
+pub(super) struct Sharing {
+    pub(super) record: Option<Rc<Record>>,
+    pub(super) link: AttrValue,
+    pub(super) linkless: Option<AttrValue>,
+    pub(super) hash: Option<Result<u64, AttrValue>>,
+    pub(super) tracing: bool,
+    /// The error from the last download.
+    pub(super) unsaved: Option<AttrValue>,
+    pub(super) copied: Option<Copied>,
+    /// The worker that replays the run; terminated when the dialog closes.
+    pub(super) background: Option<Background>,
+}
+
+impl Sharing {
+    pub(super) fn unready(&self) -> Option<&'static str> {
+        self.record.is_none().then_some("Preparing the export")
+    }
+
+    /// Records a failed replay. An already computed hash stays valid.
+    pub(super) fn replay_failed(&mut self, why: impl Into<AttrValue>) {
+        let why = why.into();
+        if std::mem::take(&mut self.tracing) {
+            self.unsaved = Some(format!("Failed to create the recording: {why}").into());
+        }
+        if !matches!(self.hash, Some(Ok(_))) {
+            self.hash = Some(Err(why));
+        }
+        self.background = None;
+    }
+}
+
+#[derive(Debug)]
+pub enum ShareMsg {
+    Intent(Intent),
+    /// The replay finished.
+    Replayed(Vec<u8>),
+    /// The replay failed.
+    Failed(String),
+    /// A clipboard copy succeeded or failed.
+    Copied(Copied),
+}
