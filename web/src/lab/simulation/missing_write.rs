@@ -246,7 +246,7 @@ impl<'a> Case<'a> {
                 return format!("The message arrives in {}.", seconds(left));
             }
             Reason::Cut => {
-                return "By anti-entropy, after the network is healed.".into();
+                return "None until the network is healed; then by anti-entropy.".into();
             }
             Reason::Throttled => {
                 let id = self.sim.node(node).id;

@@ -184,10 +184,10 @@ fn predicted_sender_is_actual_sender() {
         }
         played.run(3_000);
         played.write(9);
-        let message_text: Vec<_> = (0..15).filter_map(|node| Some((node, played.why(node)?))).collect();
+        let predictions: Vec<_> = (0..15).filter_map(|node| Some((node, played.why(node)?))).collect();
         played.run(3_000);
         let records = played.sim.latest().expect("there was a write");
-        for (node, why) in message_text.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
+        for (node, why) in predictions.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
             let from = records.learned(node).expect("the write has arrived").from;
             let pushes = links(&played.sim).into_iter().filter(|(_, to)| *to == node).map(|(from, _)| from);
             let senders = pushes.filter(|_| strategy == Strategy::Tree).chain([from]);
@@ -217,17 +217,17 @@ fn predictions_match_run() {
             let mut played = Played::new(strategy, FREE, loss_ppm);
             played.write(0);
             trouble.iter().for_each(|act| played.act(act.clone()));
-            let mut message_text = Vec::new();
+            let mut predictions = Vec::new();
             for _ in 0..400 {
-                message_text.extend(
+                predictions.extend(
                     (0..15).filter_map(|node| Some((node, played.sim.now(), played.why(node)?.next))),
                 );
                 played.run(25);
             }
-            for (node, at, next) in message_text {
+            for (node, at, next) in predictions {
                 let learned = played.sim.latest().and_then(|watch| watch.learned(node)).map(|it| it.at);
                 let case = format!("{strategy}, {trouble:?}, {loss_ppm} ppm, node {node} at {at:?}: {next}");
-                if next.starts_with("Nothing") {
+                if next.starts_with("None") {
                     never += 1;
                     assert_eq!(learned, None, "{case}");
                 } else if let Some(learned) = learned.filter(|_| next.starts_with("The message arrives")) {
