@@ -124,7 +124,7 @@ impl Component for Compare {
         let (done, all) = self.workers.queue().progress();
         let recommendation = recommendation(&self.cells);
         let so_far = if done < all { "Preliminary: " } else { "" };
-        let message_text = recommendation.clone().filter(|_| done == all).unwrap_or_default();
+        let announcement = recommendation.clone().filter(|_| done == all).unwrap_or_default();
         let varies = if self.setup.variation == Variation::Fixed { "fixed" } else { "variable" };
         let on = ctx.link();
         let field =
@@ -165,7 +165,7 @@ impl Component for Compare {
                     </Notice>
                 }
                 { self.table(ctx) }
-                <Announcer text={message_text} />
+                <Announcer text={announcement} />
             </div>
         }
     }

@@ -46,10 +46,10 @@ impl Figure {
         let figure = match view_kind {
             ViewKind::Ring => ring(&cluster, size),
             ViewKind::Tree => tree(&cluster, size),
-            ViewKind::Way => way(&cluster, size),
+            ViewKind::Propagation => way(&cluster, size),
             ViewKind::Grid => grid(&cluster, size),
             ViewKind::Zones => zones(&cluster, size),
-            ViewKind::Matrix | ViewKind::SpaceTime | ViewKind::Table | ViewKind::Writes => Self::default(),
+            ViewKind::Matrix | ViewKind::Sequence | ViewKind::Table | ViewKind::Writes => Self::default(),
         };
         let first = cluster.observer.filter(|_| view_kind.has_positions());
         let names = labels::beside(&figure.layout, &cluster.names, cluster.name_chars_max, first);

@@ -25,20 +25,20 @@ pub enum State {
 
 /// Whether a node has the tracked write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum News {
+pub enum WriteState {
     Has,
     Lacks,
     /// Not reported.
     Unknown,
 }
 
-impl From<bool> for News {
+impl From<bool> for WriteState {
     fn from(has: bool) -> Self {
         if has { Self::Has } else { Self::Lacks }
     }
 }
 
-impl News {
+impl WriteState {
     pub fn words(self) -> &'static str {
         match self {
             Self::Has => "has the write",
@@ -53,7 +53,7 @@ pub struct Node {
     /// The centre.
     pub at: Point,
     pub state: State,
-    pub news: News,
+    pub news: WriteState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -94,20 +94,21 @@ impl Message {
 }
 
 pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
-    let places = |wanted: &dyn Fn(State, News) -> bool| -> Vec<Point> {
+    let places = |wanted: &dyn Fn(State, WriteState) -> bool| -> Vec<Point> {
         nodes.iter().filter(|node| wanted(node.state, node.news)).map(|node| node.at).collect()
     };
     let is = |wanted| places(&|state, _| state == wanted);
-    let has = |wanted| places(&|state, news| state == wanted && news == News::Has);
-    let is_open = |state, news| state != State::Joining && news != News::Has;
-    let is_full = |state, news| (state, news) == (State::Alive, News::Has);
+    let has = |wanted| places(&|state, news| state == wanted && news == WriteState::Has);
+    let is_open = |state, news| state != State::Joining && news != WriteState::Has;
+    let is_full = |state, news| (state, news) == (State::Alive, WriteState::Has);
     let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused);
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
     let silent = is(State::Silent).into_iter().flat_map(|at| diamond(at, radius)).collect();
     // Nodes that have the write but whose shape shows another state.
-    let doubted =
-        |state, news| news == News::Has && matches!(state, State::Joining | State::Silent | State::Suspect);
-    let unknown = |state, news| (state, news) == (State::Alive, News::Unknown);
+    let doubted = |state, news| {
+        news == WriteState::Has && matches!(state, State::Joining | State::Silent | State::Suspect)
+    };
+    let unknown = |state, news| (state, news) == (State::Alive, WriteState::Unknown);
     let full = |color, radius, places| layer(color, 1.0, Ink::Fill, Shapes::Circles(radius, places));
     let dashed =
         |color, width, radius, places| layer(color, 1.0, Ink::Dashed(width), Shapes::Circles(radius, places));
@@ -186,7 +187,7 @@ mod tests {
     use super::*;
 
     /// Returns one node's layers, bottom first.
-    fn look(state: State, news: News) -> Vec<Layer> {
+    fn look(state: State, news: WriteState) -> Vec<Layer> {
         let node = Node { at: Point::new(9.0, 9.0), state, news };
         let mut layers = nodes(&[node], 8.0);
         layers.retain(|layer| !layer.shapes.is_empty() && layer.color != Color::Ground);
@@ -207,7 +208,8 @@ mod tests {
         ];
         let mut seen: Vec<Vec<(Ink, Shapes)>> = Vec::new();
         for state in states {
-            let look = look(state, News::Lacks).into_iter().map(|layer| (layer.ink, layer.shapes)).collect();
+            let look =
+                look(state, WriteState::Lacks).into_iter().map(|layer| (layer.ink, layer.shapes)).collect();
             assert!(!seen.contains(&look), "{state:?}");
             seen.push(look);
         }
@@ -217,10 +219,10 @@ mod tests {
     fn only_nodes_with_write_are_green() {
         for state in [State::Alive, State::Joining, State::Paused, State::Silent, State::Suspect] {
             let is_green = |news| look(state, news).iter().any(|layer| layer.color == Color::Fresh);
-            let green = [News::Has, News::Lacks, News::Unknown].map(is_green);
+            let green = [WriteState::Has, WriteState::Lacks, WriteState::Unknown].map(is_green);
             assert_eq!(green, [true, false, false], "{state:?}");
         }
-        assert_ne!(look(State::Alive, News::Lacks), look(State::Alive, News::Unknown));
+        assert_ne!(look(State::Alive, WriteState::Lacks), look(State::Alive, WriteState::Unknown));
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub struct Scene {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hit {
-    /// The node's index in the view; in a space-time diagram, its lane.
+    /// The node's index in the view; in a sequence diagram, its lane.
     Node(u32),
     Message(u64),
 }

@@ -1,9 +1,9 @@
-//! The space-time diagram: one lane per node, time on the x axis, and a line per message from send to receipt
+//! The sequence diagram: one lane per node, time on the x axis, and a line per message from send to receipt
 //! (Lamport, "Time, Clocks, and the Ordering of Events", 1978, fig. 1). All times are microseconds on one
 //! clock.
 
 use super::layout::{Point, round_step};
-use super::nodes::{News, Node, State, nodes};
+use super::nodes::{Node, State, WriteState, nodes};
 use super::scene::{Hit, MESSAGE_REACH_PX};
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes, head, layer};
 use crate::format::moment;
@@ -14,7 +14,7 @@ pub struct Diagram {
     pub lanes: Vec<Lane>,
     pub messages: Vec<Message>,
     /// Node events: lane, time and symbol.
-    pub signs: Vec<(usize, u64, State, News)>,
+    pub signs: Vec<(usize, u64, State, WriteState)>,
     /// Cluster-wide events, such as partitions: time and label.
     pub borders: Vec<(u64, String)>,
     /// The time before which there is no data, and the reason.
@@ -51,7 +51,7 @@ pub enum Phase {
     /// Up, and has the tracked write.
     Fresh,
     /// Up, but not known to have or lack the write.
-    Untold,
+    Unrecorded,
     Down,
     Left,
 }
@@ -337,7 +337,7 @@ impl Diagram {
         };
         let words =
             borders().map(|(at_us, what)| (Point::new(scale.x(*at_us), self.top - 10.0), what.clone()));
-        let sign = |(lane, at_us, state, news): &(usize, u64, State, News)| Node {
+        let sign = |(lane, at_us, state, news): &(usize, u64, State, WriteState)| Node {
             at: Point::new(scale.x(*at_us), self.y(*lane)),
             state: *state,
             news: *news,
@@ -345,7 +345,7 @@ impl Diagram {
         let signs: Vec<Node> = self.signs.iter().filter(|sign| is_in(sign.1)).map(sign).collect();
         let end = |(lane, of): (usize, &Lane)| {
             let at = Point::new(right + RIGHT / 2.0, self.y(lane));
-            Some(Node { at, state: of.end?, news: News::Lacks })
+            Some(Node { at, state: of.end?, news: WriteState::Lacks })
         };
         let ends: Vec<Node> = self.lanes.iter().enumerate().filter_map(end).collect();
         let mut layers = vec![

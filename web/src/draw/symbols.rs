@@ -1,7 +1,7 @@
 //! Inline SVG symbols for legends, tables and cards, generated from the same layers as the canvas.
 
 use super::layout::Point;
-use super::nodes::{Message, News, Node, State, messages, nodes};
+use super::nodes::{Message, Node, State, WriteState, messages, nodes};
 use super::shapes::{Color, Ink, Layer, Shapes, head, layer};
 use std::fmt::Write;
 use yew::prelude::*;
@@ -11,7 +11,7 @@ const SIDE: f32 = 16.0;
 
 #[derive(Clone, Copy, Debug)]
 pub enum Symbol {
-    Node(State, News),
+    Node(State, WriteState),
     Message { is_payload: bool },
     Lost,
     Line(Color, Ink),
@@ -54,7 +54,7 @@ impl Symbol {
     }
 }
 
-pub fn node_symbol(state: State, news: News) -> Html {
+pub fn node_symbol(state: State, news: WriteState) -> Html {
     let at = Point::new(SIDE / 2.0, SIDE / 2.0);
     sign(&nodes(&[Node { at, state, news }], 6.0))
 }

@@ -9,13 +9,13 @@ pub enum ViewKind {
     /// Nodes by depth in the strategy's broadcast tree.
     Tree,
     /// Nodes by the path that the write actually took.
-    Way,
+    Propagation,
     /// Nodes in rows, for large clusters.
     Grid,
     /// Each node's view of every other node.
     Matrix,
     /// One lane per node over time, with a line for each message.
-    SpaceTime,
+    Sequence,
     /// A table with all data shown by the other views.
     Table,
     /// Which nodes have which recent writes. Lab only, because live members do not report this.
@@ -45,10 +45,10 @@ struct Entry {
 const VIEWS: &[Entry] = &[
     Entry { kind: ViewKind::Ring, word: "ring", title: "Ring", form: Form::Positions },
     Entry { kind: ViewKind::Tree, word: "tree", title: "Broadcast tree", form: Form::Positions },
-    Entry { kind: ViewKind::Way, word: "way", title: "Propagation tree", form: Form::Positions },
+    Entry { kind: ViewKind::Propagation, word: "way", title: "Propagation tree", form: Form::Positions },
     Entry { kind: ViewKind::Grid, word: "grid", title: "Grid", form: Form::Positions },
     Entry { kind: ViewKind::Matrix, word: "matrix", title: "Membership matrix", form: Form::Matrix },
-    Entry { kind: ViewKind::SpaceTime, word: "space-time", title: "Sequence diagram", form: Form::Lanes },
+    Entry { kind: ViewKind::Sequence, word: "space-time", title: "Sequence diagram", form: Form::Lanes },
     Entry { kind: ViewKind::Table, word: "table", title: "Table", form: Form::Table },
     Entry { kind: ViewKind::Writes, word: "writes", title: "Write matrix", form: Form::Matrix },
     Entry { kind: ViewKind::Zones, word: "zones", title: "Zones", form: Form::Positions },

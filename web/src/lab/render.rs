@@ -377,9 +377,9 @@ mod tests {
     #[test]
     fn announcement_includes_round_and_most_suspected_node() {
         let (mut view, _) = View::new();
-        let message_text = |view: &View| spoken(view, status(view).1);
+        let text_of = |view: &View| spoken(view, status(view).1);
         (view.reported_run, view.spread.up) = (view.run, 100);
-        assert_eq!(message_text(&view), "No writes yet");
+        assert_eq!(text_of(&view), "No writes yet");
         view.now_us = 6_400_000;
         view.spread = Spread {
             since_us: Some(500_000),
@@ -389,12 +389,12 @@ mod tests {
             repairs: true,
             ..Spread::default()
         };
-        assert_eq!(message_text(&view), "Round 6: 74 of 100 have the write");
+        assert_eq!(text_of(&view), "Round 6: 74 of 100 have the write");
         view.suspect = view.name(12).map(|id| (id, 3));
-        assert_eq!(message_text(&view), "Round 6: 74 of 100 have the write; n12 suspected by 3");
+        assert_eq!(text_of(&view), "Round 6: 74 of 100 have the write; n12 suspected by 3");
         (view.spread.informed, view.spread.converged) = (100, true);
         (view.spread.complete_us, view.suspect) = (Some(7_100_000), None);
         view.now_us = 60_000_000;
-        assert_eq!(message_text(&view), "Round 7: 100 of 100 have the write. Converged, 100 of 100");
+        assert_eq!(text_of(&view), "Round 7: 100 of 100 have the write. Converged, 100 of 100");
     }
 }

@@ -424,7 +424,7 @@ impl Live {
             self.session.look_around(Wants {
                 beliefs: self.shown == ViewKind::Matrix,
                 events: self.from_all,
-                talk: self.shown == ViewKind::SpaceTime,
+                talk: self.shown == ViewKind::Sequence,
                 minutes: self.hours.is_some(),
             });
         }

@@ -1,6 +1,6 @@
 //! Reconstructs the cluster's state at a point in a recording by applying its records in order.
 
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::lab::wire::operation::split;
 use crate::lab::wire::paths::{Path, cut_paths};
 use crate::lab::wire::protocol::{NodeState, Totals, WRITES_MAX};
@@ -275,7 +275,7 @@ impl Cluster {
 
     /// Returns whether `node` has `write`. The result is unknown if the node's records start after the write,
     /// as after a live restart, or if the time of the write was not recorded.
-    pub(super) fn news(&self, write: &TrackedWrite, node: u32) -> News {
+    pub(super) fn news(&self, write: &TrackedWrite, node: u32) -> WriteState {
         let is_up = self.nodes[node as usize].state.is_up();
         let is_covered =
             (self.roster.records_lifecycle || write.is_recorded) && self.roster.covers(node, write.at_us);
@@ -286,10 +286,10 @@ impl Cluster {
         };
         let is_hidden = || write.may_change_nothing || has_changed(node) || has_changed(write.node);
         match write.learned.contains_key(&node) {
-            _ if !is_up => News::Lacks,
-            true => News::Has,
-            false if is_covered && !is_hidden() => News::Lacks,
-            false => News::Unknown,
+            _ if !is_up => WriteState::Lacks,
+            true => WriteState::Has,
+            false if is_covered && !is_hidden() => WriteState::Lacks,
+            false => WriteState::Unknown,
         }
     }
 

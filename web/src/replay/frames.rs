@@ -4,7 +4,7 @@ use super::cluster::{CLOCKS_APART_US, Cluster, TrackedWrite};
 use super::matching::Transfer;
 use super::missing_write;
 use super::recording::Recording;
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::lab::simulation::frames::{FLIGHTS_MAX, STATUSES, lines, most_suspected};
 use crate::lab::wire::diagnostics::{StatusGroup, counted};
 use crate::lab::wire::paths::{NameList, NodeFaults, PATHS_MAX};
@@ -31,7 +31,7 @@ impl Recording {
         flights.drain(..unseen);
         let mark = |(node, now): (u32, &super::cluster::NodeNow)| Mark {
             state: now.state,
-            news: write.map_or(News::Lacks, |write| self.cluster.news(write, node)),
+            news: write.map_or(WriteState::Lacks, |write| self.cluster.news(write, node)),
         };
         let mut frame = Frame {
             run: self.number,
@@ -150,7 +150,7 @@ impl Recording {
             node,
             id: self.roster.names[node as usize].clone(),
             state: now.state,
-            news: self.write(look).map_or(News::Lacks, |write| self.cluster.news(write, node)),
+            news: self.write(look).map_or(WriteState::Lacks, |write| self.cluster.news(write, node)),
             suspected_by,
             has_internals: self.is_recorded_now(node),
             keys: now.keys.len() as u32,
@@ -171,10 +171,10 @@ impl Recording {
         let nodes = 0..self.roster.names.len() as u32;
         match &look.view {
             ViewRequest::Nothing => ViewData::Nothing,
-            ViewRequest::Links | ViewRequest::Way => {
+            ViewRequest::Links | ViewRequest::Propagation => {
                 // The writer remains the root regardless of its state.
                 let parent = |node| Some(if write?.node == node { node } else { learned(node)?.from });
-                ViewData::Way(nodes.map(parent).collect())
+                ViewData::Propagation(nodes.map(parent).collect())
             }
             ViewRequest::Beliefs(first) => ViewData::Beliefs(self.believed(*first)),
             ViewRequest::Writes(first) => ViewData::Writes(self.write_matrix(*first)),
@@ -213,9 +213,9 @@ impl Recording {
         for node in self.rows(first) {
             matrix.cells.extend(writes.iter().rev().map(|write| match self.cluster.news(write, node) {
                 _ if !self.cluster.nodes[node as usize].state.is_up() => MatrixCell::NotRunning,
-                News::Has => MatrixCell::Yes,
-                News::Unknown => MatrixCell::Untold,
-                News::Lacks => MatrixCell::No,
+                WriteState::Has => MatrixCell::Yes,
+                WriteState::Unknown => MatrixCell::Unrecorded,
+                WriteState::Lacks => MatrixCell::No,
             }));
         }
         matrix

@@ -26,7 +26,7 @@ fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording,
 /// Returns which running nodes have the latest write, in the recording and in the simulator.
 fn have_latest(recording: &mut Recording, sim: &Sim) -> (Vec<bool>, Vec<bool>) {
     let marks = recording.frame(&look(ViewRequest::Nothing)).marks;
-    let has = |mark: &crate::lab::wire::protocol::Mark| mark.state.is_up() && mark.news == News::Has;
+    let has = |mark: &crate::lab::wire::protocol::Mark| mark.state.is_up() && mark.news == WriteState::Has;
     (marks.iter().map(has).collect(), sim.iter().map(|view| view.up && sim.has_latest(view.index)).collect())
 }
 
@@ -134,7 +134,7 @@ fn late_receipts_do_not_create_new_writes() {
     assert_eq!(here[1..4], there[1..4]);
     assert_eq!(
         recording.frame(&ReportOptions::default()).marks[0].news,
-        News::Unknown,
+        WriteState::Unknown,
         "node 4 may have written too"
     );
 }
@@ -160,7 +160,7 @@ fn receipt_of_superseded_write_is_unknown() {
     let acts = [(3, later), (4, Act::Heal)].map(|(s, act)| Timed { at_us: Duration::from_secs(s), act });
     scenario.acts.extend(acts);
     let mut recording = opened(&traced(&scenario).0);
-    for (at_us, news) in [(2_900_000, News::Lacks), (u64::MAX, News::Unknown)] {
+    for (at_us, news) in [(2_900_000, WriteState::Lacks), (u64::MAX, WriteState::Unknown)] {
         recording.seek(at_us);
         assert_eq!(
             recording.frame(&ReportOptions { write: Some(2), ..ReportOptions::default() }).marks[8].news,
@@ -216,7 +216,7 @@ fn unrecorded_sender_proves_no_write_and_restart_creates_none() {
     );
     recording.seek(9_150_000);
     let frame = recording.frame(&ReportOptions::default());
-    assert_eq!((frame.spread.since_us, frame.marks[1].news), (Some(1_000_000), News::Unknown));
+    assert_eq!((frame.spread.since_us, frame.marks[1].news), (Some(1_000_000), WriteState::Unknown));
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn inferred_coverage_matches_simulator() {
             let Some(write) = cluster.writes.iter().find(|write| Some(write.at_us) == wrote_us) else {
                 continue;
             };
-            for node in (0..4).filter(|node| cluster.news(write, *node) != News::Unknown) {
+            for node in (0..4).filter(|node| cluster.news(write, *node) != WriteState::Unknown) {
                 let has = sim.has_latest(node);
                 assert_eq!(
                     cluster.news(write, node),

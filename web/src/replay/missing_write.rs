@@ -3,7 +3,7 @@
 
 use super::cluster::TrackedWrite;
 use super::recording::Recording;
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::format::seconds;
 use crate::lab::simulation::missing_write::lost_how;
 use crate::lab::wire::diagnostics::{Explanation, Reason};
@@ -17,7 +17,9 @@ const AHEAD_MAX: usize = 50_000;
 /// Explains why `node` lacks `write`. Returns `None` if it has the write or the records are inconclusive.
 pub(super) fn why(recording: &Recording, write: &TrackedWrite, node: u32) -> Option<Explanation> {
     let is_covered = recording.roster.covers(node, recording.now_us);
-    if !is_covered || write.learned.contains_key(&node) || recording.cluster.news(write, node) != News::Lacks
+    if !is_covered
+        || write.learned.contains_key(&node)
+        || recording.cluster.news(write, node) != WriteState::Lacks
     {
         return None;
     }

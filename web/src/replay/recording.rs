@@ -405,13 +405,13 @@ fn gaps(
         gaps.push(format!("No messages were recorded: {TRACED_WHILE}"));
     } else if !roster.records_lifecycle {
         let spans = without_messages(records);
-        let mut message_text: Vec<String> =
+        let mut intervals: Vec<String> =
             spans.iter().take(3).map(|[from, to]| format!("from {from} to {to}")).collect();
-        if spans.len() > message_text.len() {
-            message_text.push(format!("and {} more", spans.len() - message_text.len()));
+        if spans.len() > intervals.len() {
+            intervals.push(format!("and {} more", spans.len() - intervals.len()));
         }
-        if !message_text.is_empty() {
-            gaps.push(format!("No messages were recorded {}: {TRACED_WHILE}", message_text.join(", ")));
+        if !intervals.is_empty() {
+            gaps.push(format!("No messages were recorded {}: {TRACED_WHILE}", intervals.join(", ")));
         }
     }
     gaps

@@ -1,5 +1,5 @@
 use super::*;
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::lab::wire::paths::{Path, PathState};
 use crate::lab::wire::protocol::{MatrixCell, NodeState, ReportOptions, ViewData, ViewRequest};
 use crate::replay::matching::Transfer;
@@ -423,8 +423,12 @@ fn state_before_restart_is_unknown() {
         assert!(marks.iter().all(|mark| mark.state.is_up()));
         marks.iter().map(|mark| mark.news).collect::<Vec<_>>()
     };
-    assert_eq!(news(10_000_000), [News::Has, News::Has, News::Unknown], "other nodes report it as running");
-    assert_eq!(news(21_000_000), [News::Has; 3]);
+    assert_eq!(
+        news(10_000_000),
+        [WriteState::Has, WriteState::Has, WriteState::Unknown],
+        "other nodes report it as running"
+    );
+    assert_eq!(news(21_000_000), [WriteState::Has; 3]);
 }
 
 #[test]

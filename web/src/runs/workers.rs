@@ -72,8 +72,8 @@ impl Workers {
     ///
     /// # Errors
     /// Returns a description of the failure. All workers are then terminated.
-    pub fn handle(&mut self, (worker, message_text): WorkerEvent) -> Result<bool, String> {
-        let event = match message_text.and_then(|bytes| protocol::decode(&bytes)) {
+    pub fn handle(&mut self, (worker, result): WorkerEvent) -> Result<bool, String> {
+        let event = match result.and_then(|bytes| protocol::decode(&bytes)) {
             Ok(Report::Frame(frame)) => Ok(self.queue.take(worker, *frame)),
             Ok(Report::NotStarted(why)) | Err(why) => Err(why),
             Ok(_) => Ok(false),

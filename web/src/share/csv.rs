@@ -61,7 +61,7 @@ fn cell(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::draw::nodes::News;
+    use crate::draw::nodes::WriteState;
     use crate::lab::panel::node_table::NODE_FIELDS;
     use crate::lab::wire::protocol::{NodeState, Row};
     use crate::live::model::knowledge::{Health, Knowledge, MemberRow};
@@ -84,7 +84,7 @@ mod tests {
             node: 7,
             id: NodeId::new("n07").unwrap(),
             state: NodeState::Alive,
-            news: News::Lacks,
+            news: WriteState::Lacks,
             suspected_by: 0,
             has_internals: true,
             keys: 1,

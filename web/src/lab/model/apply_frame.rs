@@ -1,6 +1,6 @@
 //! Applies the worker's frames to the UI state. User actions are handled in `state`.
 
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::lab::model::state::View;
 use crate::lab::wire::paths::PathSymbols;
 use crate::lab::wire::protocol::{Frame, MessageLine, MessageRef};
@@ -24,7 +24,7 @@ impl View {
         let was_in_past = self.now_us < self.end_us;
         self.reported_run = frame.run;
         self.marks.clone_from(&frame.marks);
-        self.has_unknown = frame.marks.iter().any(|mark| mark.news == News::Unknown);
+        self.has_unknown = frame.marks.iter().any(|mark| mark.news == WriteState::Unknown);
         self.now_us = frame.now_us;
         self.spread = frame.spread;
         self.parts = frame.groups.iter().max().map_or(1, |last| u32::from(*last) + 1);
@@ -90,7 +90,7 @@ impl View {
 
     /// Returns `true` if the recording does not show whether `node` has the write.
     pub fn is_unrecorded(&self, node: u32) -> bool {
-        self.marks.get(node as usize).is_some_and(|mark| mark.news == News::Unknown)
+        self.marks.get(node as usize).is_some_and(|mark| mark.news == WriteState::Unknown)
     }
 
     fn is_inspected(&self, line: &MessageLine) -> bool {

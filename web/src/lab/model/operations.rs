@@ -47,7 +47,7 @@ impl View {
                 self.form.propose();
                 // The tree view is rooted at the first node, but this write starts elsewhere.
                 if self.view_kind == ViewKind::Tree && !self.view_kind_is_own {
-                    self.view_kind = ViewKind::Way;
+                    self.view_kind = ViewKind::Propagation;
                 }
                 self.perform(Operation::Write { node, key, value })
             }

@@ -29,7 +29,7 @@ const SHOW_FROM_US: u64 = 400_000;
 /// Rows per table page, which keeps large tables responsive.
 pub const ROWS_PER_PAGE: u32 = 100;
 
-/// The selectable durations of the space-time diagram, with their labels.
+/// The selectable durations of the sequence diagram, with their labels.
 pub const WINDOWS: [(u64, &str); 4] =
     [(250_000, "0.25 s"), (1_000_000, "1 s"), (4_000_000, "4 s"), (16_000_000, "16 s")];
 
@@ -114,7 +114,7 @@ pub struct View {
     pub view_kind: ViewKind,
     /// Whether the user chose `view_kind`.
     pub view_kind_is_own: bool,
-    /// The duration shown by the space-time diagram, in microseconds.
+    /// The duration shown by the sequence diagram, in microseconds.
     pub window_us: u64,
     /// The number of nodes per row.
     pub stride: u32,

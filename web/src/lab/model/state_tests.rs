@@ -1,6 +1,6 @@
 use super::*;
 use crate::browser::files::Given;
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::lab::model::action::{QuickAction, ViewQuery};
 use crate::lab::model::faults;
 use crate::lab::model::guide::guide;
@@ -111,31 +111,31 @@ fn figures_are_independent_of_seek_direction() {
 #[test]
 fn guide_advances_with_each_action() {
     let mut pair = Pair::new();
-    let mut message_text = |trial: Option<QuickAction>, to_us: u64| {
+    let mut text_of = |trial: Option<QuickAction>, to_us: u64| {
         if let Some(trial) = trial {
             pair.dispatch(Action::Try(trial));
         }
         pair.play_to(to_us);
         guide(&pair.view).unwrap_or_default()
     };
-    assert_eq!(message_text(None, 100_000), "", "nothing has happened");
+    assert_eq!(text_of(None, 100_000), "", "nothing has happened");
     assert_eq!(
-        message_text(None, 520_000),
+        text_of(None, 520_000),
         "n00 has a new write. It sends the write to a few peers, which forward it to the rest."
     );
-    assert_eq!(message_text(None, 1_000_000), "All 50 nodes have the write after 2 hops. Now crash a node.");
-    assert!(message_text(Some(QuickAction::Crash), 2_000_000).contains("is down. Now write"));
-    let words = message_text(Some(QuickAction::Write), 9_000_000);
+    assert_eq!(text_of(None, 1_000_000), "All 50 nodes have the write after 2 hops. Now crash a node.");
+    assert!(text_of(Some(QuickAction::Crash), 2_000_000).contains("is down. Now write"));
+    let words = text_of(Some(QuickAction::Write), 9_000_000);
     assert!(
         words.starts_with("All 49 nodes have the write") && words.ends_with("Now partition the network."),
         "{words}"
     );
-    assert!(message_text(Some(QuickAction::Cut), 10_000_000).ends_with("Now write a value."));
+    assert!(text_of(Some(QuickAction::Cut), 10_000_000).ends_with("Now write a value."));
     assert_eq!(
-        message_text(Some(QuickAction::Write), 11_000_000),
+        text_of(Some(QuickAction::Write), 11_000_000),
         "The write cannot cross the partition. Now heal the network."
     );
-    assert_eq!(message_text(Some(QuickAction::Heal), 20_000_000), "The cluster has converged.");
+    assert_eq!(text_of(Some(QuickAction::Heal), 20_000_000), "The cluster has converged.");
     pair.dispatch(Action::Do(Operation::Pause(7)));
     pair.dispatch(Action::Try(QuickAction::Crash));
     pair.play_to(21_000_000);
@@ -294,7 +294,7 @@ fn url_preserves_view_state() {
     assert_eq!(pair.view.writes.len(), 2);
     pair.dispatch(Action::ByWrite(Some(1)));
     pair.dispatch(Action::Beliefs(true));
-    pair.dispatch(Action::ViewKind(ViewKind::Way));
+    pair.dispatch(Action::ViewKind(ViewKind::Propagation));
     let view_query = pair.view.view_query();
     pair.dispatch(Action::ViewQuery(ViewQuery::default()));
     assert_eq!(pair.view.view_query(), ViewQuery { view_kind: Some(ViewKind::Ring), ..ViewQuery::default() });
@@ -328,7 +328,7 @@ fn highlights_are_not_evicted_by_messages() {
 #[test]
 fn frames_of_an_earlier_run_are_ignored() {
     let mut pair = Pair::new();
-    let mark = Mark { state: NodeState::Down, news: News::Has };
+    let mark = Mark { state: NodeState::Down, news: WriteState::Has };
     let mut late = Frame { run: 0, now_us: 99, marks: vec![mark], ..Frame::default() };
     assert!(!pair.view.take(&mut late));
     assert_eq!(pair.view.now_us, 0);

@@ -152,7 +152,7 @@ const SCENES: &[Scene] = &[
         title: "The write takes a detour",
         button: "Continue",
         at_ms: 1_500,
-        view_kind: ViewKind::Way,
+        view_kind: ViewKind::Propagation,
         speed: SLOW - 0.3,
         operations: Vec::new,
         is_over: has_spread,

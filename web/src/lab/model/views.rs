@@ -1,4 +1,4 @@
-//! View-specific derived state: data requests to the worker, space-time lanes and captions.
+//! View-specific derived state: data requests to the worker, diagram lanes and captions.
 
 use crate::format::{group, seconds};
 use crate::lab::model::action::ViewKind;
@@ -29,17 +29,17 @@ impl View {
 
     /// Returns the request for an animation-only report.
     pub fn frame_options(&self) -> ReportOptions {
-        let view = if self.view_kind == ViewKind::SpaceTime { self.asked() } else { ViewRequest::Nothing };
+        let view = if self.view_kind == ViewKind::Sequence { self.asked() } else { ViewRequest::Nothing };
         ReportOptions { write: self.write, view, ..ReportOptions::default() }
     }
 
     fn asked(&self) -> ViewRequest {
         match self.view_kind_shown() {
-            ViewKind::Way => ViewRequest::Way,
+            ViewKind::Propagation => ViewRequest::Propagation,
             ViewKind::Tree if self.tree().is_none() => ViewRequest::Links,
             ViewKind::Matrix => ViewRequest::Beliefs(self.matrix_first()),
             ViewKind::Writes => ViewRequest::Writes(self.matrix_first()),
-            ViewKind::SpaceTime => ViewRequest::Lanes(self.lanes(), self.window_us),
+            ViewKind::Sequence => ViewRequest::Lanes(self.lanes(), self.window_us),
             _ => ViewRequest::Nothing,
         }
     }
@@ -51,7 +51,11 @@ impl View {
 
     /// Returns the effective view. Without a tree, the write's path replaces the tree view.
     pub fn view_kind_shown(&self) -> ViewKind {
-        if self.view_kind == ViewKind::Tree && !self.has_tree() { ViewKind::Way } else { self.view_kind }
+        if self.view_kind == ViewKind::Tree && !self.has_tree() {
+            ViewKind::Propagation
+        } else {
+            self.view_kind
+        }
     }
 
     /// Returns `true` for a recording of real nodes, which contains their views rather than actual states.
@@ -96,7 +100,7 @@ impl View {
         let nodes = self.nodes();
         let has_messages = self.replay.as_ref().is_none_or(|replay| replay.messages > 0);
         match self.view_kind_shown() {
-            ViewKind::Ring | ViewKind::Grid | ViewKind::SpaceTime if !has_messages => {
+            ViewKind::Ring | ViewKind::Grid | ViewKind::Sequence if !has_messages => {
                 Some("No message was recorded at both ends".to_owned())
             }
             ViewKind::Ring if ring_rows > 1 => Some(format!("Staggered in {ring_rows} rows")),
@@ -106,24 +110,26 @@ impl View {
                 Some("Planned route of a write from the top node".to_owned())
             }
             ViewKind::Tree => Some("Eager push links, starting at the writer".to_owned()),
-            ViewKind::Way if self.spread.since_us.is_none() => {
+            ViewKind::Propagation if self.spread.since_us.is_none() => {
                 Some(no_write(self.replay.is_some()).to_owned())
             }
-            ViewKind::Way if self.has_unknown => {
+            ViewKind::Propagation if self.has_unknown => {
                 Some("Path of the write; all other nodes are in the bottom row".to_owned())
             }
-            ViewKind::Way => Some("Path of the write; nodes without it are in the bottom row".to_owned()),
+            ViewKind::Propagation => {
+                Some("Path of the write; nodes without it are in the bottom row".to_owned())
+            }
             ViewKind::Zones if self.replay.is_some() => Some("Recordings do not contain zones".to_owned()),
             ViewKind::Zones => Some("Drag a node out of its zone to add latency".to_owned()),
             ViewKind::Matrix => Some(self.matrix_caption("Rows: observers. Columns: members")),
             ViewKind::Writes => Some(self.matrix_caption("Rows: nodes. Columns: writes, newest first")),
-            ViewKind::SpaceTime if nodes > LANES_MAX => {
+            ViewKind::Sequence if nodes > LANES_MAX => {
                 Some(match self.selected.and_then(|node| self.name(node)) {
                     Some(name) => format!("{name} and up to {} of its peers", LANES_OF_SOME - 1),
                     None => format!("First {LANES_OF_SOME} nodes. Select one to see its peers"),
                 })
             }
-            ViewKind::SpaceTime => Some("Time runs left to right; each slanted line is a message".to_owned()),
+            ViewKind::Sequence => Some("Time runs left to right; each slanted line is a message".to_owned()),
             _ => None,
         }
     }
@@ -172,7 +178,7 @@ impl View {
     /// Returns each node's parent, if the view requested that data. The origin is its own parent.
     pub fn parents(&self) -> Option<Vec<Option<u32>>> {
         match &self.shown {
-            ViewData::Way(parents) => Some(parents.clone()),
+            ViewData::Propagation(parents) => Some(parents.clone()),
             ViewData::Links(links) => {
                 Some(crate::draw::layout_rows::parents_over(links, self.spread.origin, self.nodes()))
             }
@@ -208,14 +214,14 @@ mod tests {
         assert_eq!(looked(&mut view, ViewKind::Matrix), ViewRequest::Beliefs(0));
         assert_eq!(looked(&mut view, ViewKind::Writes), ViewRequest::Writes(0));
         assert!(
-            matches!(looked(&mut view, ViewKind::SpaceTime), ViewRequest::Lanes(lanes, _) if lanes.len() == LANES_OF_SOME)
+            matches!(looked(&mut view, ViewKind::Sequence), ViewRequest::Lanes(lanes, _) if lanes.len() == LANES_OF_SOME)
         );
         assert_eq!(view.frame_options().view, view.look().view, "animated data is requested for every frame");
-        assert_eq!(looked(&mut view, ViewKind::Way), ViewRequest::Way);
+        assert_eq!(looked(&mut view, ViewKind::Propagation), ViewRequest::Propagation);
         assert_eq!(view.frame_options().view, ViewRequest::Nothing);
         view.dispatch(Action::ViewKind(ViewKind::Tree));
         view.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
-        assert_eq!(view.look().view, ViewRequest::Way, "the strategy has no fixed tree");
+        assert_eq!(view.look().view, ViewRequest::Propagation, "the strategy has no fixed tree");
         view.dispatch(Action::Edit(Edit::Strategy(Strategy::Plumtree)));
         assert_eq!(view.look().view, ViewRequest::Links);
     }

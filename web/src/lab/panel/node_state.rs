@@ -1,7 +1,7 @@
 //! Labels and symbols for a node's actual and observed state.
 
 use crate::draw::layout::Point;
-use crate::draw::nodes::{News, Node};
+use crate::draw::nodes::{Node, WriteState};
 use crate::draw::symbols::node_symbol;
 use crate::lab::wire::protocol::{Mark, NodeState};
 use crate::ui::Tone;
@@ -52,7 +52,7 @@ pub(in crate::lab) fn belief_cell(believed: Option<Status>) -> Html {
 }
 
 /// Renders the symbol for a node's state.
-pub fn state_shape(state: NodeState, news: impl Into<News>) -> Html {
+pub fn state_shape(state: NodeState, news: impl Into<WriteState>) -> Html {
     let Node { state, news, .. } = Mark { state, news: news.into() }.node(Point::default());
     node_symbol(state, news)
 }

@@ -1,6 +1,6 @@
 //! The node table, a text equivalent of the ring view.
 
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::lab::model::action::Action;
 use crate::lab::model::faults::FAULTS;
 use crate::lab::model::state::View;
@@ -17,11 +17,11 @@ pub const NODE_FIELDS: &[RowField<Row>] = &[
         html! { <span class="state-cell">{ state_shape(row.state, row.news) }{ row.state.as_str() }</span> }
     }),
     Field::new("has_latest_write", |row| {
-        (row.news != News::Unknown).then(|| (row.news == News::Has).to_string())
+        (row.news != WriteState::Unknown).then(|| (row.news == WriteState::Has).to_string())
     })
     .shown("Write", |row| match row.news {
-        News::Has if row.state.is_up() => "received".into(),
-        News::Unknown => "unknown".into(),
+        WriteState::Has if row.state.is_up() => "received".into(),
+        WriteState::Unknown => "unknown".into(),
         _ => "–".into(),
     }),
     Field::new("keys", |row| row.has_internals.then(|| row.keys.to_string())).count("Keys"),
@@ -93,7 +93,7 @@ fn NodeRow(props: &NodeRowProps) -> Html {
     let up = row.state.is_up();
     let faults = FAULTS.iter().filter(|fault| fault.icon.is_some() && (fault.applies)(row.state));
     html! {
-        <tr aria-selected={if props.selected { "true" } else { "false" }} class={(row.news == News::Has && up).then_some("row-fresh")}
+        <tr aria-selected={if props.selected { "true" } else { "false" }} class={(row.news == WriteState::Has && up).then_some("row-fresh")}
             data-testid={format!("row-{node}")}>
             <td class="row-name">
                 <button type="button" class="button button-quiet" title="Inspect" data-testid={format!("select-{node}")}

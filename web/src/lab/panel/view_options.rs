@@ -12,7 +12,7 @@ use yew::prelude::*;
 pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
     html! {
         <>
-            if view.view_kind == ViewKind::SpaceTime {
+            if view.view_kind == ViewKind::Sequence {
                 { window("window", &WINDOWS, view.window_us, on.reform(Action::Window)) }
             }
             if view.view_kind == ViewKind::Zones && view.replay.is_none() {
@@ -64,7 +64,7 @@ fn zones(view: &View, on: &Callback<Action>) -> Html {
     }
 }
 
-/// Renders the selector for the space-time diagram's duration.
+/// Renders the selector for the sequence diagram's duration.
 pub(crate) fn window(
     name: &'static str,
     all: &[(u64, &'static str)],

@@ -136,7 +136,7 @@ impl Canvases {
             self.figure_of = None;
         }
         let view_kind = view.view_kind_shown();
-        if view_kind == ViewKind::SpaceTime {
+        if view_kind == ViewKind::Sequence {
             self.lanes = view.lanes();
         }
         if renew(&mut self.figure_of, (view_kind, paint_options.revision)) {

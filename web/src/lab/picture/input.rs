@@ -3,7 +3,7 @@
 use crate::draw::figure::Cluster;
 use crate::draw::labels;
 use crate::draw::layout::{Layout, Point};
-use crate::draw::nodes::{Message, News, Node, State};
+use crate::draw::nodes::{Message, Node, State, WriteState};
 use crate::draw::scene::Scene;
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
@@ -35,8 +35,11 @@ pub fn scene(
     now_us: u64,
 ) -> Scene {
     let places = layout.nodes.iter().copied();
-    let believed =
-        |(at, status): (Point, &Option<Status>)| Node { at, state: (*status).into(), news: News::Lacks };
+    let believed = |(at, status): (Point, &Option<Status>)| Node {
+        at,
+        state: (*status).into(),
+        news: WriteState::Lacks,
+    };
     let nodes = match beliefs {
         Some(beliefs) => places.zip(beliefs).map(believed).collect(),
         None => places.zip(&frame.marks).map(|(at, mark)| mark.node(at)).collect(),

@@ -1,6 +1,6 @@
 //! Builds the input for [`crate::draw::sequence_diagram`] from a simulated cluster.
 
-use crate::draw::nodes::{News, State};
+use crate::draw::nodes::{State, WriteState};
 use crate::draw::sequence_diagram::{Diagram, Lane, Message, Phase};
 use crate::lab::wire::protocol::{Flight, Frame, Mark, Operation};
 use rumormill_core::Status;
@@ -61,7 +61,7 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
         })
     };
     let crash = |(at_us, operation): &(u64, Operation)| match operation {
-        Operation::Crash(node) => Some((place(*node)?, *at_us, State::Down, News::Lacks)),
+        Operation::Crash(node) => Some((place(*node)?, *at_us, State::Down, WriteState::Lacks)),
         _ => None,
     };
     let border = |(at_us, operation): &(u64, Operation)| match operation {
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
     use crate::lab::wire::protocol::NodeState;
 
-    const UP: Mark = Mark { state: NodeState::Alive, news: News::Lacks };
+    const UP: Mark = Mark { state: NodeState::Alive, news: WriteState::Lacks };
 
     fn frame() -> Frame {
         let flight = |from, to| Flight {

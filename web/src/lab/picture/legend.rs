@@ -1,6 +1,6 @@
 //! The Lab's legend, shown below the view and in the help.
 
-use crate::draw::nodes::{News, State};
+use crate::draw::nodes::{State, WriteState};
 use crate::draw::shapes::{Color, Ink};
 use crate::draw::symbols::{self, Symbol};
 use crate::lab::wire::paths::PathSymbols;
@@ -9,13 +9,13 @@ use yew::Html;
 /// Renders all node and message symbols, or only the common ones.
 pub fn legend(all: bool, has_unknown: bool) -> Html {
     let entries = [
-        (true, Symbol::Node(State::Alive, News::Has), "has the write"),
-        (true, Symbol::Node(State::Alive, News::Lacks), "not received"),
-        (has_unknown, Symbol::Node(State::Alive, News::Unknown), News::Unknown.words()),
-        (true, Symbol::Node(State::Down, News::Lacks), "down"),
-        (all, Symbol::Node(State::Joining, News::Lacks), "joining"),
-        (all, Symbol::Node(State::Left, News::Lacks), "left"),
-        (all, Symbol::Node(State::Paused, News::Lacks), "paused"),
+        (true, Symbol::Node(State::Alive, WriteState::Has), "has the write"),
+        (true, Symbol::Node(State::Alive, WriteState::Lacks), "not received"),
+        (has_unknown, Symbol::Node(State::Alive, WriteState::Unknown), WriteState::Unknown.words()),
+        (true, Symbol::Node(State::Down, WriteState::Lacks), "down"),
+        (all, Symbol::Node(State::Joining, WriteState::Lacks), "joining"),
+        (all, Symbol::Node(State::Left, WriteState::Lacks), "left"),
+        (all, Symbol::Node(State::Paused, WriteState::Lacks), "paused"),
         (true, Symbol::Message { is_payload: true }, "payload"),
         (true, Symbol::Message { is_payload: false }, "other message"),
         (true, Symbol::Lost, "lost message"),
@@ -25,19 +25,19 @@ pub fn legend(all: bool, has_unknown: bool) -> Html {
 
 pub fn writes_legend() -> Html {
     let entries = [
-        (true, Symbol::Node(State::Alive, News::Has), "has the write"),
-        (true, Symbol::Node(State::Unknown, News::Lacks), "not received"),
-        (true, Symbol::Node(State::Alive, News::Unknown), News::Unknown.words()),
+        (true, Symbol::Node(State::Alive, WriteState::Has), "has the write"),
+        (true, Symbol::Node(State::Unknown, WriteState::Lacks), "not received"),
+        (true, Symbol::Node(State::Alive, WriteState::Unknown), WriteState::Unknown.words()),
     ];
     symbols::legend("lab-legend", &entries)
 }
 
 pub fn matrix_legend(knows_truth: bool) -> Html {
     let entries = [
-        (true, Symbol::Node(State::Alive, News::Lacks), "alive"),
-        (true, Symbol::Node(State::Suspect, News::Lacks), "suspect"),
-        (true, Symbol::Node(State::Down, News::Lacks), "down"),
-        (true, Symbol::Node(State::Left, News::Lacks), "left"),
+        (true, Symbol::Node(State::Alive, WriteState::Lacks), "alive"),
+        (true, Symbol::Node(State::Suspect, WriteState::Lacks), "suspect"),
+        (true, Symbol::Node(State::Down, WriteState::Lacks), "down"),
+        (true, Symbol::Node(State::Left, WriteState::Lacks), "left"),
         (knows_truth, Symbol::Square(Color::Suspect, Ink::Stroke(1.5)), "incorrect"),
     ];
     symbols::legend("lab-legend", &entries)

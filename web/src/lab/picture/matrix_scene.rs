@@ -3,7 +3,7 @@
 
 use crate::draw::labels::widest_px;
 use crate::draw::layout::Point;
-use crate::draw::nodes::{News, Node, State, nodes};
+use crate::draw::nodes::{Node, State, WriteState, nodes};
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use crate::format::seconds;
 use crate::lab::wire::protocol::{Mark, Matrix, MatrixCell, WriteLine};
@@ -141,7 +141,7 @@ impl MatrixScene<'_> {
             // Show only liveness here, not possession of the write.
             let node = mark.node(Point::new(cells.center(0, column).x, TOP - 8.0));
             let state = if mark.state.is_up() { State::Alive } else { node.state };
-            Some(Node { state, news: News::Lacks, ..node })
+            Some(Node { state, news: WriteState::Lacks, ..node })
         };
         let as_they_are: Vec<Node> = (0..cells.columns).filter_map(node).collect();
         nodes(&as_they_are, (cells.wide * 0.3).clamp(0.8, 4.0))
@@ -156,10 +156,10 @@ impl MatrixScene<'_> {
             let at = cells.center(row, column);
             let (state, news) = match known {
                 MatrixCell::NotRunning => continue,
-                MatrixCell::No => (State::Unknown, News::Lacks),
-                MatrixCell::Untold => (State::Alive, News::Unknown),
-                MatrixCell::Yes => (State::Alive, News::Has),
-                MatrixCell::Status(status) => (Some(*status).into(), News::Lacks),
+                MatrixCell::No => (State::Unknown, WriteState::Lacks),
+                MatrixCell::Unrecorded => (State::Alive, WriteState::Unknown),
+                MatrixCell::Yes => (State::Alive, WriteState::Has),
+                MatrixCell::Status(status) => (Some(*status).into(), WriteState::Lacks),
             };
             known_of.push(Node { at, state, news });
             let truth = self.marks.get((self.matrix.first + column) as usize).map(|mark| mark.state.is_up());
@@ -207,8 +207,8 @@ mod tests {
     use super::*;
     use crate::lab::wire::protocol::NodeState;
 
-    const UP: Mark = Mark { state: NodeState::Alive, news: News::Lacks };
-    const DOWN: Mark = Mark { state: NodeState::Down, news: News::Lacks };
+    const UP: Mark = Mark { state: NodeState::Alive, news: WriteState::Lacks };
+    const DOWN: Mark = Mark { state: NodeState::Down, news: WriteState::Lacks };
 
     fn board<'a>(matrix: &'a Matrix, marks: &'a [Mark]) -> MatrixScene<'a> {
         MatrixScene { matrix, names: &[], writes: None, marks, selected: Some(1), size: (600.0, 400.0) }

@@ -141,7 +141,7 @@ fn write_path_survives_writer_crash() {
     let mut played = Played::new(Strategy::Hybrid, FREE, 0);
     played.write(0);
     played.run(1_000);
-    let look = ReportOptions { view: ViewRequest::Way, ..ReportOptions::default() };
+    let look = ReportOptions { view: ViewRequest::Propagation, ..ReportOptions::default() };
     let before = crate::lab::simulation::view_data::shown(&played.sim, &look);
     played.act(Act::Crash { node: 0 });
     assert_eq!(crate::lab::simulation::view_data::shown(&played.sim, &look), before);

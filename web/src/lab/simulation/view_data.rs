@@ -64,7 +64,7 @@ pub(in crate::lab) fn shown(sim: &Sim, look: &ReportOptions) -> ViewData {
     match &look.view {
         ViewRequest::Nothing => ViewData::Nothing,
         ViewRequest::Links => ViewData::Links(links(sim)),
-        ViewRequest::Way => ViewData::Way(way(sim, watch)),
+        ViewRequest::Propagation => ViewData::Propagation(way(sim, watch)),
         ViewRequest::Beliefs(first) => ViewData::Beliefs(beliefs(sim, *first)),
         ViewRequest::Writes(first) => ViewData::Writes(write_matrix(sim, *first)),
         ViewRequest::Lanes(lanes, _) => {

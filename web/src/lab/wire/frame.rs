@@ -1,6 +1,6 @@
 //! The frame types that the worker sends to the UI. Times are microseconds of simulated time.
 
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::lab::wire::diagnostics::{Explanation, StatusGroup, Timers};
 use crate::lab::wire::operation::Operation;
 use crate::lab::wire::paths::{NodeFaults, Path};
@@ -15,7 +15,7 @@ pub struct Mark {
     /// The actual state.
     pub state: NodeState,
     /// Whether the node has the requested write.
-    pub news: News,
+    pub news: WriteState,
 }
 
 /// A node's actual state, regardless of other nodes' views.
@@ -213,7 +213,7 @@ pub enum ViewData {
     Links(Vec<(u32, u32)>),
     /// The sender from which each node received the write: itself for the writer, `None` if it lacks the
     /// write.
-    Way(Vec<Option<u32>>),
+    Propagation(Vec<Option<u32>>),
     /// Each node's view of the other nodes.
     Beliefs(Matrix),
     /// Which writes each node has, in the order of [`Text::writes`].
@@ -242,7 +242,7 @@ pub enum MatrixCell {
     /// The node has the write.
     Yes,
     /// The recording does not show whether the node has the write.
-    Untold,
+    Unrecorded,
     /// The member's status in the node's view.
     Status(Status),
 }
@@ -318,7 +318,7 @@ pub struct Row {
     pub id: NodeId,
     pub state: NodeState,
     /// Whether the node has the latest write.
-    pub news: News,
+    pub news: WriteState,
     /// The number of running nodes that suspect it.
     pub suspected_by: u32,
     /// Whether the node's internal state is known. If not, the following fields are meaningless.

@@ -145,7 +145,7 @@ pub enum ViewRequest {
     /// Each node's push targets.
     Links,
     /// The sender from which each node received the write.
-    Way,
+    Propagation,
     /// The membership matrix, starting at this node.
     Beliefs(u32),
     /// The matrix of recent writes, starting at this node.

@@ -1,7 +1,7 @@
 //! Tests of the book of what other members say.
 
 use super::*;
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::live::fixtures::{id, member, own, snapshot, status};
 use rumormill_api::{MemberView, QUERY_RECORDS_MAX};
 use rumormill_core::{Event, Instant, Kind, TraceEvent};
@@ -132,7 +132,7 @@ fn members_are_asked_what_they_read_under_the_key_in_question() {
     around.answer(due[1].id, told, 1_100);
     view.around = around;
     let sought = view.around.sought.clone().expect("it was asked for");
-    assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Has);
+    assert_eq!(sought.has(&view, &view.members[&id("b")]), WriteState::Has);
     assert!(view.around.seek(None) && view.around.sought.is_none());
 }
 

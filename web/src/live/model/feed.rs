@@ -40,7 +40,7 @@ pub enum What {
     /// So many records were dropped at the node before the next one.
     Dropped(u64),
     /// More happened at this member than it tells at once; what it tells follows.
-    Untold(NodeId),
+    Unrecorded(NodeId),
     /// The connection was lost; nothing is known of what happened until the next line.
     Gap,
     /// The user ended the connection, or chose another node.
@@ -130,7 +130,7 @@ impl Feed {
     /// Takes in what another member told.
     pub fn add_account(&mut self, account: Account) {
         if let Some(member) = account.untold {
-            self.push(What::Untold(member));
+            self.push(What::Unrecorded(member));
         }
         for record in account.records {
             self.push_line(What::Record(record), account.stretch, account.is_here);

@@ -1,7 +1,7 @@
 //! Who has what stands under a key: each member is asked what it reads there, and whoever reads the same as the observed
 //! node has it. What nobody told is unknown, and stays so. Pure: it compares and words, and asks nobody.
 
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::format::counted;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_core::ordered::Map;
@@ -60,25 +60,25 @@ impl Sought {
     }
 
     /// What is known of a member.
-    pub fn has(&self, view: &View, member: &SeenMember) -> News {
+    pub fn has(&self, view: &View, member: &SeenMember) -> WriteState {
         let (own, changed_ms) = self.own(view);
         let is_nothing = own.is_empty();
         let is_suspected = member.view.status == Status::Suspect;
         if member.view.is_self
             || (is_in_sync(view, member) && !is_suspected && !self.expires_otherwise(view, member))
         {
-            return if is_nothing { News::Lacks } else { News::Has };
+            return if is_nothing { WriteState::Lacks } else { WriteState::Has };
         }
         if is_suspected {
-            return News::Unknown;
+            return WriteState::Unknown;
         }
         match self.read_by(member) {
-            Some((_, read)) if !is_nothing && *read == own => News::Has,
+            Some((_, read)) if !is_nothing && *read == own => WriteState::Has,
             // What it read before the key changed here says nothing of what it reads now.
-            Some((at_ms, _)) if *at_ms < changed_ms => News::Unknown,
-            Some((_, read)) if is_nothing && !read.is_empty() => News::Has,
-            Some(_) => News::Lacks,
-            None => News::Unknown,
+            Some((at_ms, _)) if *at_ms < changed_ms => WriteState::Unknown,
+            Some((_, read)) if is_nothing && !read.is_empty() => WriteState::Has,
+            Some(_) => WriteState::Lacks,
+            None => WriteState::Unknown,
         }
     }
 
@@ -114,8 +114,9 @@ impl Sought {
     pub fn words(&self, view: &View) -> String {
         let active = view.members.values().filter(|member| member.view.status.is_active());
         let known: Vec<_> = active.map(|member| (member, self.has(view, member))).collect();
-        let of = |wanted: News| known.iter().filter(move |(_, has)| *has == wanted);
-        let (yes, no, all, key) = (of(News::Has).count(), of(News::Lacks).count(), known.len(), &self.key);
+        let of = |wanted: WriteState| known.iter().filter(move |(_, has)| *has == wanted);
+        let (yes, no, all, key) =
+            (of(WriteState::Has).count(), of(WriteState::Lacks).count(), known.len(), &self.key);
         let verb = |count: usize, one: &'static str, many| if count == 1 { one } else { many };
         let mut words = if self.own(view).0.is_empty() {
             let others = match yes {
@@ -126,9 +127,9 @@ impl Sought {
         } else {
             format!("{yes} of {all} {} “{key}”", verb(yes, "has", "have"))
         };
-        let unknown = of(News::Unknown).count();
+        let unknown = of(WriteState::Unknown).count();
         if unknown > 0 {
-            let named = of(News::Unknown).take(REASONS_MAX);
+            let named = of(WriteState::Unknown).take(REASONS_MAX);
             let reasons: Vec<_> = named.map(|(member, _)| self.reason(view, member)).collect();
             let more = match unknown.saturating_sub(REASONS_MAX) {
                 0 => String::new(),
@@ -200,13 +201,17 @@ mod tests {
         let has = |sought: &Sought, name: &str| sought.has(&view, &view.members[&id(name)]);
         assert_eq!(
             ["a", "b", "c", "d"].map(|name| has(&sought, name)),
-            [News::Has, News::Has, News::Unknown, News::Unknown]
+            [WriteState::Has, WriteState::Has, WriteState::Unknown, WriteState::Unknown]
         );
         sought.take(id("c"), read("v1"), 3_000);
         sought.take(id("d"), read("v0"), 1_500);
-        assert_eq!(["c", "d"].map(|name| has(&sought, name)), [News::Has, News::Unknown], "d told too early");
+        assert_eq!(
+            ["c", "d"].map(|name| has(&sought, name)),
+            [WriteState::Has, WriteState::Unknown],
+            "d told too early"
+        );
         sought.take(id("d"), Ok(Versions::new()), 3_000);
-        assert_eq!(has(&sought, "d"), News::Lacks);
+        assert_eq!(has(&sought, "d"), WriteState::Lacks);
         assert_eq!(sought.words(&view), "3 of 4 have “k”");
     }
 
@@ -227,9 +232,9 @@ mod tests {
         let refused = || Err("64 questions wait for other members already".to_owned());
         sought.take(id("d"), Ok(Versions::new()), 3_000);
         sought.take(id("d"), refused(), 4_000);
-        assert_eq!(has(&sought), News::Lacks);
+        assert_eq!(has(&sought), WriteState::Lacks);
         sought.take(id("d"), refused(), 3_000 + KEPT_MS + 1);
-        assert_eq!(has(&sought), News::Unknown);
+        assert_eq!(has(&sought), WriteState::Unknown);
     }
 
     #[test]
@@ -261,13 +266,20 @@ mod tests {
         let all = |sought: &Sought, view: &View| {
             ["a", "b", "c", "d"].map(|of| sought.has(view, &view.members[&id(of)]))
         };
-        assert_eq!(all(&sought, &view), [News::Lacks; 4]);
+        assert_eq!(all(&sought, &view), [WriteState::Lacks; 4]);
         assert_eq!(sought.words(&view), "4 of 4 read nothing under “gone”");
         sought.take(id("d"), read("v1"), 3_000);
-        assert_eq!(all(&sought, &view), [News::Lacks, News::Lacks, News::Lacks, News::Has]);
+        assert_eq!(
+            all(&sought, &view),
+            [WriteState::Lacks, WriteState::Lacks, WriteState::Lacks, WriteState::Has]
+        );
         assert_eq!(sought.words(&view), "3 of 4 read nothing under “gone”; 1 reads something there");
         view.apply(update(3, status("a", 6), vec![]), 3_500);
-        assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Unknown, "its store is another now");
+        assert_eq!(
+            sought.has(&view, &view.members[&id("b")]),
+            WriteState::Unknown,
+            "its store is another now"
+        );
     }
 
     #[test]
@@ -276,11 +288,11 @@ mod tests {
         Rc::make_mut(&mut view.entries)
             .values_mut()
             .for_each(|entry| Rc::make_mut(entry).view.expires_us = Some(9));
-        assert_eq!(sought.has(&view, &view.members[&id("b")]), News::Has);
+        assert_eq!(sought.has(&view, &view.members[&id("b")]), WriteState::Has);
         sought.take(id("b"), Ok(Versions::new()), 3_000);
         view.around.sought = Some(Rc::new(sought));
         let row = knowledge::row(&view.members[&id("b")], &view, 3_000);
-        assert_eq!((row.has, row.knowledge), (Some(News::Lacks), Knowledge::ReadsOtherwise));
+        assert_eq!((row.has, row.knowledge), (Some(WriteState::Lacks), Knowledge::ReadsOtherwise));
     }
 
     #[test]
@@ -306,15 +318,19 @@ mod tests {
         let has =
             |view: &View| view.around.sought.as_ref().map(|sought| sought.has(view, &view.members[&id("d")]));
         take(&mut view, read("v1"), 3_000);
-        assert_eq!(has(&view), Some(News::Has));
+        assert_eq!(has(&view), Some(WriteState::Has));
         without(&mut view, 4_000);
-        assert_eq!(has(&view), Some(News::Unknown));
+        assert_eq!(has(&view), Some(WriteState::Unknown));
         take(&mut view, read("v1"), 4_500);
-        assert_eq!(has(&view), Some(News::Has), "it has not heard of the delete");
+        assert_eq!(has(&view), Some(WriteState::Has), "it has not heard of the delete");
         take(&mut view, Ok(Versions::new()), 5_500);
-        assert_eq!(has(&view), Some(News::Lacks));
+        assert_eq!(has(&view), Some(WriteState::Lacks));
         view.apply(snapshot(9, status("a", 7), vec![]), 9_000);
         view.apply(update(9, status("a", 7), vec![member("d", Status::Alive)]), 9_000);
-        assert_eq!(has(&view), Some(News::Unknown), "it may have been written anew while nobody watched");
+        assert_eq!(
+            has(&view),
+            Some(WriteState::Unknown),
+            "it may have been written anew while nobody watched"
+        );
     }
 }

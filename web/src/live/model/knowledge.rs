@@ -3,7 +3,7 @@
 
 use crate::draw::{
     layout::Point,
-    nodes::{News, Node, State},
+    nodes::{Node, State, WriteState},
 };
 use crate::live::model::state::{SeenMember, View};
 use crate::live::model::words::short;
@@ -119,7 +119,7 @@ pub struct MemberRow {
     /// How old its report is, in milliseconds.
     pub report_age_ms: Option<u64>,
     /// Does it have what stands under the key in question, if there is one?
-    pub has: Option<News>,
+    pub has: Option<WriteState>,
 }
 
 impl From<Health> for State {
@@ -139,7 +139,8 @@ impl MemberRow {
     /// The member at its place, as it is drawn.
     pub fn node(&self, at: Point) -> Node {
         // Where nothing in particular is asked about, it is open whether those that said something else know all.
-        let news = self.has.unwrap_or(if self.knowledge.agrees() { News::Lacks } else { News::Unknown });
+        let news =
+            self.has.unwrap_or(if self.knowledge.agrees() { WriteState::Lacks } else { WriteState::Unknown });
         Node { at, state: self.health.into(), news }
     }
 }

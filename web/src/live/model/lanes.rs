@@ -3,7 +3,7 @@
 
 use crate::draw::{
     labels::cut,
-    nodes::{News, State},
+    nodes::{State, WriteState},
     sequence_diagram::{self, Diagram, Lane, Phase},
 };
 use crate::format::counted;
@@ -177,7 +177,7 @@ impl Lanes {
                     noted.breaks.1 += 1;
                     lanes.dropped += if last_us >= from_us { *count } else { 0 };
                 }
-                What::Untold(_) => lanes.is_cut |= last_us >= from_us,
+                What::Unrecorded(_) => lanes.is_cut |= last_us >= from_us,
                 What::Gap | What::Closed | What::Through(_) => {
                     noted.breaks.0 += 1;
                     lanes.breaks_us.extend((last_us >= from_us).then_some(last_us));
@@ -258,10 +258,10 @@ impl Lanes {
         };
         let sign = |(lane, at_us, sign): &(usize, u64, Sign)| {
             let (state, news) = match sign {
-                Sign::Changed => (State::Alive, News::Has),
-                Sign::Alive | Sign::Back => (State::Alive, News::Lacks),
-                Sign::Suspect => (State::Suspect, News::Lacks),
-                Sign::Down => (State::Down, News::Lacks),
+                Sign::Changed => (State::Alive, WriteState::Has),
+                Sign::Alive | Sign::Back => (State::Alive, WriteState::Lacks),
+                Sign::Suspect => (State::Suspect, WriteState::Lacks),
+                Sign::Down => (State::Down, WriteState::Lacks),
             };
             (*lane, *at_us, state, news)
         };
@@ -287,16 +287,16 @@ impl Lanes {
                 vec![(0, Phase::Up), (turned.map_or(0, |(_, at_us, _)| *at_us), Phase::Down)]
             }
             Some((Health::Left, _)) | None => vec![(0, Phase::Left)],
-            Some((_, Some(News::Has))) => {
+            Some((_, Some(WriteState::Has))) => {
                 // Of a member that tells no events it is only known that it has the change by now.
                 match (self.learned_us[lane], self.learned_us.iter().flatten().min()) {
                     (Some(at_us), _) => vec![(0, Phase::Up), (at_us, Phase::Fresh)],
-                    (None, Some(first_us)) => vec![(0, Phase::Up), (*first_us, Phase::Untold)],
+                    (None, Some(first_us)) => vec![(0, Phase::Up), (*first_us, Phase::Unrecorded)],
                     (None, None) if row.is_some_and(|row| row.is_self) => vec![(0, Phase::Fresh)],
-                    (None, None) => vec![(0, Phase::Untold)],
+                    (None, None) => vec![(0, Phase::Unrecorded)],
                 }
             }
-            Some((_, Some(News::Unknown))) => vec![(0, Phase::Untold)],
+            Some((_, Some(WriteState::Unknown))) => vec![(0, Phase::Unrecorded)],
             Some(_) => vec![(0, Phase::Up)],
         }
     }
@@ -480,8 +480,8 @@ mod tests {
             [(2, 3 * S, Sign::Down), (1, 4 * S, Sign::Changed), (1, 5 * S, Sign::Changed)]
         );
         let row = crate::live::model::knowledge::row(&view.members[&id("a")], &view, 0);
-        let phases = lanes.phases(0, Some(&MemberRow { has: Some(News::Has), ..row }));
-        assert_eq!(phases, [(0, Phase::Up), (5 * S, Phase::Untold)], "nobody told since when it has it");
+        let phases = lanes.phases(0, Some(&MemberRow { has: Some(WriteState::Has), ..row }));
+        assert_eq!(phases, [(0, Phase::Up), (5 * S, Phase::Unrecorded)], "nobody told since when it has it");
         assert_eq!((lanes.learned_us, lanes.breaks_us), (vec![None, Some(5 * S), None], vec![5 * S]));
         assert_eq!((lanes.since_us, Lanes::new(&view, None, 9 * S).signs.len()), (Some(3 * S), 0));
     }
@@ -490,8 +490,8 @@ mod tests {
     fn an_outage_stays_on_the_lane_of_a_member_that_is_back() {
         let signs = vec![(0, 2, Sign::Back), (0, 5, Sign::Down), (0, 8, Sign::Back)];
         let phases =
-            Lanes { signs, ..Lanes::default() }.with_outages(0, vec![(0, Phase::Up), (6, Phase::Untold)]);
-        assert_eq!(phases, [(0, Phase::Down), (2, Phase::Up), (5, Phase::Down), (8, Phase::Untold)]);
+            Lanes { signs, ..Lanes::default() }.with_outages(0, vec![(0, Phase::Up), (6, Phase::Unrecorded)]);
+        assert_eq!(phases, [(0, Phase::Down), (2, Phase::Up), (5, Phase::Down), (8, Phase::Unrecorded)]);
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub fn line(line: &Line) -> String {
             "{} dropped at source: the node had too many to tell",
             counted(usize::try_from(*count).unwrap_or(usize::MAX), "event", "events")
         ),
-        What::Untold(member) => {
+        What::Unrecorded(member) => {
             format!("more happened at {member} than it tells at once: the newest events follow")
         }
         What::Gap => "connection lost: what happened meanwhile is not known".to_owned(),

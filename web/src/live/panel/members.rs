@@ -1,7 +1,7 @@
 //! The members as a table, the full twin of the ring: whoever needs attention stands at the top. It shows rows and
 //! reports a choice; what a row says is decided by [`crate::live::model::knowledge`].
 
-use crate::draw::nodes::News;
+use crate::draw::nodes::WriteState;
 use crate::format::age;
 use crate::live::model::knowledge::{self, Knowledge, MemberRow};
 use crate::live::picture::legend::{has_mark, health_mark};
@@ -95,7 +95,7 @@ fn knows(row: &MemberRow) -> Html {
     let agrees = row.knowledge.agrees();
     html! {
         <>
-            if let Some(has) = row.has.filter(|has| *has != News::Lacks || !agrees) {
+            if let Some(has) = row.has.filter(|has| *has != WriteState::Lacks || !agrees) {
                 <span data-testid="live-has" data-has={has_word(has)}>{ has_mark(has) }</span>{ ", " }
             }
             <span class={knowledge_class(row.knowledge)}>{ row.knowledge.words() }</span>
@@ -126,11 +126,11 @@ pub(in crate::live) fn sees(row: &MemberRow) -> String {
 }
 
 /// In one word, for tests.
-fn has_word(has: News) -> &'static str {
+fn has_word(has: WriteState) -> &'static str {
     match has {
-        News::Has => "yes",
-        News::Lacks => "no",
-        News::Unknown => "unknown",
+        WriteState::Has => "yes",
+        WriteState::Lacks => "no",
+        WriteState::Unknown => "unknown",
     }
 }
 

@@ -46,7 +46,7 @@ impl Live {
             },
             view_kind => {
                 // Lanes follow the events; the other pictures show ages.
-                let last = if view_kind == ViewKind::SpaceTime { revisions.feed } else { now_ms };
+                let last = if view_kind == ViewKind::Sequence { revisions.feed } else { now_ms };
                 html! {
                     <PictureView model={model.clone()} canvas={self.picture.clone()} {view_kind}
                         revision={[revisions.members, revisions.around, last]} selected={self.selected.clone()} {on_select}
@@ -67,7 +67,7 @@ impl Live {
                         link.callback(|()| Msg::Elsewhere)) }
                     <div class="view-options" data-testid="live-options">
                         { self.by_key(ctx, model) }
-                        if self.shown == ViewKind::SpaceTime {
+                        if self.shown == ViewKind::Sequence {
                             { window("live-window", &WINDOWS, self.window_us, link.callback(Msg::Window)) }
                             <Check label="Ask all" id="live-talk-all" checked={self.from_all} onchange={link.callback(Msg::FromAll)} />
                         }
@@ -85,7 +85,7 @@ impl Live {
     /// What there is to show: where the strategy has no tree, the way of the write stands in its place.
     fn view_kind(&self, model: &Model) -> ViewKind {
         match self.shown {
-            ViewKind::Tree if tree_of_strategy(&model.view.borrow()).is_none() => ViewKind::Way,
+            ViewKind::Tree if tree_of_strategy(&model.view.borrow()).is_none() => ViewKind::Propagation,
             view_kind => view_kind,
         }
     }
@@ -93,7 +93,7 @@ impl Live {
     /// By what members are coloured: by what they know of all, or of one key.
     fn by_key(&self, ctx: &Context<Self>, model: &Model) -> Html {
         let view = model.view.borrow();
-        let follows_write = self.view_kind(model) == ViewKind::Way && view.around.measured.is_some();
+        let follows_write = self.view_kind(model) == ViewKind::Propagation && view.around.measured.is_some();
         if follows_write || (view.entries.is_empty() && self.sought.is_none()) {
             return Html::default();
         }
@@ -113,11 +113,11 @@ impl Live {
             (ViewKind::Tree, _) => {
                 Some("Below each, to whom it sends what is new; dashed, back to the start".to_owned())
             }
-            (ViewKind::Way, Some(measure)) => Some(format!(
+            (ViewKind::Propagation, Some(measure)) => Some(format!(
                 "Below each, who had “{}” from it, as written through {}; no line leads to the others",
                 measure.key, measure.origin
             )),
-            (ViewKind::Way, None) => {
+            (ViewKind::Propagation, None) => {
                 Some("Write through this node to see the way that the write takes".to_owned())
             }
             _ => view.around.sought.as_ref().map(|sought| sought.words(&view)),

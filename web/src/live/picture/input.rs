@@ -5,7 +5,7 @@ use crate::draw::{
     broadcast_tree::BroadcastTree,
     figure::Cluster,
     layout::Layout,
-    nodes::{Message, News},
+    nodes::{Message, WriteState},
     scene::Scene,
 };
 use crate::live::model::knowledge::MemberRow;
@@ -71,7 +71,11 @@ pub(super) fn colour_by_write(rows: &mut [MemberRow], view: &View, measure: &Mea
     let holders = measure.holders();
     for row in rows {
         let is_same_run = view.members[&row.id].view.generation.0 <= measure.after_us() / 1_000;
-        row.has = Some(if is_same_run && holders.contains(&&row.id) { News::Has } else { News::Unknown });
+        row.has = Some(if is_same_run && holders.contains(&&row.id) {
+            WriteState::Has
+        } else {
+            WriteState::Unknown
+        });
     }
 }
 

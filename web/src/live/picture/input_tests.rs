@@ -1,6 +1,6 @@
 use super::*;
 use crate::draw::shapes::{Color, Ink, Layer, Shapes};
-use crate::draw::{figure::Figure, nodes::News, views::ViewKind};
+use crate::draw::{figure::Figure, nodes::WriteState, views::ViewKind};
 use crate::live::fixtures::{id, member, own, reported, snapshot, status};
 use crate::live::model::knowledge;
 use rumormill_api::{ArrivalView, MemberView};
@@ -82,7 +82,7 @@ fn a_write_colours_those_who_had_it_unless_they_were_restarted_since() {
     }
     colour_by_write(&mut rows, &view, &measure);
     let has: Vec<_> = rows.iter().filter_map(|row| row.has).collect();
-    assert_eq!(has, [News::Has, News::Has, News::Unknown, News::Unknown]);
+    assert_eq!(has, [WriteState::Has, WriteState::Has, WriteState::Unknown, WriteState::Unknown]);
 }
 
 #[test]
@@ -136,9 +136,13 @@ fn each_member_has_the_shape_of_its_state() {
 #[test]
 fn who_has_what_is_asked_about_is_green_and_who_did_not_tell_is_neither() {
     let mut rows = mixed_rows();
-    for (row, has) in
-        rows.iter_mut().zip([News::Has, News::Lacks, News::Unknown, News::Unknown, News::Unknown])
-    {
+    for (row, has) in rows.iter_mut().zip([
+        WriteState::Has,
+        WriteState::Lacks,
+        WriteState::Unknown,
+        WriteState::Unknown,
+        WriteState::Unknown,
+    ]) {
         row.has = Some(has);
     }
     let figure = Figure::new(ViewKind::Grid, cluster(&rows, None, None), (400.0, 300.0));

@@ -1,7 +1,7 @@
 //! What is known of members beside words: in legends, tables and cards.
 
 use crate::draw::{
-    nodes::{News, State},
+    nodes::{State, WriteState},
     shapes::{Color, Ink},
     symbols::{LegendEntry, Symbol, legend, node_symbol},
 };
@@ -15,9 +15,10 @@ pub(in crate::live) fn of_members(
     more: &[LegendEntry],
 ) -> Html {
     let healths =
-        [Health::Alive, Health::Silent, Health::Suspect, Health::Joining, Health::Down, Health::Left]
-            .map(|health| (is_shown(health), Symbol::Node(health.into(), News::Lacks), health.as_str()));
-    let news = [News::Has, News::Lacks, News::Unknown]
+        [Health::Alive, Health::Silent, Health::Suspect, Health::Joining, Health::Down, Health::Left].map(
+            |health| (is_shown(health), Symbol::Node(health.into(), WriteState::Lacks), health.as_str()),
+        );
+    let news = [WriteState::Has, WriteState::Lacks, WriteState::Unknown]
         .map(|has| (is_sought, Symbol::Node(State::Alive, has), has.words()));
     legend("live-legend", &[&healths, &news[..], more].concat())
 }
@@ -29,7 +30,7 @@ pub(super) fn of_scene(rows: &[MemberRow]) -> Html {
         _ => rows.iter().any(|row| row.health == health),
     };
     let more = [
-        (!is_sought, Symbol::Node(State::Alive, News::Unknown), "not known yet"),
+        (!is_sought, Symbol::Node(State::Alive, WriteState::Unknown), "not known yet"),
         (true, Symbol::Message { is_payload: true }, "message with writes"),
         (true, Symbol::Message { is_payload: false }, "other message"),
     ];
@@ -42,18 +43,18 @@ pub(super) fn of_lanes(from_all: bool, has_signs: bool) -> Html {
         (true, Symbol::Arrow(Color::Left, Ink::Stroke(1.75)), "other message"),
         (true, Symbol::Line(Color::Left, Ink::Dashed(1.5)), "sent only"),
         (from_all, Symbol::Lost, "message missing"),
-        (has_signs, Symbol::Node(State::Alive, News::Has), "key changed"),
+        (has_signs, Symbol::Node(State::Alive, WriteState::Has), "key changed"),
     ];
     legend("live-legend", &entries)
 }
 
 /// Whether a member has it, as shape and words.
-pub(in crate::live) fn has_mark(has: News) -> Html {
+pub(in crate::live) fn has_mark(has: WriteState) -> Html {
     html! { <span class="has-mark">{ mark_of(has) }<span class="health-word">{ has.words() }</span></span> }
 }
 
 /// The shape for it, as the picture has it.
-fn mark_of(has: News) -> Html {
+fn mark_of(has: WriteState) -> Html {
     node_symbol(State::Alive, has)
 }
 
@@ -61,7 +62,7 @@ fn mark_of(has: News) -> Html {
 pub(in crate::live) fn health_mark(health: Health) -> Html {
     html! {
         <span class="health">
-            { node_symbol(health.into(), News::Lacks) }
+            { node_symbol(health.into(), WriteState::Lacks) }
             <span class="health-word">{ health.as_str() }</span>
         </span>
     }

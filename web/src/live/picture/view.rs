@@ -168,11 +168,13 @@ impl PictureView {
         }
         self.rows = view.members.values().map(|member| knowledge::row(member, &view, now_ms)).collect();
         // This view is about one write, the others are about a key.
-        if let Some(measure) = view.around.measured.as_ref().filter(|_| props.view_kind == ViewKind::Way) {
+        if let Some(measure) =
+            view.around.measured.as_ref().filter(|_| props.view_kind == ViewKind::Propagation)
+        {
             input::colour_by_write(&mut self.rows, &view, measure);
         }
         let from_us = view.node_clock_us(now_ms).saturating_sub(props.window_us + SPARE_US);
-        self.lanes = (props.view_kind == ViewKind::SpaceTime)
+        self.lanes = (props.view_kind == ViewKind::Sequence)
             .then(|| Lanes::new(&view, props.selected.as_ref(), from_us));
         self.shown = match &self.lanes {
             Some(lanes) => lanes.members.clone(),
