@@ -29,7 +29,7 @@ async fn have(browser: &Browser, has: &str, wanted: u64) {
 }
 
 #[tokio::test]
-async fn every_view_shows_who_has_a_key_and_is_accessible() {
+async fn every_view_shows_key_replication_and_is_accessible() {
     let (cluster, _server, browser) = cluster_page(4).await;
     with_axe(&browser).await;
     show_table(&browser).await;

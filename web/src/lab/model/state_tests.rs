@@ -367,7 +367,7 @@ fn seeking_back_keeps_later_history() {
         lines.iter().filter(|line| line.at_us <= 2_000_000).map(|line| &line.text).collect();
     let shown = pair.view.shown_lines(usize::MAX);
     assert_eq!(shown.iter().map(|line| &line.text).collect::<Vec<_>>(), expected);
-    assert_eq!(pair.view.series.samples().len(), samples, "the chart keeps what was played");
+    assert_eq!(pair.view.series.samples().len(), samples, "the chart keeps its later samples");
     pair.dispatch(Action::BackRound);
     assert_eq!(pair.view.now_us, 1_000_000);
     pair.dispatch(Action::StepEvent);

@@ -68,10 +68,10 @@ fn captions_match_simulated_run() {
 fn linked_step_matches_sequential_playback() {
     let (mut walked, mut step) = (Pair::new(), 0);
     for wish in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
-        let message_text = go(&mut walked, wish);
+        let caption = go(&mut walked, wish);
         if walked.view.story_step() > Some(step) {
             step += 1;
-            assert_eq!(go(&mut Pair::new(), Move::To(step)), message_text);
+            assert_eq!(go(&mut Pair::new(), Move::To(step)), caption);
         }
     }
     assert_eq!(step, 8);
@@ -80,10 +80,10 @@ fn linked_step_matches_sequential_playback() {
 #[test]
 fn changing_run_leaves_story_and_allows_return() {
     let pair = &mut Pair::new();
-    let message_text = go(pair, Move::To(3));
+    let caption = go(pair, Move::To(3));
     pair.dispatch(Action::Try(QuickAction::Cut));
     let (_, back) =
         pair.view.story_caption().and_then(|caption| caption.button).expect("the story can be resumed");
     assert_eq!((pair.view.story_step(), pair.view.spread.up, pair.view.spread.cut), (None, 49, true));
-    assert_eq!((go(pair, back), pair.view.spread.cut), (message_text, false));
+    assert_eq!((go(pair, back), pair.view.spread.cut), (caption, false));
 }
