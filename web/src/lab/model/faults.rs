@@ -104,7 +104,7 @@ pub const FAULTS: &[Fault] = &[
     ),
     fault(
         "node-well",
-        "Reset delay and clock",
+        "Reset timing",
         "a",
         "Remove the processing delay and the clock skew",
         Effect::Node(|node| {
@@ -143,14 +143,14 @@ pub const FAULTS: &[Fault] = &[
     ),
     fault(
         "end-delay",
-        "Reset link delay",
+        "Reset link",
         "L",
         "Restore the default latency between the two nodes",
         Effect::Link(|a, b| vec![Operation::DelayLink { a, b, latency_us: None }]),
     ),
     fault(
         "conflict",
-        "Write conflict",
+        "Conflict",
         "v",
         "Write one multi-value key on both nodes concurrently",
         Effect::Link(|a, b| vec![put(a, "tea"), put(b, "coffee")]),

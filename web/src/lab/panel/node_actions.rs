@@ -34,7 +34,7 @@ pub(in crate::lab) fn node_actions(state: NodeState, form: &Form, on: &Callback<
                 { buttons(state, form, on, |fault| fault.icon.is_none() && !fault.is_of_link()) }
                 <Button label="Delete key" testid="delete-key" shortcut="d" title="Delete the key entered in the form"
                     onclick={on.reform(|()| Action::DeleteKey)} />
-                <Button label="Drop next message" testid="drop-next" shortcut="x" title="Discard the next in-flight message to or from this node"
+                <Button label="Drop next" testid="drop-next" shortcut="x" title="Discard the next in-flight message to or from this node"
                     onclick={on.reform(|()| Action::DropNext)} />
             </div>
             { with_other(state, form, on) }
