@@ -21,6 +21,6 @@ pub mod view_kind;
 pub mod status;
 pub mod state;
 pub mod story;
-mod story_state;
+pub mod story_state;
 mod setup_history;
 pub mod views;
