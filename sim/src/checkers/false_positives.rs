@@ -51,7 +51,7 @@ impl FalsePositives {
 
 impl Checker for FalsePositives {
     fn property(&self) -> Property {
-        Property::FalsePositives
+        Property::Falsely
     }
 
     fn on_act(&mut self, _act: &Act, view: &View<'_>) {

@@ -61,7 +61,7 @@ pub enum Property {
     /// Deleted data does not reappear.
     Deleted,
     /// No running member is marked as down by a node that could always reach it.
-    FalsePositives,
+    Falsely,
     /// Members that are down or have left are eventually removed, and do not reappear.
     Forgotten,
     /// Stores with equal hashes have equal contents.
@@ -90,7 +90,7 @@ impl Property {
         Self::Counters,
         Self::Dead,
         Self::Deleted,
-        Self::FalsePositives,
+        Self::Falsely,
         Self::Forgotten,
         Self::Hashes,
         Self::Left,
@@ -111,9 +111,7 @@ impl Property {
             Self::Counters => "a counter is the sum of its increments",
             Self::Dead => "every stopped member is detected within the time bound",
             Self::Deleted => "deleted data does not reappear",
-            Self::FalsePositives => {
-                "no running member is marked as down by a node that could always reach it"
-            }
+            Self::Falsely => "no running member is marked as down by a node that could always reach it",
             Self::Forgotten => "stopped members are eventually removed and do not reappear",
             Self::Left => "a member that left gracefully is marked as left",
             Self::Hashes => "stores with equal hashes have equal contents",
