@@ -23,9 +23,9 @@
 //! keys from "m" on   1..=4
 //! ```
 //!
-//! Claiming `1..=9` for all keys would be wrong: if `a:7` wrote to key `z`, the replica would treat that
-//! write as deleted. Adjacent ranges are merged when they become equal, so a writer normally has a single
-//! range.
+//! Claiming `1..=9` for all keys would be wrong. If write `a:7` went to key `z`, the replica would have
+//! marked it as seen without storing it, and would therefore treat it as deleted. Adjacent key ranges are
+//! merged when they contain the same sequence numbers, so a writer normally has a single range.
 
 use super::entry_key::Place;
 use super::runs::Runs;
@@ -40,22 +40,25 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of runs that one message may cause the store to process, after splitting both contexts at
-/// each other's range boundaries. At this limit, a merged context can use about a gigabyte.
+/// Maximum number of sequence number intervals that one message may cause the store to process. The intervals
+/// of the local and the received causal context are counted as in `Seen::len_with`. At this limit, the merged
+/// causal context can use about a gigabyte.
 pub(super) const SEEN_MAX: u64 = 1 << 24;
 
-/// Maximum number of writers in one message, where each additional key range counts as a writer. This is
-/// about five times the number of generations that a frame is expected to carry.
+/// Maximum number of writer IDs in one message. A writer ID whose causal context is split into several key
+/// ranges counts once per range. Every node start creates a writer ID, and this limit is about five times the
+/// number that a frame is expected to carry.
 pub(super) const WRITERS_MAX: usize = 1 << 18;
 
 /// The causal context for one writer: the sequence numbers seen in each key range.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Parts")]
 pub(super) struct Seen {
-    /// The numbers seen in the first key range, which covers all keys if `from` is empty.
+    /// The sequence numbers seen in the first key range. That range covers all keys if the `from` field is
+    /// empty.
     all: Runs,
-    /// The remaining key ranges, each with its inclusive start. A range ends where the next one starts.
-    /// Adjacent ranges have different numbers.
+    /// The key ranges after the first, each as its inclusive start key and the sequence numbers seen in it. A
+    /// range ends where the next range starts. Adjacent ranges never have equal sequence numbers.
     from: Vec<(Arc<str>, Runs)>,
 }
 
@@ -77,11 +80,11 @@ impl TryFrom<Parts> for Seen {
     }
 }
 
-/// The context for an unknown writer.
+/// An empty causal context, used for a writer from which no write has been seen.
 pub(super) static NOTHING: Seen = Seen { all: Runs::EMPTY, from: Vec::new() };
 
 impl Seen {
-    /// Returns the numbers seen in the key range that contains `place`.
+    /// Returns the sequence numbers seen in the key range that contains the entry key `place`.
     pub(super) fn at(&self, place: &str) -> &Runs {
         match self.from.partition_point(|(start, _)| **start <= *place) {
             0 => &self.all,
@@ -94,13 +97,14 @@ impl Seen {
         self.all.is_empty() && self.from.is_empty()
     }
 
-    /// Returns the highest number seen in any key range, or 0 if there is none.
+    /// Returns the highest sequence number seen in any key range, or 0 if there is none.
     pub(super) fn last(&self) -> u32 {
         let parts = self.from.iter().map(|(_, runs)| runs);
         parts.chain([&self.all]).filter_map(Runs::last).max().unwrap_or(0)
     }
 
-    /// Returns the highest `n` such that `1..=n` has been seen in every key range, or 0 if there is none.
+    /// Returns the highest `n` such that the sequence numbers `1..=n` have been seen in every key range, or 0
+    /// if there is no such `n`.
     pub(super) fn up_to(&self) -> u32 {
         let parts = self.from.iter().map(|(_, runs)| runs).chain([&self.all]);
         let up_to =
@@ -113,7 +117,8 @@ impl Seen {
         self.all.count()
     }
 
-    /// Returns the total number of runs in all key ranges. Most operations take time proportional to it.
+    /// Returns the number of intervals of consecutive sequence numbers, summed over all key ranges. Most
+    /// operations on a `Seen` take time proportional to this number.
     pub(super) fn len(&self) -> usize {
         self.all.len() + self.from.iter().map(|(_, runs)| runs.len()).sum::<usize>()
     }
@@ -123,8 +128,10 @@ impl Seen {
         1 + self.from.len()
     }
 
-    /// Returns the total number of runs in both contexts, after splitting each at the other's range
-    /// boundaries. This bounds the cost of joining or comparing them.
+    /// Returns an upper bound on the cost of joining or comparing `self` and `other`.
+    ///
+    /// The result is the number of sequence number intervals in both, after each has been split at the key
+    /// range boundaries of the other.
     #[inline(never)]
     pub(super) fn len_with(&self, other: &Self) -> u64 {
         let len_at = |place: &str| (self.at(place).len() + other.at(place).len()) as u64;
@@ -132,29 +139,30 @@ impl Seen {
         len_at("") + places.map(|(place, _)| len_at(place)).sum::<u64>()
     }
 
-    /// Adds one number to all key ranges. This is valid once the write has been applied to its own entry,
-    /// because it cannot affect any other entry.
+    /// Marks `sequence` as seen in all key ranges. Call this only after the write has been applied. A write
+    /// affects a single entry, so no other key range can still be missing it.
     pub(super) fn add_one(&mut self, sequence: u32) {
         self.all.insert(sequence, sequence);
         self.from.iter_mut().for_each(|(_, runs)| runs.insert(sequence, sequence));
         self.merge_equal_ranges();
     }
 
-    /// Adds the numbers of applied writes to all key ranges.
+    /// Marks the sequence numbers in `runs` as seen in all key ranges. Their writes must have been applied.
     pub(super) fn add(&mut self, runs: &Runs) {
         self.all.join(runs);
         self.from.iter_mut().for_each(|(_, seen)| seen.join(runs));
         self.merge_equal_ranges();
     }
 
-    /// Removes numbers from all key ranges.
+    /// Removes the sequence numbers in `runs` from all key ranges.
     pub(super) fn remove(&mut self, runs: &Runs) {
         self.all = self.all.without(runs);
         self.from.iter_mut().for_each(|(_, seen)| *seen = seen.without(runs));
         self.merge_equal_ranges();
     }
 
-    /// Adds the numbers that `other` has seen for the keys in `start..end`. An `end` of `None` is unbounded.
+    /// Adds the sequence numbers that `other` has seen for the keys in `start..end`. If `end` is `None`, the
+    /// key range has no upper bound.
     #[inline(never)]
     pub(super) fn join(&mut self, other: &Self, start: &str, end: Option<&str>) {
         if self.from.is_empty() && other.from.is_empty() && start.is_empty() && end.is_none() {
@@ -179,13 +187,13 @@ impl Seen {
         *self = joined;
     }
 
-    /// Returns the first range boundary after `place`.
+    /// Returns the start of the first key range that begins after the entry key `place`.
     fn after(&self, place: &str) -> Option<&str> {
         let at = self.from.partition_point(|(start, _)| **start <= *place);
         self.from.get(at).map(|(start, _)| &**start)
     }
 
-    /// Merges adjacent key ranges that have the same numbers.
+    /// Merges adjacent key ranges that contain the same sequence numbers.
     fn merge_equal_ranges(&mut self) {
         self.from.dedup_by(|next, before| next.1 == before.1);
         if self.from.first().is_some_and(|(_, runs)| *runs == self.all) {
@@ -193,10 +201,12 @@ impl Seen {
         }
     }
 
-    /// Returns the numbers that `self` has seen and `other` has not, in any key range from `start` onwards.
+    /// Returns the sequence numbers that `self` has seen and `other` has not, in any key range from `start`
+    /// onwards.
     pub(super) fn without(&self, other: &Self, start: &str) -> Runs {
         let mut rest = self.at(start).without(other.at(start));
-        // Collect the runs and join them once. Joining range by range would be quadratic.
+        // Collect the sequence numbers from all key ranges and add them to `rest` in one step. Adding them
+        // separately for each key range would take quadratic time.
         let mut more = Vec::new();
         for (place, _) in self.from.iter().chain(&other.from).filter(|(place, _)| **place > *start) {
             more.extend(self.at(place).without(other.at(place)).iter());
@@ -207,13 +217,13 @@ impl Seen {
         rest
     }
 
-    /// Returns `true` if both contexts are equal for the keys from `start` onwards. `there` must already be
-    /// restricted to those keys.
+    /// Returns `true` if `self` and `there` contain the same sequence numbers for the keys from `start`
+    /// onwards. `there` must already be restricted to those keys.
     pub(super) fn is_same(&self, there: &Self, start: &str) -> bool {
         if self.from.is_empty() { *self == *there } else { self.between(start, None) == *there }
     }
 
-    /// Returns this context restricted to the keys in `start..end`.
+    /// Returns a copy of this causal context that is restricted to the keys in `start..end`.
     pub(super) fn between(&self, start: &str, end: Option<&str>) -> Self {
         let within = |place: &str| place > start && end.is_none_or(|end| place < end);
         let from = self.from.iter().filter(|(place, _)| within(place));
@@ -229,10 +239,10 @@ impl Seen {
     }
 }
 
-/// The causal context for all writers.
+/// The causal context of a store: the sequence numbers seen from each writer (one start of one node).
 ///
-/// Each writer gets a local ID in the order in which this replica learns of it, so that a dot takes only
-/// eight bytes.
+/// Writers are numbered in the order in which this replica learns of them. A write ID (`Dot`) stores this
+/// local index instead of the node name and generation, so it takes only eight bytes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Context {
     writers: Vec<Known>,
@@ -243,28 +253,30 @@ pub(super) struct Context {
     count: u64,
 }
 
-/// The state that this replica keeps for one writer.
+/// The state that this replica keeps for one writer, that is, for one start of one node.
 #[derive(Debug, Clone)]
 pub(super) struct Known {
     /// The node name and generation.
     pub(super) writer: Writer,
     /// A hash of `writer`, which is the same on all replicas.
     pub(super) identity: u64,
-    /// Whether this is the latest known generation of its node.
+    /// Whether `writer` has the highest generation that is known for its node name.
     pub(super) is_last_generation: bool,
-    /// The writes that have been seen.
+    /// The sequence numbers of this writer's writes that the replica has seen.
     pub(super) seen: Seen,
     /// The last time that `seen` was updated.
     pub(super) seen_at: Instant,
-    /// Whether a sync request has omitted this writer since `seen` was last updated.
+    /// Whether a sync request has covered this writer only by a hash, instead of listing it, since `seen` was
+    /// last updated.
     pub(super) is_left_out: bool,
-    /// The highest sequence number whose tombstone may have been purged. A peer that is missing any write up
-    /// to this number may still store deleted values.
+    /// The highest sequence number of this writer whose tombstone may have been purged. A peer that is
+    /// missing any write up to this number may have missed a delete, and so may still store the deleted
+    /// value.
     pub(super) purged: u32,
 }
 
 impl Known {
-    /// Returns a hash of the writer and its context, or 0 if none of its writes has been seen.
+    /// Returns a hash of the writer ID and the sequence numbers seen from it, or 0 if none have been seen.
     pub(super) fn hash(&self) -> u64 {
         self.seen.hash(self.identity)
     }
@@ -276,12 +288,12 @@ impl Context {
         part(writer.node.as_str(), &[writer.generation.0])
     }
 
-    /// Returns the number of known writers.
+    /// Returns the number of known writer IDs.
     pub(super) fn len(&self) -> u32 {
         self.writers.len() as u32
     }
 
-    /// Returns the local ID of `writer`, and assigns one if the writer is new.
+    /// Returns the local index of `writer`. Assigns the next free index if `writer` is new.
     pub(super) fn id(&mut self, writer: &Writer) -> u32 {
         if let Some(id) = self.ids.get(writer) {
             return *id;
@@ -309,7 +321,7 @@ impl Context {
         id
     }
 
-    /// Returns the local ID of `writer`, if it is known.
+    /// Returns the local index of `writer`, or `None` if `writer` is unknown.
     pub(super) fn find(&self, writer: &Writer) -> Option<u32> {
         self.ids.get(writer).copied()
     }
@@ -319,33 +331,34 @@ impl Context {
         self.last_generations.get(node).map(|id| self.writer(*id).generation)
     }
 
-    /// Returns the state of the writer with the local ID `id`.
+    /// Returns the state of the writer with the local index `id`.
     pub(super) fn get(&self, id: u32) -> &Known {
         &self.writers[id as usize]
     }
 
-    /// Returns the writer with the local ID `id`.
+    /// Returns the node name and generation of the writer with the local index `id`.
     pub(super) fn writer(&self, id: u32) -> &Writer {
         &self.get(id).writer
     }
 
-    /// Returns all writers with their local IDs.
+    /// Returns the local index and the state of every known writer.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &Known)> {
         (0..).zip(&self.writers)
     }
 
-    /// Returns `true` if `dot` has been seen in the key range that contains `place`.
+    /// Returns `true` if the write `dot` has been seen in the key range that contains the entry key `place`.
     pub(super) fn contains(&self, dot: Dot, place: &Place) -> bool {
         self.get(dot.writer).seen.at(place.as_str()).contains(dot.sequence)
     }
 
-    /// Records that a sync request omits these writers.
+    /// Records that a sync request does not list the writers with the local indexes `ids`.
     pub(super) fn leave_out(&mut self, ids: &[u32]) {
         ids.iter().for_each(|id| self.writers[*id as usize].is_left_out = true);
     }
 
-    /// Applies `record` to the context of a writer, and updates the total hash and count. Returns `true` if a
-    /// sync request has omitted the writer since its previous update.
+    /// Calls `record` to modify the sequence numbers seen from writer `id`, and updates the cached hash and
+    /// write count. Returns `true` if a sync request has omitted this writer since the previous call for
+    /// `id`.
     pub(super) fn record(&mut self, id: u32, now: Instant, record: impl FnOnce(&mut Seen)) -> bool {
         let known = &mut self.writers[id as usize];
         known.seen_at = now;
@@ -358,15 +371,15 @@ impl Context {
         was_left_out
     }
 
-    /// Records that a stored tombstone has been purged. Unlike `note_purged`, this also covers an unconfirmed
-    /// write.
+    /// Records that the tombstone `dot` has been purged from this store. Unlike `note_purged`, this also
+    /// works for an unconfirmed write, whose sequence number is not in the causal context.
     pub(super) fn note_forgotten(&mut self, dot: Dot) {
         let purged = &mut self.writers[dot.writer as usize].purged;
         *purged = dot.sequence.max(*purged);
     }
 
-    /// Records that tombstones of a writer up to `upto` may have been purged. `upto` is capped at the highest
-    /// number seen.
+    /// Records that the tombstones of writer `id` with sequence numbers up to `upto` may have been purged.
+    /// `upto` is capped at the highest sequence number seen from that writer.
     pub(super) fn note_purged(&mut self, id: u32, upto: u32) {
         let Known { purged, seen, .. } = &mut self.writers[id as usize];
         *purged = upto.min(seen.last()).max(*purged);
@@ -377,7 +390,7 @@ impl Context {
         self.count
     }
 
-    /// Returns a hash of the context. Replicas that have seen the same writes have the same hash.
+    /// Returns a hash of the causal context. Replicas that have seen the same writes have the same hash.
     pub(super) fn hash(&self) -> u64 {
         self.hash
     }
@@ -401,7 +414,8 @@ mod tests {
     use alloc::collections::BTreeSet;
     use alloc::string::ToString;
 
-    /// Compares with a model that has one `BTreeSet` for each key range.
+    /// Checks the operations of `Seen` against a reference model that has one `BTreeSet` of sequence numbers
+    /// for each key range.
     #[test]
     fn key_range_operations_match_the_model() {
         let mut rng = Rng::new(1);

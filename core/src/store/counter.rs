@@ -1,25 +1,27 @@
 //! Counters that stay exact when increments and deletes are concurrent.
 //!
-//! Each writer has its own entry, called its share. A *run* is a series of increments by that writer,
-//! identified by the sequence number of the first one. Each increment replaces the previous write with the
-//! new total of the run.
+//! Each writer (one start of one node) keeps its subtotal of a counter in a separate entry, called its
+//! *share*. A *run* is a series of increments by that writer, identified by the sequence number of the first
+//! increment. Each increment replaces the previous write with the new total of the run.
 //!
-//! A delete replaces all writes in a share, and records the total that it removed from each run. This is
-//! needed because a concurrent increment carries the total of the whole run. For example, if a delete removes
-//! a total of 10 while the writer concurrently adds 2, the share contains a total of 12 and a removed amount
-//! of 10, and reads 2. (The problem is described by Baquero, Almeida and Lerche, "The Problem with Embedded
-//! CRDT Counters", 2016.)
+//! A delete replaces all writes in a share with a tombstone that records the total removed from each run. The
+//! removed amount is needed because a concurrent increment carries the total of the whole run, including the
+//! deleted increments. For example, suppose that a delete removes a total of 10 while the writer concurrently
+//! adds 2. The share then contains a total of 12 and a removed amount of 10, and its value is 2. (The problem
+//! is described by Baquero, Almeida and Lerche, "The Problem with Embedded CRDT Counters", 2016.)
 //!
-//! The owner of a share knows all of its increments, so it confirms a delete by replacing the removed amounts
-//! with a plain tombstone. If that writer no longer exists, the amounts are kept for 30 days by default. An
-//! increment that arrives after that may be overcounted, and replicas may then disagree.
+//! The writer that owns a share has seen all of its own increments, so it knows when no more can arrive. It
+//! then confirms the delete by replacing the removed amounts with a plain tombstone. If that writer no longer
+//! exists, the amounts are kept for 30 days by default. An increment that arrives after that may be
+//! overcounted, and replicas may then disagree.
 
 use super::runs::Runs;
 use super::write::{Content, TAKEN_MAX, Taken, Write};
 use crate::sort::sort_by;
 use alloc::vec::Vec;
 
-/// Returns the value of one writer's share, or `None` if it has no live increments.
+/// Returns the counter subtotal in `entry`, less any deleted amounts. Returns `None` if the entry has no
+/// increments that survive the deletes.
 pub(super) fn read(entry: &[Write]) -> Option<i64> {
     let taken = taken(entry);
     let shares = totals(entry).filter_map(|run| match find(&taken, run.start) {
@@ -27,11 +29,13 @@ pub(super) fn read(entry: &[Write]) -> Option<i64> {
         Some(taken) => Some(Taken { last: 0, total: run.total.saturating_sub(taken.total), ..run }),
         None => Some(Taken { last: 0, ..run }),
     });
-    // A run appears twice if two nodes concurrently restored a write that a third had lost. Count it once.
+    // If a node loses a counter total through corruption, two peers may both write it again. The same series
+    // of increments then appears twice, so `latest` removes the duplicate.
     latest(shares.collect()).iter().map(|run| run.total).reduce(i64::saturating_add)
 }
 
-/// Returns the live totals, in the form in which a delete would record them.
+/// Returns the running total of each series of increments in `entry`, as the `Taken` record that a delete of
+/// that series would store.
 fn totals(entry: &[Write]) -> impl Iterator<Item = Taken> {
     entry.iter().filter_map(|write| match write.content {
         Content::Total { start, total } => Some(Taken { start, last: write.dot.sequence, total }),
@@ -39,8 +43,10 @@ fn totals(entry: &[Write]) -> impl Iterator<Item = Taken> {
     })
 }
 
-/// Returns the amount removed from each run. A run has a single writer, so the delete that saw the later
-/// increment also saw everything that any other delete saw.
+/// Returns the amount that deletes have removed from each series of increments in `entry`.
+///
+/// If several deletes affect a series, only the delete that saw the latest increment counts. The increments
+/// of a series are sequential, so that delete also covers all earlier increments.
 fn taken(entry: &[Write]) -> Vec<Taken> {
     let mut all = Vec::new();
     for write in entry {
@@ -51,7 +57,8 @@ fn taken(entry: &[Write]) -> Vec<Taken> {
     latest(all)
 }
 
-/// Keeps only the latest record of each run, and sorts the records by run.
+/// Keeps only the latest record for each series of increments, and sorts the records by the first sequence
+/// number of their series.
 #[inline(never)]
 fn latest(mut all: Vec<Taken>) -> Vec<Taken> {
     sort_by(&mut all, |a, b| (a.start, a.last, a.total).cmp(&(b.start, b.last, b.total)));
@@ -69,10 +76,11 @@ fn find(runs: &[Taken], start: u32) -> Option<&Taken> {
     runs.binary_search_by_key(&start, |run| run.start).ok().map(|at| &runs[at])
 }
 
-/// Returns the tombstone that deletes the whole share.
+/// Returns a tombstone that deletes all increments in the counter entry `entry`, and records the amount
+/// removed from each series of increments.
 ///
-/// A run is omitted if its writer has started a later run and `seen` contains all writes in between, because
-/// no more of its increments can arrive.
+/// A series is omitted if none of its increments can still arrive. That is the case if its writer has started
+/// a later series, and `seen` contains all sequence numbers in between.
 pub(super) fn take(entry: &[Write], seen: &Runs) -> Content {
     let mut all = taken(entry);
     all.extend(totals(entry));
@@ -83,7 +91,7 @@ pub(super) fn take(entry: &[Write], seen: &Runs) -> Content {
     Content::Taken((0..all.len()).filter(is_open).take(TAKEN_MAX).map(|n| all[n]).collect())
 }
 
-/// Returns `true` if `taken` applies to a total that is still in `entry`.
+/// Returns `true` if a removed amount in `taken` must still be subtracted from a counter total in `entry`.
 pub(super) fn is_needed(taken: &[Taken], entry: &[Write]) -> bool {
     let taken = latest(taken.to_vec());
     totals(entry).any(|run| find(&taken, run.start).is_some())

@@ -1,13 +1,14 @@
 //! The deficit: writes that this store knows to exist but has not received.
 //!
-//! The first batch of a repair carries the source's whole causal context. During its first sync a node records
-//! that context as its target. The target is fixed, so later writes do not extend it, and it is stated in dots,
-//! so any peer can supply the missing writes. A writer is removed from the deficit as soon as the store's own
-//! context covers the target for every key.
+//! The first batch of an anti-entropy repair carries the sender's whole causal context. During its first
+//! sync, a node records that causal context as its *sync target*. The target is fixed, so later writes do not
+//! extend it. It consists of write IDs (dots) and is not tied to the sender, so any peer can supply the
+//! missing writes. A writer is removed from the deficit as soon as the store has seen that writer's part of
+//! the target for every key.
 //!
-//! For example, the source has seen writes 1 to 300 of writer `a`, and the first batch ends at key `k040`. The
-//! store has then seen `a:1..300` for the keys before `k040` and nothing for the rest, so `a` stays in the
-//! deficit until the remaining batches arrive.
+//! For example, the sender has seen writes 1 to 300 of writer `a`, and the first batch ends at key `k040`.
+//! The store has then seen `a:1..300` for the keys before `k040` and nothing for the rest, so `a` stays in
+//! the deficit until the remaining batches arrive.
 
 use super::context::{SEEN_MAX, Seen, WRITERS_MAX};
 use super::delta::{Delta, read};
@@ -20,10 +21,12 @@ use crate::time::Instant;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The target of each writer that the store has not caught up with, by writer number.
+/// The sequence numbers that the store must have seen to complete its first sync, by local writer index. A
+/// writer is removed once the store has caught up with it.
 pub(super) type Deficit = Map<u32, Seen>;
 
-/// A deficit as one node sends it to another.
+/// The wire form of a `Deficit`, which names each writer by node name and generation instead of by local
+/// index.
 #[derive(Serialize, Deserialize)]
 struct Encoded(#[serde(deserialize_with = "read::seen")] Vec<(Writer, Seen)>);
 
@@ -55,7 +58,8 @@ impl Store {
         Ok((merged, Batch { is_first: start.is_empty(), is_progress }))
     }
 
-    /// Returns the number of target dots that the store has not seen for the key range that contains `place`.
+    /// Returns the number of writes that the first sync still has to deliver for the key range that contains
+    /// `place`.
     fn missing_at(&self, place: &str) -> u64 {
         let missing = |(id, target): (&u32, &Seen)| target.at(place).without(self.seen_of(*id).at(place));
         self.deficit.iter().map(|entry| missing(entry).count()).sum()
@@ -66,7 +70,8 @@ impl Store {
         for (writer, seen) in target {
             let id = self.context.id(writer);
             let wanted = self.deficit.or_insert_with(id, Seen::default);
-            // The same bounds as for the context of a batch: they limit the work, and keep the result decodable.
+            // Apply the same size limits as for the causal context in a repair batch. They bound the cost of
+            // the join, and ensure that the deficit can be decoded again after it is saved or sent.
             runs += wanted.len_with(seen) + self.context.get(id).seen.len_with(seen);
             let fits = runs <= 2 * SEEN_MAX && wanted.parts() + seen.parts() <= WRITERS_MAX;
             if fits {
@@ -81,7 +86,8 @@ impl Store {
         Ok(())
     }
 
-    /// Removes a writer from the deficit if the store has seen its whole target.
+    /// Removes writer `id` from the deficit if the store has now seen all writes that it was expecting from
+    /// that writer.
     pub(super) fn shrink_deficit(&mut self, id: u32) {
         if self.deficit.get(&id).is_some_and(|target| target.without(&self.seen_of(id), "").is_empty()) {
             self.deficit.remove(&id);

@@ -1,8 +1,9 @@
 //! The messages that stores exchange.
 //!
 //! A [`Rumor`] broadcasts a write. A [`Question`] is a sync request, which describes the requester's causal
-//! context. A [`Page`] is a repair batch, which responds with the missing writes. A [`Delta`] carries rumors
-//! or a batch, together with a table of writers that its dots refer to by index.
+//! context. A [`Page`] is a repair batch: the response to a sync request, with the writes that the requester
+//! is missing. A [`Delta`] carries rumors or a repair batch. It also has a table of writer IDs, so that each
+//! write can name its writer by a short index.
 //!
 //! The `rumors` and `repair` modules create and apply these messages.
 
@@ -19,41 +20,49 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of writes covered by the rumors of one delta. The engine sends about a thousand at most and
-/// leaves the rest to repair. Rumors are applied one by one.
+/// Maximum number of writes covered by the rumors of one delta. The limit bounds the receiver's work, because
+/// rumors are applied individually. The engine sends about a thousand at most, and leaves further writes to
+/// anti-entropy repair.
 const RUMOR_WRITES_MAX: usize = record::LIST_MAX;
 
-/// Maximum number of writes in one repair batch. An entry without writes counts as one. This is well above
-/// the default `Limits::looked_at`, because batches grow with the size of the context.
+/// Maximum number of writes in one repair batch. An entry without writes counts as one write. The limit is
+/// well above the default of `Limits::looked_at`, because the sender makes batches larger when it has a large
+/// causal context to send with each batch.
 pub(super) const ENTRIES_MAX: usize = 32_768;
 
 /// A set of changes that can be merged into another store.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Delta {
-    /// The writer table. The dots in this delta refer to writers by their index in it.
+    /// The table of writer IDs (node name and generation). Each write in this delta names its writer by an
+    /// index into this table.
     #[serde(deserialize_with = "record::bounded::<WRITERS_MAX, _, _>")]
     pub(super) writers: Vec<Writer>,
-    /// Broadcast writes.
+    /// The writes that are being broadcast, with one rumor for each write or group of coalesced writes.
     #[serde(serialize_with = "record::list::serialize", deserialize_with = "read::rumors")]
     pub(super) rumors: Vec<Rumor>,
-    /// The response to a sync request.
+    /// A repair batch, if this delta is the response to a sync request.
     pub(super) page: Option<Page>,
 }
 
 /// A write to one entry, or several writes to one entry that were coalesced in a send queue.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Rumor {
-    /// The entry key.
+    /// The key of the store entry that was written.
     pub(super) place: Place,
     /// The writes that no other write in this rumor supersedes.
     #[serde(with = "record::list")]
     pub(super) writes: Vec<Sent>,
-    /// Superseded writes that this rumor covers. The receiver marks them as seen and need not wait for them.
+    /// IDs of writes that the rumor's `writes` supersede, and that the receiver marks as seen without having
+    /// to receive them.
     pub(super) passed: Vec<Dot>,
-    /// Older writes that this rumor supersedes. The receiver must have seen them before it applies the rumor.
+    /// IDs of older writes that this rumor supersedes. The receiver buffers the rumor until it has seen all
+    /// of these writes.
     pub(super) replaced: Vec<Dot>,
-    /// Whether the rumor is indivisible. If `false`, it is a chain that can be truncated: a single write that
-    /// replaced only `passed[0]`, which replaced only `passed[1]`, and so on.
+    /// Whether `passed` is unordered, and so must not be truncated.
+    ///
+    /// If `false`, the rumor has a single write and `passed` is its history: the write replaced only
+    /// `passed[0]`, which replaced only `passed[1]`, and so on. A later rumor may then repeat just the start
+    /// of that history.
     pub(super) only_whole: bool,
 }
 
@@ -62,64 +71,74 @@ pub(super) struct Rumor {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[doc(alias = "sync request")]
 pub struct Question {
-    /// The requester. A node uses it to ignore responses that were meant for one of its earlier generations.
+    /// The requester's node name and generation. The response repeats them, so that a restarted node can
+    /// ignore responses to requests from before its restart.
     pub(super) asker: Writer,
     /// The request number, which the response repeats.
     pub(super) number: u32,
     /// The entry key at which the requested range starts. Empty for the start of the store.
     pub(super) start: Arc<str>,
-    /// The requester's context for that range, for each writer that is listed explicitly.
+    /// The sequence numbers that the requester has seen for the keys from `start` onwards, for each writer ID
+    /// that the request lists explicitly.
     #[serde(deserialize_with = "read::seen")]
     pub(super) seen: Vec<(Writer, Seen)>,
-    /// Hashes of the context for all unlisted writers, grouped into buckets. The hash of an empty bucket is
-    /// 0. The list is empty if there are no unlisted writers.
+    /// A summary of the writers that `seen` does not list. They are divided into buckets, and each item is
+    /// the hash of the requester's causal context for one bucket. The hash of an empty bucket is 0. The list
+    /// is empty if `seen` lists every writer.
     #[serde(deserialize_with = "record::bounded::<{ record::LIST_MAX }, _, _>")]
     pub(super) others: Vec<u64>,
-    /// The hash of the requester's contents.
+    /// The hash of all values without a TTL in the requester's store.
     pub(super) contents: u64,
-    /// Whether this request continues a repair that has [`Page::mends`] set.
+    /// Whether this request continues a repair that restores values lost through corruption. See
+    /// [`Page::mends`].
     pub(super) mends: bool,
-    /// Whether any writer may be unlisted. If `false`, only earlier generations of a node can be unlisted, so
-    /// the requester has seen nothing from a writer that is newer than all listed generations of its node.
+    /// Whether `seen` may omit any writer ID. If `false`, `seen` lists at least the latest generation of
+    /// every node that the requester knows. The responder can then conclude that the requester has seen no
+    /// writes from a later generation.
     #[serde(default)]
     pub(super) leaves_out: bool,
 }
 
-/// A repair batch: the response to a sync request, for a prefix of the requested range.
+/// A repair batch: the response to a sync request. It covers the keys from the requested start up to `end`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Page {
-    /// The requester.
+    /// The node name and generation of the requester, copied from the sync request.
     pub(super) asker: Writer,
-    /// The number of the request.
+    /// The number of the sync request that this batch responds to.
     pub(super) number: u32,
     /// The exclusive end of the range that the batch covers. `None` means the end of the store.
     pub(super) end: Option<Arc<str>>,
     /// Whether the entry at `end` was skipped because it is too large for any batch.
     pub(super) skips: bool,
-    /// Whether the two stores have equal contexts but different contents, which indicates a bug or memory
-    /// corruption. `others` then lists all live writes, and the receiver writes again any value that the
-    /// sender has lost.
+    /// Whether the sender and the requester have seen the same writes but store different values, which
+    /// indicates a bug or memory corruption. If so, `others` lists the sender's writes, and the requester
+    /// rewrites any of its own values that the sender has lost.
     pub(super) mends: bool,
     /// The number of values in the sender's store.
     pub(super) len: u64,
-    /// For each writer whose context differs from the requester's: the writer's index, the sender's context
-    /// for this range, and the highest sequence number of a tombstone that the sender may have purged. In the
-    /// first batch, the context covers all keys.
+    /// The sender's causal context, for each writer for which it differs from the requester's.
+    ///
+    /// Each item contains the index in the delta's writer table, the sequence numbers seen in the batch's key
+    /// range, and the highest sequence number of a tombstone that the sender may have purged. In the first
+    /// batch of a repair, the sequence numbers cover all keys.
     #[serde(deserialize_with = "read::context")]
     pub(super) context: Vec<(u32, Seen, u32)>,
-    /// The entries in which the requester is missing a write, each with all of its live writes.
+    /// The entries in which the requester is missing a write. Each entry lists all writes that the sender
+    /// stores under that entry key.
     #[serde(deserialize_with = "read::entries")]
     pub(super) entries: Vec<(Place, Vec<PageWrite>)>,
-    /// The dots of all live writes in the range that are not in `entries`. Present if the requester may have
-    /// missed a purged tombstone, or if `mends` is set.
+    /// The IDs of all writes that the sender stores in the batch's key range, apart from those in `entries`.
+    /// The requester uses the list to detect writes that the sender no longer has. Present only if the
+    /// requester may have missed a purged tombstone, or if `mends` is set.
     #[serde(deserialize_with = "read::others")]
     pub(super) others: Option<Vec<(u32, Runs)>>,
-    /// Whether the sender's own expiry times are unconfirmed, and so depend on its wall clock.
+    /// Whether the sender loaded its expiry times from disk and no peer has confirmed them yet. The TTLs in
+    /// this batch are then only as accurate as the sender's wall clock.
     #[serde(default)]
     pub(super) doubts_ends: bool,
 }
 
-/// A live write in a repair batch.
+/// A write in a repair batch: either the whole write, or only its ID if the requester has seen it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) enum PageWrite {
     /// A write that the requester is missing.
@@ -187,12 +206,12 @@ impl PageWrite {
 }
 
 impl Rumor {
-    /// Returns the dots that this rumor adds to the receiver's context.
+    /// Returns the IDs of the writes that the receiver marks as seen when it applies this rumor.
     pub(super) fn dots(&self) -> impl Iterator<Item = Dot> {
         self.writes.iter().map(|write| write.dot).chain(self.passed.iter().copied())
     }
 
-    /// Returns the dots that this rumor supersedes.
+    /// Returns the IDs of the writes that this rumor supersedes.
     pub(super) fn gone(&self) -> Vec<Dot> {
         self.passed.iter().chain(&self.replaced).copied().collect()
     }
@@ -222,7 +241,8 @@ impl Rumor {
         }
     }
 
-    /// Returns mutable references to all dots, for renumbering their writers.
+    /// Returns mutable references to all write IDs in the rumor, so that the caller can translate their
+    /// writer indexes.
     pub(super) fn dots_mut(&mut self) -> impl Iterator<Item = &mut Dot> {
         let writes = self.writes.iter_mut().map(|write| &mut write.dot);
         writes.chain(&mut self.passed).chain(&mut self.replaced)
@@ -290,7 +310,8 @@ impl Delta {
         }
     }
 
-    /// Removes all references to writers whose table index does not satisfy `is_kept`.
+    /// Removes all references to the writers for which `is_kept` returns `false`. `is_kept` is called with an
+    /// index into the delta's writer table.
     pub(super) fn retain_writers(&mut self, is_kept: impl Fn(u32) -> bool) {
         let is_kept = |dot: &Dot| is_kept(dot.writer);
         for rumor in &mut self.rumors {
@@ -308,10 +329,12 @@ impl Delta {
         page.entries.iter_mut().for_each(|(_, item)| item.retain(|item| is_kept(item.dot().writer)));
     }
 
-    /// Restricts the delta to writes that the writer `only` made to unreserved keys.
+    /// Removes all writes from the delta except those that the writer `only` made to keys outside
+    /// `RESERVED_PREFIX`. This is used for senders that may submit only their own writes, such as browser
+    /// clients.
     ///
-    /// That writer may supersede the writes of other writers, but is not trusted to mark them as seen. Such
-    /// dots therefore move from `passed` to `replaced`.
+    /// Such a sender may supersede the writes of other writers, but is not trusted to mark those writes as
+    /// seen. Their IDs therefore move from `Rumor::passed` to `Rumor::replaced`.
     pub(super) fn restrict(&mut self, only: u32) {
         let is_free = |place: &Place| !place.key().starts_with(RESERVED_PREFIX);
         self.rumors.retain(|rumor| {
@@ -331,7 +354,8 @@ impl Delta {
         }
     }
 
-    /// Maps each table index to the receiver's writer ID in `ids`. Fails if an index is out of range.
+    /// Replaces each index `i` into the delta's writer table with `ids[i]`, the receiver's local index for
+    /// the same writer. Fails if an index is out of range.
     pub(super) fn renumber(&mut self, ids: &[u32]) -> Result<(), InvalidDelta> {
         let renumber = |writer: &mut u32| match ids.get(*writer as usize) {
             Some(id) => {
@@ -377,7 +401,7 @@ impl Delta {
     }
 }
 
-/// Builds the writer table of a delta.
+/// Builds the table of writer IDs for a delta (`Delta::writers`).
 #[derive(Debug, Default)]
 pub(super) struct Table {
     pub(super) writers: Vec<Writer>,
@@ -385,7 +409,8 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// Returns the table index of the writer with the local ID `id`, adding the writer if necessary.
+    /// Returns the position of `writer` in the table, and appends `writer` if it is absent. `id` is the
+    /// store's local index for `writer`.
     pub(super) fn number(&mut self, id: u32, writer: &Writer) -> u32 {
         let Self { writers, numbers } = self;
         *numbers.or_insert_with(id, || {

@@ -56,7 +56,8 @@ fn number(text: &str) -> (bool, String, i64) {
         return (false, String::new(), 0);
     }
     let zeros = all.len() - all.trim_end_matches('0').len();
-    // An exponent that overflows `i64` saturates, so the number differs from its normalised form.
+    // If the exponent overflows `i64`, use `i64::MAX`. The result then differs from that for the normalised
+    // number, so the caller keeps the original text.
     let exponent = exponent.parse::<i64>().unwrap_or(i64::MAX);
     (
         text.starts_with('-'),
@@ -91,7 +92,7 @@ mod tests {
             let raw = RawValue::from_string(written.to_owned()).expect("JSON");
             let value = Value::raw(&raw).expect("small");
             assert_eq!(value.to_raw().get(), expected, "{written}");
-            // `to_json` gives the same result as for a value created by `Value::json`.
+            // The extra digits that `Value::raw` preserves must not affect the result of `to_json`.
             let before = Value::json(&serde_json::from_str(written).expect("JSON")).expect("small");
             assert_eq!(value.to_json(), before.to_json(), "{written}");
         }

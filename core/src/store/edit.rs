@@ -1,8 +1,8 @@
 //! Local writes.
 //!
-//! A local write gets the next sequence number of the local writer and supersedes the live writes of its
-//! entry. It is rejected, leaving the store unchanged, if the key holds another kind of value or a limit
-//! would be exceeded.
+//! A local write gets this store's next sequence number, and supersedes the writes that are stored under the
+//! same entry key. The write is rejected, leaving the store unchanged, if the key holds another kind of value
+//! or a limit would be exceeded.
 
 use super::delta::Rumor;
 use super::entry_key::Place;
@@ -34,13 +34,13 @@ pub enum WriteError {
     /// The increment would overflow the counter's signed 64-bit range.
     #[error("the counter '{0}' would overflow; use a smaller amount")]
     CounterOverflow(Key),
-    /// The set has the maximum number of elements, which is the second field.
+    /// The set already has the maximum number of elements. The fields are the set's key and that maximum.
     #[error("the set '{0}' is full ({1} elements); remove an element first")]
     SetFull(Key, u32),
 }
 
-/// Maximum step from a node's latest generation to that of its next writer. The range makes collisions
-/// unlikely.
+/// Maximum amount by which the generation increases when a store switches to a new writer ID. The increase is
+/// pseudorandom, so two clones of a machine are unlikely to choose the same generation.
 const LEAP: u64 = 1 << 20;
 
 /// The local writes that make up one operation.
@@ -76,7 +76,7 @@ impl Store {
     }
 
     /// Writes several values to a multi-value register as if they were concurrent, superseding all values
-    /// that this node has seen. This allows a conflict to be restored from a backup.
+    /// that this node has seen. Use this to restore a register with conflicting values from a backup.
     pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<Merged, WriteError> {
         self.check_kind(key, Kind::MultiValue)?;
         let place = Place::new(key, Kind::MultiValue, "");
@@ -182,8 +182,8 @@ impl Store {
         let place = Place::new(key, kind, "");
         let standing = self.entry(&place);
         let replaced: Vec<Dot> = standing.iter().map(|write| write.dot).collect();
-        // A lookup takes almost a microsecond in a large store, so skip the second one when overwriting a
-        // value.
+        // An existing value of this kind already shows that the kind is valid. Skip `check_kind` in that
+        // case, because its lookup takes almost a microsecond in a large store.
         if !standing.iter().any(|write| matches!(write.content, Content::Value(_))) {
             self.check_kind(key, kind)?;
         }
@@ -192,10 +192,11 @@ impl Store {
         Ok(self.finish(edit))
     }
 
-    /// Writes a value again, under a new dot, after a peer has lost it without a delete.
+    /// Rewrites the value of the write `lost` under a new write ID, so that it replicates again. This
+    /// restores a value that a peer has lost even though it was never deleted.
     pub(super) fn write_again(&mut self, place: &Place, lost: Dot) -> Option<Rumor> {
         let write = self.entry(place).iter().find(|write| write.dot == lost)?.clone();
-        // A value with a TTL may simply have expired on the peer.
+        // Do not restore tombstones or values with a TTL. The peer may have purged or expired them normally.
         if write.content.is_delete() || write.ends != NEVER {
             return None;
         }
@@ -219,8 +220,11 @@ impl Store {
         ttl.map_or(NEVER, |ttl| self.now + ttl)
     }
 
-    /// Writes a tombstone. A writer has seen every increment of its own counter share, so it does not need to
-    /// record the removed amount for that share.
+    /// Writes a tombstone that supersedes all writes at `place`.
+    ///
+    /// When deleting another writer's counter subtotal, the tombstone records the removed amount, because
+    /// concurrent increments may still arrive. That cannot happen for this store's own subtotal, which gets a
+    /// plain tombstone.
     fn clear(&mut self, edit: &mut Edit, place: &Place) {
         let content = match place.kind() {
             Kind::Counter if place.part() != self.writer().to_string() => {
@@ -232,8 +236,8 @@ impl Store {
         self.write(edit, place, content, ends, self.dots(place));
     }
 
-    /// Confirms deletes of this writer's counter shares by peers. The confirmation replaces their counter
-    /// tombstones with ordinary ones.
+    /// Acknowledges that peers have deleted this store's own counter subtotals, and returns the rumors to
+    /// broadcast. Each acknowledgement replaces a long-lived counter tombstone with an ordinary tombstone.
     pub(super) fn confirm(&mut self, merged: &mut Merged) -> Vec<Rumor> {
         let mut edit = Edit::default();
         for place in core::mem::take(&mut self.unconfirmed) {
@@ -247,7 +251,7 @@ impl Store {
         edit.rumors
     }
 
-    /// Returns the dots of an entry's live writes.
+    /// Returns the IDs of the writes stored under the entry key `place`.
     fn dots(&self, place: &Place) -> Vec<Dot> {
         self.entry(place).iter().map(|write| write.dot).collect()
     }
@@ -270,15 +274,15 @@ impl Store {
         edit.rumors.push(rumor);
     }
 
-    /// Switches to a new writer if the sequence numbers are exhausted, or if another process has written
-    /// under this writer's identity.
+    /// Switches to a new writer ID if the sequence numbers are exhausted, or if another process has written
+    /// under the current writer ID.
     pub(super) fn renew_writer_if_exhausted(&mut self) {
         if self.sequence >= SEQUENCE_MAX || self.context.get(self.own).seen.last() > self.sequence {
             self.renew_writer();
         }
     }
 
-    /// Switches to a new writer.
+    /// Switches to a new writer ID with a later generation, and restarts the sequence numbers.
     pub(super) fn renew_writer(&mut self) {
         let writer = self.next_writer(&self.writer().clone());
         (self.own, self.sequence) = (self.context.id(&writer), 0);
@@ -287,14 +291,16 @@ impl Store {
         }
     }
 
-    /// Returns a writer whose generation is later than all known generations of its node. The step depends on
-    /// the time, so two clones of a machine are unlikely to choose the same writer.
+    /// Returns a writer ID with the same node name as `writer`, and a generation later than all known
+    /// generations of that node. The increase is derived from the current time, so two clones of a machine
+    /// are unlikely to choose the same generation.
     pub(super) fn next_writer(&self, writer: &Writer) -> Writer {
         let now = self.unix(self.now).as_micros();
         let mixed = chain(chain(now, writer.generation.0), self.context.hash());
         let mut generation = self.context.last_generation(&writer.node).unwrap_or_default();
         loop {
-            // The generation wraps around only if a peer has claimed one near the maximum.
+            // The addition wraps around only if a peer has reported a generation near `u64::MAX` for this
+            // node.
             generation = Generation(generation.0.wrapping_add(1 + mixed % LEAP));
             let next = Writer { node: writer.node.clone(), generation };
             if self.context.find(&next).is_none() {

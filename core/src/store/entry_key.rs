@@ -1,8 +1,9 @@
 //! Entry keys, which identify where in the store a write is stored.
 //!
-//! An entry key consists of the user's key, the kind of its value and, for sets and counters, a part. Each
-//! set element and each writer's share of a counter is a separate entry, so the size of an entry does not
-//! grow with the set or the cluster. Entry keys sort in the same order as user keys.
+//! An entry key consists of the user's key, the kind of its value and, for sets and counters, a suffix called
+//! the *part*. The part is a set element, or the ID of the writer whose counter subtotal the entry stores.
+//! Each element and each subtotal is thus a separate entry, so the size of an entry does not grow with the
+//! set or the cluster. Entry keys sort in the same order as user keys.
 
 use super::value::Value;
 use crate::id::de_text;
@@ -18,13 +19,15 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 /// The key of one store entry.
 ///
 /// It is encoded as a single string: the user's key, a zero byte (which keys cannot contain), a digit for the
-/// kind, and the part.
+/// kind of value, and a suffix. The suffix is the element for a set, the writer ID for a counter, and empty
+/// otherwise.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "entry key")]
 pub struct Place(Arc<str>);
 
 impl Place {
-    /// Creates an entry key. `part` is empty for registers and multi-value registers.
+    /// Creates an entry key. `part` is the encoded element for a set, the writer ID for a counter, and empty
+    /// for registers and multi-value registers.
     pub(super) fn new(key: &Key, kind: Kind, part: &str) -> Self {
         let mut text = Self::group_text(key.as_str(), kind);
         text.push_str(part);
@@ -85,7 +88,8 @@ impl Place {
         &self.0[..self.zero() + 2]
     }
 
-    /// Returns the part, which identifies a set element or the owner of a counter share.
+    /// Returns the suffix after the key and kind: the encoded element for a set, or the writer ID for a
+    /// counter.
     pub(super) fn part(&self) -> &str {
         &self.0[self.zero() + 2..]
     }
@@ -135,6 +139,6 @@ impl<'de> Deserialize<'de> for Place {
     }
 }
 
-/// Maximum length of the kind and the part, in bytes: the kind digit, a type tag and the largest element in
-/// hexadecimal.
+/// Maximum length of an entry key after its zero byte, in bytes. This allows for the kind digit, a type tag
+/// and the largest set element in hexadecimal.
 const PART_BYTES_MAX: usize = 2 + 2 * super::value::ELEMENT_BYTES_MAX;

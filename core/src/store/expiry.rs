@@ -1,13 +1,17 @@
 //! Expiry of values and garbage collection of tombstones.
 //!
-//! Each node does both independently, in bounded steps. An expired value becomes a tombstone. Otherwise a
-//! peer could resurrect the value that it had replaced.
+//! Each node does both independently, in bounded steps. An expired value becomes a tombstone instead of being
+//! removed. Without the tombstone, a peer that missed the expired write could bring back the older value that
+//! the write had replaced.
 //!
-//! A tombstone is purged after a day by default, or earlier if tombstones outnumber values, because listing
-//! the live writes is then cheaper. Only the highest purged sequence number of each writer is kept. A peer
-//! that may have missed a purged tombstone receives repair batches that list all live writes, and deletes the
-//! writes that the sender has seen but does not list. Nodes therefore need no acknowledgements to purge a
-//! tombstone, and a member can be offline for any length of time.
+//! Repair can convey a delete in two ways: by sending its tombstone, or by listing all stored writes, so that
+//! the peer can see which are absent. A tombstone is purged after a day by default. It is purged earlier if
+//! tombstones outnumber values, because the listing is then cheaper.
+//!
+//! The store remembers only the highest purged sequence number of each writer. A peer that may have missed a
+//! purged tombstone receives the listing, and deletes the writes that the sender has seen but does not list.
+//! Nodes therefore need no acknowledgements to purge a tombstone, and a member can be offline for any length
+//! of time.
 
 use super::entry_key::Place;
 use super::write::{Content, Dot, Write};
@@ -18,7 +22,8 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 impl Store {
-    /// Returns the next time at which a value expires, a tombstone can be purged or a confirmation times out.
+    /// Returns the next time at which a value expires, a tombstone can be purged, or the store stops waiting
+    /// for a peer to confirm its writes or expiry times.
     pub(super) fn ends_at(&self) -> Option<Instant> {
         let next = [self.expiring.first(), self.deletes.first(), self.taken.first()];
         let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.doubt.deadline());
@@ -32,10 +37,10 @@ impl Store {
         self.deletes.first().filter(|_| is_more).map(|(_, dot)| *dot)
     }
 
-    /// Expires values and purges tombstones that are due, and returns the visible changes.
+    /// Expires values and purges tombstones that are due, and returns the changes that readers can see.
     ///
-    /// One call processes at most `Limits::ended_at_once` writes. If more are due, the next deadline is
-    /// already in the past.
+    /// One call processes at most `Limits::ended_at_once` writes. If more are due, `ends_at` returns a time
+    /// that has already passed, so the caller calls this function again.
     pub(super) fn expire_until(&mut self, now: Instant) -> Vec<Change> {
         self.advance_time(now);
         let mut changes = Vec::new();
@@ -59,8 +64,10 @@ impl Store {
         changes
     }
 
-    /// Replaces an expired value with a tombstone that has the same dot. A counter needs no removed amount,
-    /// because late increments of the same run expire at the same time.
+    /// Replaces the expired write `dot` with a tombstone that has the same write ID.
+    ///
+    /// Unlike a deleted counter, an expired counter needs no record of the removed amount. A delayed
+    /// increment has the same expiry time as the total that it continues, so it expires too.
     pub(super) fn end(&mut self, dot: Dot) -> Option<Change> {
         let (place, write) = self.find(dot)?;
         let content = Content::Deleted;
@@ -71,9 +78,11 @@ impl Store {
         change
     }
 
-    /// Purges a tombstone, unless it records a removed amount that still applies to a live counter total.
+    /// Purges the tombstone `dot`. A counter tombstone is kept for another retention period if its removed
+    /// amount must still be subtracted from a stored total.
     ///
-    /// A replica that has missed the tombstone later infers the delete from a listing of all live writes.
+    /// A replica that has missed the tombstone still learns of the delete: repair sends it a list of all
+    /// stored writes, from which the deleted write is absent.
     pub(super) fn purge(&mut self, dot: Dot) {
         let Some((place, write)) = self.find(dot) else { return };
         self.change(&place, &[dot], Vec::new());

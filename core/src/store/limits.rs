@@ -1,5 +1,5 @@
-//! The store's limits. They are values rather than constants, so that tests and simulations can choose small
-//! ones and reach them often.
+//! The store's limits. They are fields rather than constants, so that tests and simulations can set low
+//! limits and reach them often.
 
 use crate::time::Duration;
 use serde::{Deserialize, Serialize};
@@ -14,42 +14,50 @@ pub struct Limits {
     /// Maximum size of an entry in a repair batch, in bytes. The default of 8 MiB allows about a hundred
     /// concurrent values of the maximum size.
     pub entry_bytes: u32,
-    /// Maximum number of entries scanned for one repair batch. The default of 20,000 takes a few
+    /// Maximum number of entries scanned for one repair batch. Scanning the default of 20,000 takes a few
     /// milliseconds.
     pub looked_at: u32,
-    /// Maximum number of recent rumors that are remembered. The default of 16,384 covers more than a thousand
-    /// per second.
+    /// Maximum number of recent rumors that are remembered in order to detect duplicates. Rumors are
+    /// remembered for ten seconds, so the default of 16,384 allows for more than a thousand rumors per
+    /// second.
     pub heard: u32,
-    /// Maximum number of preceding writes that a rumor names in addition to its own. With the default of 3
-    /// and a loss rate of 0.1%, a rumor almost never has to wait for a lost predecessor.
+    /// Maximum number of earlier writes to the same key that a rumor reports as superseded, so that the
+    /// receiver need not wait for them. With the default of 3 and a message loss rate of 0.1%, a rumor almost
+    /// never has to wait for a lost earlier write.
     pub told_again: u32,
-    /// Maximum number of rumors that wait for the writes that they supersede. The default is 1,024.
+    /// Maximum number of rumors that are buffered because they arrived before a write that they supersede.
+    /// The default is 1,024.
     pub waiting: u32,
     /// Maximum number of outstanding sync requests. The default of 32 covers several seconds on a slow link.
     pub questions: u32,
-    /// Maximum total number of writers in the outstanding sync requests, excluding the last four requests.
-    /// The default of 262,144 takes about 20 MB.
+    /// Maximum total number of writer IDs listed in the outstanding sync requests. Above it, the oldest
+    /// requests are discarded, but the last four are always kept. The default of 262,144 takes about 20 MB.
     pub asked_of: u32,
-    /// Maximum number of past generations that every sync request lists individually. Above the default of
-    /// 100, group hashes are smaller than the list.
+    /// Maximum number of past node generations that every sync request lists individually. If there are more,
+    /// the request summarises them as hashes (see `groups`). Above the default of 100, the hashes are smaller
+    /// than the list.
     pub named: u32,
-    /// Number of hash groups for the writers that a sync request does not list. With the default of 256 and
-    /// 40,000 generations, a group has about 150, so listing one group costs as much as sending all hashes.
+    /// Number of hash buckets that summarise the writer IDs that a sync request does not list. If a bucket's
+    /// hash differs between two nodes, its writer IDs must be listed. With the default of 256 and 40,000
+    /// writer IDs, a bucket has about 150, so listing one bucket costs as much as sending all hashes.
     pub groups: u32,
-    /// Maximum number of tombstones in excess of one per live value. Tombstones only make repair cheaper, and
-    /// above this number it is cheaper to list the live values. The default is 256.
-    pub deletes: u32,
-    /// How long a tombstone is kept, in microseconds. A node that was away for less time is repaired faster.
-    /// The default is 24 hours.
-    pub deletes_us: Duration,
-    /// How long a counter tombstone is kept if the share's writer never confirms it, in microseconds. The
-    /// default is 30 days.
+    /// Maximum number by which tombstones may outnumber values before the oldest tombstones are purged. The
+    /// default is 256.
     ///
-    /// This must exceed the longest partition. An increment that arrives later can count too much, and by
-    /// different amounts on different nodes.
+    /// Repair can convey deletes either as tombstones or as a list of the remaining values. Above this limit,
+    /// the list is cheaper.
+    pub deletes: u32,
+    /// How long a tombstone is kept, in microseconds. The default is 24 hours. A node that was offline for
+    /// longer still learns of all deletes, but takes longer to catch up.
+    pub deletes_us: Duration,
+    /// How long the tombstone of a deleted counter is kept if the node that made the increments never
+    /// acknowledges the delete, in microseconds. The default is 30 days.
+    ///
+    /// This must exceed the longest network partition. An increment that arrives after the tombstone is
+    /// purged can bring back the deleted amount, and nodes can then disagree about the counter's value.
     pub counters_us: Duration,
-    /// Maximum number of values expired or tombstones collected in one step. The default of 250 takes one or
-    /// two milliseconds.
+    /// Maximum number of values expired or tombstones collected in one step. A step with the default of 250
+    /// takes one or two milliseconds.
     pub ended_at_once: u32,
     /// Maximum number of elements in a set. The default is 10,000. For larger collections, use one key per
     /// element.

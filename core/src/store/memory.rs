@@ -1,13 +1,14 @@
 //! An estimate of the store's heap memory, and early tombstone collection under a memory limit.
 //!
-//! The estimate is updated on every change, so reading it takes constant time. It models a 64-bit target and an
-//! allocator with size classes, and is the same on all platforms. It assumes that B-tree nodes are about half full,
-//! which is the case when keys are inserted in order. Caches whose size is bounded by [`Limits`](super::Limits) are not
-//! included.
+//! The estimate is updated on every change, so reading it takes constant time. It models a 64-bit target and
+//! an allocator with size classes, and is the same on all platforms. It assumes that B-tree nodes are about
+//! half full, which is the case when keys are inserted in order. Caches whose size is bounded by
+//! [`Limits`](super::Limits) are not included.
 //!
-//! A tombstone takes about as much memory as a small value, so deleting small values frees nothing at first. Tombstones
-//! only make repair cheaper, however, and can be collected at any time. They are therefore counted separately, and the
-//! oldest are collected when the values need the space.
+//! A tombstone takes about as much memory as a small value, so deleting small values frees nothing at first.
+//! However, deletes still replicate without tombstones, only less efficiently, so tombstones can be collected
+//! at any time. They are therefore counted separately, and the oldest are collected when the values need the
+//! space.
 
 use super::Store;
 use super::entry_key::Place;
@@ -25,13 +26,14 @@ const EXPIRY_BYTES: usize = 40;
 /// Bytes per set or counter in `Store::groups`, without its name.
 const GROUP_BYTES: usize = 112;
 
-/// Bytes per known writer in the causal context.
+/// Estimated bytes per known writer ID in the causal context.
 const WRITER_BYTES: usize = 256;
 
-/// Tombstones may always use the memory limit divided by this number, so that a full store keeps its most recent ones.
+/// Tombstones may always use `1 / TOMBSTONE_DIVISOR` of the memory limit, so that even a full store keeps its
+/// most recent tombstones.
 const TOMBSTONE_DIVISOR: usize = 16;
 
-/// Running totals of the estimate, in bytes.
+/// Running totals of the store's estimated memory use, and the memory limit, in bytes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Memory {
     live: usize,
@@ -56,7 +58,8 @@ impl Memory {
         self.live -= GROUP_BYTES + arc_bytes(name.len());
     }
 
-    /// The tombstone of a counter ([`Content::Taken`]) cannot be collected early, so it counts as live.
+    /// Returns the running total that accounts for `write`. A counter tombstone ([`Content::Taken`]) cannot
+    /// be collected early, so it is counted with the values.
     fn total_for(&mut self, write: &Write) -> &mut usize {
         if matches!(write.content, Content::Deleted) { &mut self.tombstones } else { &mut self.live }
     }
@@ -105,8 +108,8 @@ impl Store {
         self.is_element(&Place::of_element(key, element))
     }
 
-    /// Returns `true` if this store's writer has a share of the counter under `key`. An increment then replaces that
-    /// share and needs no additional memory.
+    /// Returns `true` if the counter under `key` already has a subtotal for this store's writer ID. An
+    /// increment then overwrites that subtotal and needs no additional memory.
     pub fn has_counter_share(&self, key: &Key) -> bool {
         let place = Place::new(key, Kind::Counter, &self.writer().to_string());
         self.entry(&place).iter().any(|write| matches!(write.content, Content::Total { .. }))
@@ -119,7 +122,8 @@ impl Store {
         self.deletes.first().filter(|_| self.tombstone_memory() > allowed).map(|(_, dot)| *dot)
     }
 
-    /// Collects one batch of excess tombstones.
+    /// Purges the oldest tombstones while tombstones use more memory than allowed, up to
+    /// `Limits::ended_at_once` per call.
     pub(super) fn collect_excess_tombstones(&mut self) {
         for _ in 0..self.limits.ended_at_once {
             let Some(dot) = self.excess_tombstone() else { break };

@@ -1,9 +1,13 @@
 //! The replicated store: a map of CRDTs that every node can write and whose replicas converge.
 //!
 //! All kinds of value share one rule: **a key holds the writes that no other write has superseded**, called
-//! its live writes. A register returns the latest of them, and a multi-value register returns all. A set
-//! contains an element if an add of it is live, and a counter is the sum of its live shares. A delete writes
-//! a tombstone.
+//! its live writes. A register returns the latest live write, and a multi-value register returns all live
+//! writes. A set contains an element if a write that added the element is live. A counter is the sum of its
+//! live *shares*, where a share is one writer's subtotal. A delete writes a tombstone.
+//!
+//! A *writer* is one start of one node. Its *writer ID* ([`Writer`]) consists of the node's name and
+//! generation. Each write is identified by a *dot*, which is a writer ID and a sequence number. The *causal
+//! context* is the set of dots that a replica has seen.
 //!
 //! This file defines the map and `Store::change`, through which every modification goes. Read the other
 //! modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
@@ -19,7 +23,7 @@
 //!    tombstones, each with its expiry time.
 //! 4. Every live write is in the causal context or is unconfirmed.
 //! 5. `groups`, `len`, `bytes` and `contents` match the entries, and no entry is empty.
-//! 6. The hash and the count of the context match the writes seen from each writer.
+//! 6. The cached hash and write count of the causal context match the writes seen from each writer.
 
 mod runs;
 mod context;
@@ -78,7 +82,8 @@ use sync_request::Questions;
 use unconfirmed::Unconfirmed;
 use write::{Dot, NEVER, Siblings, Write};
 
-/// Smallest step of the system clock after which expiry times are saved again.
+/// If the system clock jumps by at least this much, expiry times are saved to disk again. They are stored as
+/// system time, so a jump makes the saved times wrong.
 const CLOCK_STEP_MIN: Duration = Duration::from_secs(1);
 
 /// The effect of a write or a merge on a store.
@@ -110,7 +115,7 @@ pub type Merged = state::Merged<Delta>;
 #[derive(Debug, Clone)]
 pub struct Store {
     limits: Limits,
-    /// Index of the local writer in `context`.
+    /// Index in `context` of the writer ID under which this store makes its own writes.
     own: u32,
     /// Sequence number of the last local write.
     sequence: u32,
@@ -121,20 +126,22 @@ pub struct Store {
     unix_ahead: i64,
     context: Shared<Context>,
     entries: Shared<BTreeMap<Place, Siblings>>,
-    /// The entry key of each live write. Repair uses it to find the writes that a peer is missing without a
-    /// scan.
+    /// Maps the ID (dot) of each stored write to its entry key. Anti-entropy repair uses this index to find
+    /// the writes that a peer is missing without scanning all entries.
     standing: Shared<BTreeMap<Dot, Place>>,
     /// Values with a TTL, ordered by expiry time.
     expiring: Shared<BTreeSet<(Instant, Dot)>>,
     /// Tombstones, ordered by the time at which they may be collected.
     deletes: Shared<BTreeSet<(Instant, Dot)>>,
-    /// Counter tombstones, in the same order. These must not be collected early.
+    /// Tombstones of deleted counters, ordered by the time at which they may be collected. Unlike ordinary
+    /// tombstones, they must not be collected early.
     taken: Shared<BTreeSet<(Instant, Dot)>>,
-    /// Local counter shares that peers have deleted since the last message.
+    /// Entry keys of this node's counter subtotals that a peer has deleted. `Store::confirm` acknowledges
+    /// these deletes after the current message has been merged.
     unconfirmed: Vec<Place>,
-    /// Totals of each set and counter.
+    /// The element count of each set and the sum of each counter, by entry key prefix.
     groups: Shared<BTreeMap<Arc<str>, Group>>,
-    /// Number of readable values.
+    /// Number of values that are visible to reads. A whole set or counter counts as one value.
     len: usize,
     /// Total size of the entry keys and values, in bytes.
     bytes: usize,
@@ -149,30 +156,33 @@ pub struct Store {
     doubt: Unconfirmed,
 }
 
-/// The totals of a counter or set, whose shares or elements are separate entries.
+/// Cached totals of one counter or set. Each set element and each writer's counter subtotal is a separate
+/// entry, so computing these totals would need a scan.
 #[derive(Debug, Clone, Default)]
 struct Group {
-    /// Number of readable shares or elements.
+    /// Number of visible elements in a set, or of visible per-writer subtotals in a counter.
     parts: u32,
     /// The value of a counter.
     sum: i128,
 }
 
-/// The contribution of one entry to a read. Equal contributions give equal reads.
+/// A summary of what one entry contributes to the value of its key. Comparing the summaries from before and
+/// after a write shows whether readers can see a change.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct VisibleValue {
     is_visible: bool,
-    /// The amount of a counter share.
+    /// The amount that the entry adds to its counter, or 0 if it does not belong to a counter.
     sum: i64,
     /// Hash of the writes that a read returns.
     hash: u64,
 }
 
 impl Store {
-    /// Creates an empty store whose local writer is `node` in `generation`.
+    /// Creates an empty store that writes under the writer ID formed by `node` and `generation`.
     ///
-    /// The node must never have written in this generation. Because every start uses a new writer, no
-    /// sequence number is reused, even if the node starts from an old copy of its disk.
+    /// The node must never have written in this generation. Writes are identified by writer ID and sequence
+    /// number, so a new generation for every start keeps them unique, even if the node starts from an old
+    /// copy of its disk.
     pub fn new(node: NodeId, generation: Generation) -> Self {
         Self::with_limits(Writer { node, generation }, Limits::default())
     }
@@ -211,15 +221,16 @@ impl Store {
         }
     }
 
-    /// Returns the identity under which this store writes.
+    /// Returns the writer ID (node name and generation) under which this store makes its own writes.
     pub fn writer(&self) -> &Writer {
         &self.context.get(self.own).writer
     }
 
     /// Returns the total size of all keys and values, in bytes.
     ///
-    /// A key counts once for each of its concurrent values, set elements or counter shares. Tombstones do not
-    /// count. Small values take many times this much memory; see [`Store::memory`].
+    /// A key counts once for each of its concurrent values, set elements or per-writer counter subtotals.
+    /// Tombstones do not count. Bookkeeping is not included either, so a store of small values uses many
+    /// times this much memory; see [`Store::memory`].
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -234,15 +245,18 @@ impl Store {
         Instant::from_micros(at.as_micros().saturating_add_signed(self.unix_ahead))
     }
 
-    /// Records the current system time. It determines write timestamps, and the expiry of values that were
-    /// loaded from disk and not yet confirmed by a peer. All other timing uses the monotonic clock.
+    /// Records the current system time, `unix`.
+    ///
+    /// System time is used for write timestamps, and to expire values that were loaded from disk until a peer
+    /// reports their remaining TTL. All other timing uses the monotonic clock.
     pub(crate) fn set_unix(&mut self, unix: Instant, now: Instant) {
         self.advance_time(now);
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
         let by = core::mem::replace(&mut self.unix_ahead, ahead).abs_diff(ahead);
         self.follow_clock();
         if by >= CLOCK_STEP_MIN.as_micros() {
-            // Expiry times are stored on disk as system time.
+            // Expiry times are stored on disk as system time, so the clock jump has made them wrong. Mark
+            // every value with a TTL to be saved again.
             let ends = self.expiring.iter().filter_map(|(_, dot)| self.standing.get(dot));
             ends.for_each(|place| self.unsaved.note_place(place));
         }
@@ -253,19 +267,21 @@ impl Store {
         self.now = self.now.max(now);
     }
 
-    /// Returns the live writes of an entry.
+    /// Returns the writes stored under the entry key `place`. Superseded writes are not stored.
     fn entry(&self, place: &Place) -> &[Write] {
         self.entries.get(place).map_or(&[], |entry| entry)
     }
 
-    /// Removes the writes with the dots in `gone` from an entry and adds `more`, which must not contain those
-    /// dots. Every addition or removal of a live write goes through this function.
+    /// Updates the entry at `place`: removes the writes whose IDs are in `gone`, and adds the writes in
+    /// `more`. No write may be in both lists. Every addition or removal of a stored write goes through this
+    /// function.
     fn change(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
         self.unsaved.note_place(place);
         more.iter().for_each(|write| self.note_write(place, write));
         let entry = self.entries.entry(place.clone());
         for write in &more {
-            // Share the map's copy of the key. An overwrite would otherwise keep a second copy alive.
+            // Index the write under the entry key that `entries` already owns. Cloning `place` instead would
+            // keep a second allocation of the same string alive after an overwrite.
             self.standing.insert(write.dot, entry.key().clone());
         }
         let entry = entry.or_default();
@@ -280,10 +296,10 @@ impl Store {
         (before != after).then(|| Change { key: Key::stored(place.key()), kind: place.kind() })
     }
 
-    /// Retains those of the received writes that may be stored at `place`.
+    /// Filters the received writes in `came`, keeping those that may be stored under the entry key `place`.
     ///
-    /// A dot can belong to only one entry. If a faulty peer sends it for two, the smaller entry key keeps it,
-    /// so that all replicas make the same choice.
+    /// A write ID (dot) can belong to only one entry. If a faulty peer uses the same dot in two entries, the
+    /// entry with the smaller key keeps the write, so that all replicas make the same choice.
     fn claim<W>(&mut self, place: &Place, came: &mut Vec<W>, dot: fn(&W) -> Dot, changes: &mut Vec<Change>) {
         let (are_several, mut met) = (came.len() > 1, BTreeSet::new());
         came.retain(|write| {
@@ -293,7 +309,9 @@ impl Store {
                 Some(other) => {
                     let is_lesser = *place < other;
                     if other != *place {
-                        // If the disk has both entries, it must drop the one that loses.
+                        // Two entries use the same write ID, and both may already be on disk. Mark the entry
+                        // with the larger key as changed, so that the next save removes its copy of the
+                        // write.
                         self.unsaved.note_always(if is_lesser { &other } else { place });
                     }
                     if is_lesser {

@@ -36,7 +36,7 @@ pub enum Reading<'a> {
         value: &'a Value,
         /// The hybrid logical clock timestamp of the write.
         stamp: Hlc,
-        /// The writer that made the write.
+        /// The name and generation of the node that wrote the value.
         author: &'a Writer,
         /// The wall-clock time at which the value expires, or `None` if it has no TTL.
         expires: Option<Instant>,
@@ -48,7 +48,8 @@ pub enum Reading<'a> {
     },
     /// A multi-value register. It has several values if it was written concurrently.
     MultiValue {
-        /// The values that have not been superseded, each with its writer.
+        /// The values that have not been superseded, each with the name and generation of the node that wrote
+        /// it.
         values: Vec<(&'a Value, &'a Writer)>,
     },
     /// An add-wins set.
@@ -77,8 +78,8 @@ fn values(entry: &[Write]) -> impl Iterator<Item = (&Write, &Value)> {
     })
 }
 
-/// Returns the winning write of a register: the one with the latest timestamp, with ties broken by the dot.
-/// The result does not depend on which peer delivered the write.
+/// Returns the winning write of a register, which is the write with the latest timestamp. Ties are broken by
+/// writer ID and then by sequence number, so all replicas choose the same write.
 fn latest<'a>(entry: &'a [Write], context: &Context) -> Option<(&'a Write, &'a Value)> {
     values(entry).max_by(|(a, _), (b, _)| a.stamp.cmp(&b.stamp).then_with(|| context.compare(a.dot, b.dot)))
 }
@@ -159,7 +160,8 @@ impl Store {
         })
     }
 
-    /// Returns the sequence number of the local writer's latest write, or 0 if it has not written.
+    /// Returns the sequence number of the latest write under this store's current writer ID, or 0 if there is
+    /// none.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn sequence(&self) -> u32 {
         self.sequence
@@ -188,13 +190,14 @@ impl Store {
         self.context.find(writer).map_or(0, |id| self.seen_of(id).up_to())
     }
 
-    /// Returns all known writers of `node`.
+    /// Returns all known writer IDs of `node`, one for each generation.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn writers_of<'a>(&'a self, node: &'a NodeId) -> impl Iterator<Item = &'a Writer> {
         self.context.iter().map(|(_, known)| &known.writer).filter(move |writer| writer.node == *node)
     }
 
-    /// Returns the number of values that were written again because a peer had lost them without a delete.
+    /// Returns the number of values that this store has rewritten because a peer had lost them even though
+    /// they were never deleted.
     ///
     /// A non-zero result indicates a bug or memory corruption.
     #[doc(alias = "restored")]
@@ -222,7 +225,8 @@ impl Store {
         let start = question.map_or("", |question| &question.start);
         let places = self.entries.range::<str, _>((Bound::Included(start), Bound::Unbounded));
         let lacking = places.filter(|(place, entry)| entry.iter().any(|write| lacks(place, write)));
-        // The entries of one value are adjacent.
+        // A set or counter consists of several adjacent entries. Count only the first, so that each value
+        // counts once.
         let mut group = "";
         lacking.filter(|(place, _)| core::mem::replace(&mut group, place.group()) != place.group()).count()
             as u64
@@ -280,14 +284,15 @@ impl Store {
         self.entry(place).iter().any(|write| write.content == Content::Element)
     }
 
-    /// Returns the sequence numbers seen from the writer that owns the counter share at `place`.
+    /// Returns the sequence numbers seen from the writer whose counter subtotal is stored at `place`.
     pub(super) fn seen_of_owner(&self, place: &Place) -> Runs {
         let total = self.entry(place).iter().find(|write| matches!(write.content, Content::Total { .. }));
         let seen = total.map(|write| self.context.get(write.dot.writer).seen.at(place.as_str()));
         seen.cloned().unwrap_or_default()
     }
 
-    /// Returns the entries that make up one value.
+    /// Returns the entries that make up the value of kind `kind` under `key`. A set or counter can have
+    /// several.
     fn parts(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&Place, &[Write])> {
         let group = Place::group_text(key, kind);
         let places = self.entries.range::<str, _>((Bound::Included(group.as_str()), Bound::Unbounded));

@@ -2,22 +2,23 @@
 //!
 //! The requester sends a sync request (`Question`) with its causal context and a cursor. The responder walks
 //! its entries in key order from that cursor, and returns a batch (`Page`) of limited size. The batch
-//! contains the entries in which the requester is missing a write, and the responder's context for each
-//! writer that differs from the request. The requester then:
+//! contains the entries in which the requester is missing a write, and the responder's causal context
+//! wherever it differs from the requester's. The requester then:
 //!
 //! 1. stores the writes that it has not seen;
-//! 2. removes its own writes to those entries that the responder has seen but no longer stores;
-//! 3. adds the responder's context to its own, but only for the key range of the batch;
+//! 2. removes from those entries any write that the responder has seen but no longer stores;
+//! 3. adds the responder's causal context to its own, but only for the key range of the batch;
 //! 4. advances its cursor to the end of the batch.
 //!
-//! After each batch, the context claims only writes that have been applied. The responder keeps no session
-//! state, so a repair can continue with any peer after a lost link or a crash, and both stores can accept
-//! writes in the meantime. A small difference needs only one batch. An entry that is too large for any batch
-//! is skipped, and is not marked as seen.
+//! After each batch, the requester's causal context contains only writes that have been applied. The
+//! responder keeps no session state, so a repair can continue with any peer after a lost link or a crash, and
+//! both stores can accept writes in the meantime. A small difference needs only one batch. An entry that is
+//! too large for any batch is skipped, and is not marked as seen.
 //!
 //! # Example
 //!
-//! The requester has seen `a:1..=3`, and the responder has seen `a:1..=5`. Each batch has room for one entry.
+//! The requester has seen `a:1..=3` (writes 1 to 3 of writer `a`), and the responder has seen `a:1..=5`. Each
+//! batch has room for one entry.
 //!
 //! ```text
 //! key      requester   responder
@@ -55,18 +56,19 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-/// The progress of this store's repair.
+/// The progress of the anti-entropy repair that fetches missing writes for this store.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Repair {
     /// The entry key at which the next request starts. Empty for the start of the store.
     pub(super) cursor: Arc<str>,
-    /// See [`Page::mends`].
+    /// Whether the current repair restores values that were lost through corruption. See [`Page::mends`].
     pub(super) mends: bool,
     /// The number of values that were written again because a peer had lost them.
     pub(super) mended: u64,
 }
 
-/// Sets of sequence numbers by writer ID, usually the writes that the requester is missing.
+/// Sets of sequence numbers by local writer index. Usually these identify the writes that the sender of a
+/// sync request is missing.
 type Lacking = Map<u32, Runs>;
 
 fn lacks(lacking: &Lacking, dot: Dot) -> bool {
@@ -89,7 +91,8 @@ pub(super) fn by_writer(mut dots: Vec<Dot>) -> Vec<(u32, Runs)> {
 impl Store {
     /// Returns the next batch of writes that the sender of `question` is missing.
     ///
-    /// Returns `None` if the request is ambiguous. The caller then sends this store's own request instead.
+    /// Returns `None` if the hashes in the request are not enough to determine which writes are missing. The
+    /// caller then responds with this store's own sync request, which lists the writers in question.
     pub(super) fn answer(&self, question: &Question, now: Instant) -> Option<Part<Delta>> {
         let (start, theirs) = (&*question.start, self.theirs(question));
         if theirs.is_unclear {
@@ -97,7 +100,8 @@ impl Store {
         }
         let (mut lacking, mut differing, mut may_lack_purged) = (Lacking::new(), Vec::new(), false);
         for (id, seen) in theirs.seen {
-            // Include unconfirmed writes, because they may supersede writes that the requester still has.
+            // `seen_of` includes the writes that this store has not confirmed yet. They must be sent too,
+            // because they may supersede writes that the requester still has.
             let known = self.seen_of(id);
             if known.is_same(seen, start) {
                 continue;
@@ -121,7 +125,8 @@ impl Store {
             doubts_ends: self.doubt.is_expiry_open(),
         };
         self.fill(&mut page, start, &lacking, 32 * differing.len(), now);
-        // The first batch carries the context for all keys, which a starting node records as its target.
+        // The first batch carries the causal context for all keys, not only for its own key range. A starting
+        // node uses it to learn which writes its first sync must deliver.
         let end = page.end.clone().filter(|_| !start.is_empty());
         let context = |id| (id, self.seen_of(id).between(start, end.as_deref()), self.context.get(id).purged);
         page.context = differing.into_iter().map(context).collect();
@@ -130,10 +135,11 @@ impl Store {
         Some(Part { delta: self.address(page, question), writes })
     }
 
-    /// Adds entries with missing writes to `page` until a size or scan limit is reached, and sets the end of
-    /// its range.
+    /// Adds the entries that contain a write in `lacking` to `page`, in key order from `start`. If a size or
+    /// scan limit is reached, stops and sets `page.end`.
     fn fill(&self, page: &mut Page, start: &str, lacking: &Lacking, context_bytes: usize, now: Instant) {
-        // The context cannot be split across batches, so scale the batch with it to limit the overhead.
+        // Every batch repeats the causal context. Allow at least four times its size for entries, so that a
+        // large causal context does not dominate the transfer.
         let room = (self.limits.page_bytes as usize).max(4 * context_bytes);
         let few = if page.others.is_none() { self.find_few(lacking, start) } else { None };
         let places: Box<dyn Iterator<Item = (&Place, &Siblings)>> = match &few {
@@ -178,8 +184,8 @@ impl Store {
         page.others = page.others.take().map(|_| by_writer(others));
     }
 
-    /// Looks up the entries of the missing writes in the dot index. Returns `None` if there are so many that
-    /// scanning the entries is as fast.
+    /// Returns the entry keys of the writes in `lacking`, from `start` onwards, by looking up each write ID.
+    /// Returns `None` if there are so many writes that scanning all entries is as fast.
     fn find_few(&self, lacking: &Lacking, start: &str) -> Option<Set<&Place>> {
         let most = self.limits.looked_at as usize / 10;
         let (mut places, mut looked_at) = (Vec::new(), 0);
@@ -200,10 +206,11 @@ impl Store {
         Some(places.into_iter().collect())
     }
 
-    /// Wraps `page` in a delta, and converts local writer IDs to indices in its writer table.
+    /// Wraps `page` in a delta, and converts local writer indexes to indexes into the delta's writer table.
     ///
-    /// Also adds an empty context for each listed writer that is unknown here, because omitting a writer
-    /// would mean that both contexts are equal.
+    /// Also adds an empty causal context for each writer that `question` lists but this store does not know.
+    /// If the batch omitted such a writer, the requester would assume that both stores have seen the same
+    /// writes from it.
     fn address(&self, mut page: Page, question: &Question) -> Delta {
         let mut table = Table::default();
         let mut number = |id: &mut u32| *id = table.number(*id, self.context.writer(*id));
@@ -223,7 +230,7 @@ impl Store {
         Delta { writers, rumors: Vec::new(), page: Some(page) }
     }
 
-    /// Returns `true` if the repair has advanced since `page` was requested.
+    /// Returns `true` if `page` responds to an old sync request, and this store's repair has advanced since.
     pub(super) fn is_outdated_page(&self, page: &Page) -> bool {
         page.asker == *self.writer()
             && match self.questions.find(page.number) {
@@ -233,13 +240,14 @@ impl Store {
     }
 
     /// Merges a repair batch, which may be delayed or duplicated. If `only` is set, accepts only the writes
-    /// of that writer.
+    /// of the writer with that local index.
     pub(super) fn take(&mut self, page: Page, only: Option<u32>, merged: &mut Merged, news: &mut Vec<Rumor>) {
         let is_taken = |writer: u32| only.is_none_or(|only| writer == only);
         let asked = self.questions.find(page.number).filter(|_| page.asker == *self.writer());
         let Some(asked) = asked else {
-            // The request is no longer outstanding, so the batch cannot be interpreted safely. Report that
-            // there is more to fetch, so that the caller sends a new request.
+            // A batch contains only differences from the sync request, and this store no longer has a record
+            // of that request. Ignore the batch and report that there is more to fetch, so that the caller
+            // sends a new request.
             merged.more = only.is_none().then_some(Progress { here: self.len as u64, there: page.len });
             return;
         };
@@ -259,9 +267,10 @@ impl Store {
             seen.at(place.as_str()).contains(dot.sequence)
         };
 
-        // A tombstone or expiring value that the sender no longer stores was either superseded or purged.
-        // These cases cannot be distinguished, so record it as purged. Peers that have missed it then receive
-        // a listing of all live writes.
+        // Collects the tombstones and expiring values that are removed here because the sender no longer
+        // stores them. The sender may have superseded or purged them, and the batch does not say which. They
+        // are recorded as purged, which is the safe choice: a peer that has missed them then receives a list
+        // of all stored writes, and can infer the deletes.
         let mut forgotten: Vec<Dot> = Vec::new();
         let mut gone_from = |place: &Place, here: &[Write], stands_there: &dyn Fn(Dot) -> bool| -> Vec<Dot> {
             let mut gone = Vec::new();
@@ -337,7 +346,8 @@ impl Store {
             self.context.note_purged(writer, sequence);
         }
         if only.is_some() {
-            // A batch from a restricted sender is incomplete, so it does not advance the repair.
+            // The sender may submit only its own writes, so the writes of other writers were ignored. The key
+            // range is therefore not fully repaired, and the cursor must not advance.
             return;
         }
         self.see_passed();

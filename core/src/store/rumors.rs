@@ -23,18 +23,22 @@ use alloc::vec::Vec;
 /// reach every node.
 const DEDUPLICATION_WINDOW: Duration = Duration::from_secs(10);
 
-/// The work budget for the rumors of one message, in steps of a few nanoseconds, or about 0.1 s in total.
-/// Rumors beyond the budget are left to repair. It allows for a thousand rumors in the middle of a repair of
-/// 60,000 batches.
+/// Maximum work spent on the rumors of one message, in units of a few nanoseconds, or about 0.1 s in total.
+/// Further rumors are not applied, and anti-entropy repair delivers their writes later.
+///
+/// A rumor costs more while a repair has fragmented the causal context. This budget allows for a thousand
+/// rumors in the middle of a repair of 60,000 batches.
 const WORK_MAX: usize = 1 << 26;
 
 /// The metadata of recent rumors, and the rumors that cannot be applied yet.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rumors {
     heard: BTreeMap<Dot, Received>,
-    /// The keys of `heard` with their arrival times, oldest first.
+    /// The IDs of recently received writes with their arrival times, oldest first. Used to evict old items
+    /// from `heard`.
     order: VecDeque<(Instant, Dot)>,
-    /// Rumors that are waiting for a write that they replace, each with the time at which it was buffered.
+    /// Rumors that arrived before a write that they supersede, by entry key. Each is stored with the time at
+    /// which it was buffered.
     waiting: Map<Place, Vec<(Instant, Rumor)>>,
     waiting_len: u32,
     /// The work spent on the rumors of the current message; see `WORK_MAX`.
@@ -43,14 +47,15 @@ pub(super) struct Rumors {
 
 #[derive(Debug, Clone)]
 struct Received {
-    /// Whether the write arrived in a rumor. If only repair has delivered it, its rumor must still be
-    /// forwarded when it arrives.
+    /// Whether the write has arrived in a rumor. If `false`, only anti-entropy repair has delivered the
+    /// write, so its rumor must still be forwarded when it arrives.
     is_rumored: bool,
-    /// The history of the write, if its rumor was a chain.
+    /// The earlier writes that this write superseded, if its rumor listed them in order.
     before: Option<Arc<Chain>>,
 }
 
-/// The predecessors of a write, newest first. See [`Rumor::only_whole`].
+/// The earlier writes that a write superseded, newest first. The fields are copied from its rumor; see
+/// [`Rumor::only_whole`].
 #[derive(Debug)]
 struct Chain {
     passed: Vec<Dot>,
@@ -89,8 +94,9 @@ impl Rumors {
         }
     }
 
-    /// Extends the rumor of a single write to cover up to `Limits::told_again` of its predecessors. Otherwise
-    /// one lost rumor for a frequently written key would block all later ones.
+    /// Extends the rumor of a single write so that it also marks up to `Limits::told_again` earlier writes to
+    /// the same entry as seen. A receiver buffers a rumor until it has seen the superseded write, so without
+    /// this, one lost rumor would block all later rumors for a frequently written key.
     fn add_predecessors(&self, rumor: &mut Rumor, limits: &Limits) {
         let [last] = rumor.replaced[..] else { return };
         let Some(chain) = self.heard.get(&last).and_then(|heard| heard.before.as_ref()) else { return };
@@ -133,8 +139,9 @@ impl Store {
     ) -> Result<Merged, InvalidDelta> {
         delta.check()?;
         self.advance_time(now);
-        // A restricted sender must not introduce other writers. Dropping unknown writers is safe, because the
-        // store contains none of their writes.
+        // If `only` is set, the sender may submit only its own writes, and must not add other writer IDs to
+        // the causal context. References to unknown writers can safely be dropped, because this store has
+        // none of their writes to supersede.
         let is_taken =
             |writer: &Writer| only.is_none_or(|only| writer == only) || self.context.find(writer).is_some();
         let taken: Vec<bool> = delta.writers.iter().map(is_taken).collect();
@@ -142,15 +149,16 @@ impl Store {
             delta.retain_writers(|writer| taken.get(writer as usize) != Some(&false));
         }
         let context = &mut *self.context;
-        // The delta no longer refers to the dropped writers, so their placeholder ID is never used.
+        // Dropped writers get the placeholder index `u32::MAX`. It is never used, because all references to
+        // them were removed from the delta above.
         let id = |(writer, taken): (&Writer, bool)| if taken { context.id(writer) } else { u32::MAX };
         let ids: Vec<u32> = delta.writers.iter().zip(taken).map(id).collect();
         delta.renumber(&ids)?;
         let context = delta.page.iter().flat_map(|page| &page.context);
         let mut pairs = context.map(|(id, seen, _)| (&self.context.get(*id).seen, seen));
         let runs = pairs.clone().map(|(ours, theirs)| ours.len_with(theirs)).sum::<u64>();
-        // The merged context must stay within the limits for decoding, both for peers and for this node after
-        // a restart.
+        // Reject a delta that would make the causal context exceed the decoder's size limits. Otherwise peers
+        // could not decode this node's messages, and this node could not load its own data after a restart.
         if runs > SEEN_MAX || pairs.any(|(ours, theirs)| ours.parts() + theirs.parts() > WRITERS_MAX) {
             return Err(InvalidDelta("causal context is too fragmented"));
         }
@@ -177,8 +185,8 @@ impl Store {
 
     /// Returns `true` if the rumor should be forwarded, which is the case the first time that it arrives.
     ///
-    /// This does not depend on whether it can be applied yet. It also holds if repair has just delivered the
-    /// write, because downstream nodes still need the rumor.
+    /// A rumor is forwarded even if it cannot be applied yet. It is also forwarded if anti-entropy repair has
+    /// just delivered the same write, because downstream nodes still need the rumor.
     fn should_forward(&self, rumor: &Rumor) -> bool {
         rumor.writes.iter().any(|write| match self.rumors.heard.get(&write.dot) {
             Some(heard) => !heard.is_rumored,
@@ -186,7 +194,7 @@ impl Store {
         })
     }
 
-    /// Packs `rumors` into a delta with a writer table. Returns `None` if there are no rumors.
+    /// Packs `rumors` into a delta for broadcasting. Returns `None` if there are no rumors.
     pub(super) fn news(&self, mut rumors: Vec<Rumor>) -> Option<Part<Delta>> {
         let ids = rumors.iter().flat_map(Rumor::dots).map(|dot| self.write_id(dot)).collect();
         let mut table = Table::default();
@@ -236,8 +244,8 @@ impl Store {
         }
     }
 
-    /// Applies a rumor, or buffers it if a write that it replaces has not been seen. Returns `true` if it was
-    /// applied.
+    /// Applies a rumor and returns `true` on success. If the rumor supersedes a write that has not been seen
+    /// yet, buffers the rumor and returns `false`.
     fn apply_one(&mut self, rumor: Rumor, merged: &mut Merged) -> bool {
         let place = rumor.place.clone();
         if self.doubt.is_open() {
@@ -247,8 +255,9 @@ impl Store {
         let is_elsewhere = |store: &Self, dot: Dot| store.standing.get(&dot).is_some_and(|at| place < *at);
         let is_known = rumor.dots().all(|dot| is_seen(self, dot));
         if is_known && !rumor.writes.iter().any(|write| is_elsewhere(self, write.dot)) {
-            // A repair batch marks a dot as seen only within its key range. The rumor identifies the dot's
-            // entry, so the dot can now be marked as seen for all keys.
+            // The writes are already known, but a repair batch may have marked them as seen only within its
+            // own key range. The rumor shows that they belong to this entry and no other, so they can now be
+            // marked as seen for all keys.
             for dot in rumor.dots() {
                 if self.context.get(dot.writer).seen.parts() > 1 {
                     self.see(dot);

@@ -1,22 +1,24 @@
-//! A set of one writer's sequence numbers, stored as runs of consecutive numbers.
+//! A set of sequence numbers, stored as intervals of consecutive numbers, called *runs*.
 //!
-//! The set is usually a single run from 1 to the latest write. Gaps appear when writes are lost or arrive out
-//! of order.
+//! The set records which writes of one writer have been seen. It is usually a single interval from 1 to the
+//! latest write. Gaps appear when writes are lost or arrive out of order.
 
 use crate::hash::chain;
 use crate::sort::sort;
 use alloc::vec::Vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// The highest sequence number of a write. A store that reaches it continues as a new writer.
+/// The highest sequence number of a write. A store that reaches it switches to a new writer ID, whose
+/// sequence numbers start at 1 again.
 pub const SEQUENCE_MAX: u32 = u32::MAX - 1;
 
 /// A set of sequence numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Runs {
-    /// The first and last number of each run, in ascending order. Runs neither overlap nor touch.
+    /// The first and last sequence number of each interval, in ascending order. Intervals neither overlap nor
+    /// touch.
     runs: Vec<(u32, u32)>,
-    /// The XOR of the hashes of all runs.
+    /// The XOR of the hashes of all intervals in `runs`.
     hash: u64,
 }
 
@@ -35,27 +37,28 @@ impl Runs {
         self.runs.is_empty()
     }
 
-    /// Returns the number of runs. See `count` for the number of elements.
+    /// Returns the number of intervals of consecutive sequence numbers. Use `count` for the number of
+    /// sequence numbers.
     pub(super) fn len(&self) -> usize {
         self.runs.len()
     }
 
-    /// Returns the smallest number.
+    /// Returns the smallest sequence number in the set.
     pub(super) fn first(&self) -> Option<u32> {
         self.runs.first().map(|(first, _)| *first)
     }
 
-    /// Returns the largest number.
+    /// Returns the largest sequence number in the set.
     pub(super) fn last(&self) -> Option<u32> {
         self.runs.last().map(|(_, last)| *last)
     }
 
-    /// Returns the number of elements.
+    /// Returns how many sequence numbers the set contains.
     pub(super) fn count(&self) -> u64 {
         self.runs.iter().map(|(first, last)| u64::from(last - first) + 1).sum()
     }
 
-    /// Returns the first and last number of each run, in ascending order.
+    /// Returns the first and last sequence number of each interval, in ascending order.
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (u32, u32)> {
         self.runs.iter().copied()
     }
@@ -65,7 +68,7 @@ impl Runs {
         self.hash
     }
 
-    /// Adds the numbers `first..=last`.
+    /// Adds the sequence numbers `first..=last`.
     pub(super) fn insert(&mut self, first: u32, last: u32) {
         let from = self.runs.partition_point(|run| run.1 < first.saturating_sub(1));
         let upto = self.runs.partition_point(|run| run.0 <= last.saturating_add(1));
@@ -80,7 +83,7 @@ impl Runs {
         }
     }
 
-    /// Adds all numbers in `other`.
+    /// Adds all sequence numbers in `other`.
     pub(super) fn join(&mut self, other: &Self) {
         match other.runs[..] {
             [] => return,
@@ -90,7 +93,7 @@ impl Runs {
         self.join_all(&other.runs);
     }
 
-    /// Adds the given runs, which may be in any order.
+    /// Adds the inclusive intervals of sequence numbers in `others`, which may be in any order.
     #[inline(never)]
     pub(super) fn join_all(&mut self, others: &[(u32, u32)]) {
         let mut runs = core::mem::take(&mut self.runs);
@@ -99,7 +102,7 @@ impl Runs {
         *self = runs.into_iter().collect();
     }
 
-    /// Returns the numbers that are in `self` but not in `other`.
+    /// Returns the sequence numbers that are in `self` but not in `other`.
     pub(super) fn without(&self, other: &Self) -> Self {
         let mut rest = Self::default();
         for &(first, last) in &self.runs {
@@ -131,7 +134,8 @@ fn hash_run((first, last): (u32, u32)) -> u64 {
     chain(u64::from(first), u64::from(last))
 }
 
-/// Encodes each run as a pair: its distance from the end of the previous run, and its length minus one.
+/// Encodes each interval of sequence numbers as a pair: its distance from the end of the previous interval,
+/// and its length minus one.
 impl Serialize for Runs {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         let mut before = 0;
@@ -148,7 +152,8 @@ impl<'de> Deserialize<'de> for Runs {
         let (mut runs, mut before) = (Vec::<(u32, u32)>::deserialize(d)?, 0_u32);
         for run in &mut runs {
             let (gap, more) = *run;
-            // Runs must be separated by a gap, or they would be a single run.
+            // Reject an interval that touches or overlaps the previous interval. A valid encoding combines
+            // such intervals.
             let first = before.checked_add(gap).filter(|first| *first > before + u32::from(before > 0));
             let last = first.and_then(|first| first.checked_add(more)).filter(|last| *last <= SEQUENCE_MAX);
             let (Some(first), Some(last)) = (first, last) else {
@@ -168,7 +173,8 @@ mod tests {
     use crate::rng::Rng;
     use alloc::collections::BTreeSet;
 
-    /// Compares with a `BTreeSet`. The numbers are small, so that runs often merge and split.
+    /// Checks the operations of `Runs` against a `BTreeSet`. The sequence numbers are small, so that
+    /// intervals often merge and split.
     #[test]
     fn set_operations_match_btree_set() {
         let mut rng = Rng::new(1);

@@ -32,11 +32,13 @@ pub struct Saved {
 /// The changes since the last save.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Unsaved {
-    /// Whether the store has been saved or loaded. Changes are not tracked before that.
+    /// Whether the store has been saved or loaded at least once. Until then, changes are not tracked, because
+    /// the first save writes everything.
     is_saved: bool,
     places: BTreeSet<Place>,
     writers: Set<u32>,
-    /// The number of known writers at the last save.
+    /// The number of writer IDs that were known at the last save. Writers with a higher index have not been
+    /// saved yet.
     known: u32,
 }
 
@@ -47,7 +49,8 @@ impl Unsaved {
         }
     }
 
-    /// Marks an entry as changed, even while the store is being loaded.
+    /// Marks an entry as needing to be saved. Unlike `note_place`, this also works while the store is being
+    /// loaded.
     pub(super) fn note_always(&mut self, place: &Place) {
         self.places.insert(place.clone());
     }
@@ -59,9 +62,11 @@ impl Unsaved {
     }
 }
 
-/// The first byte of a storage key. `WRITER` is followed by a writer ID, and `PLACE` by an entry key.
+/// The storage key of the record that contains the hybrid logical clock.
 const CLOCK: u8 = 0;
+/// The first byte of the storage key of a writer's causal context. The writer's local index follows.
 const WRITER: u8 = 1;
+/// The first byte of the storage key of a store entry. The entry key follows.
 const PLACE: u8 = 2;
 
 fn saved(kind: u8, key: &[u8], value: Option<&impl Serialize>) -> Saved {
@@ -112,22 +117,25 @@ impl Store {
 
     /// Restores a store from its saved records, which must be in key order.
     ///
-    /// The store continues as `writer`; see [`Store::new`]. If the records contain the same or a later
-    /// generation of that node, the store chooses a newer generation instead. Fails if a record is malformed.
+    /// The store makes its new writes under the writer ID `writer`; see [`Store::new`]. If the records
+    /// contain the same or a later generation of that node, the store chooses a newer generation instead.
+    /// Fails if a record is malformed.
     pub fn load<K: AsRef<[u8]>, V: AsRef<[u8]>>(
         records: impl IntoIterator<Item = (K, V)>,
         writer: Writer,
         limits: Limits,
     ) -> Result<Self, DecodeError> {
         let mut store = Self::with_limits(writer.clone(), limits);
-        // Start with an empty context, so that writers get the IDs that the records use.
+        // The records refer to writers by index, and indexes are assigned in insertion order. Start with an
+        // empty causal context, so that loading assigns the same indexes again.
         store.context = Shared::new(Context::default());
         for (key, value) in records {
             let (kind, key) = key.as_ref().split_first().ok_or(DecodeError)?;
             store.take_record(*kind, key, value.as_ref())?;
         }
         let known = store.context.len();
-        // A previous generation can have a higher number if the wall clock has moved backwards.
+        // Generations are derived from the wall clock. If the clock has moved backwards, the records can
+        // contain a higher generation than `writer`, and a later one must be chosen.
         let is_last = store.context.last_generation(&writer.node).is_none_or(|last| last < writer.generation);
         let writer = if is_last { writer } else { store.next_writer(&writer) };
         store.own = store.context.id(&writer);
@@ -163,7 +171,8 @@ impl Store {
     fn writer_record(&self, id: u32) -> Saved {
         let known = self.context.get(id);
         let (key, base) = (id.to_be_bytes(), (&known.writer, &*self.seen_of(id), known.purged));
-        // An unreached target follows as trailing bytes, which versions before 0.2.0 ignore.
+        // If the first sync still expects writes from this writer, append their sequence numbers to the
+        // record. Releases before 0.2.0 ignore these trailing bytes.
         match self.deficit.get(&id) {
             Some(target) => saved(WRITER, &key, Some(&(base, target))),
             None => saved(WRITER, &key, Some(&base)),
@@ -171,7 +180,8 @@ impl Store {
     }
 
     fn place_record(&self, place: &Place, entry: &[Write]) -> Saved {
-        // Save wall-clock times, because the engine's clock starts from the wall clock after a restart.
+        // Convert expiry times to wall-clock time. Monotonic times are meaningless after a restart, when the
+        // engine's clock starts again from the wall clock.
         let by_clock = |write: &Write| match self.doubt.expiry_by_clock(write.dot) {
             Some(end) => end,
             None if write.ends == NEVER => NEVER,

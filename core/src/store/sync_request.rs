@@ -1,11 +1,12 @@
 //! Building and interpreting sync requests, which describe a replica's causal context.
 //!
-//! In a long-running cluster, most writers are idle and all replicas have seen the same writes from them. A
-//! request therefore lists only recently active writers explicitly. It divides the others into buckets, and
-//! sends one hash per bucket. If a bucket differs and the receiver cannot work out why, it responds with its
-//! own request, which lists the writers of that bucket.
+//! Every start of a node is a new writer. In a long-running cluster, most writers are therefore idle, and all
+//! replicas have seen the same writes from them. A *brief* request lists only the recently active writers. It
+//! divides the other writers into buckets, and sends one hash per bucket. If a bucket's hash differs and the
+//! receiver cannot work out why, the receiver responds with its own request, which lists the writers of that
+//! bucket.
 //!
-//! For peers that do not support this brief form, a request always lists the latest generation of every node,
+//! For peers that do not support brief requests, a request always lists the latest generation of every node,
 //! and hashes only earlier generations.
 
 use super::Store;
@@ -22,12 +23,12 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A start position that precedes every entry key. It requests all keys, like an empty start, but disables
-/// the comparison of content hashes.
+/// A value for `Question::start` that sorts before every entry key. Like an empty string, it requests all
+/// keys. Unlike an empty string, it stops the responder from comparing content hashes to detect corruption.
 pub(super) const FIRST: &str = "\u{1}";
 
-/// How long a writer is listed explicitly after its context last changed. By then, its writes should have
-/// reached all connected replicas.
+/// How long sync requests list a writer explicitly after a new write from it was seen. After this time, its
+/// writes should have reached all connected replicas, so a hash is enough.
 const NAMED_FOR: Duration = Duration::from_secs(60);
 
 /// The outstanding sync requests, oldest first.
@@ -37,13 +38,14 @@ pub(super) struct Questions {
     asked: VecDeque<Arc<Asked>>,
 }
 
-/// A record of a sync request. It is needed to interpret the response, which contains only differences.
+/// A record of a sync request that this store has sent. The response contains only differences from the
+/// request, so it cannot be interpreted without this record.
 #[derive(Debug)]
 pub(super) struct Asked {
     number: u32,
     start: Arc<str>,
     named: Map<u32, Seen>,
-    /// The number of writers that were known when the request was made.
+    /// The number of writer IDs that this store knew when it made the request.
     writers: u32,
 }
 
@@ -79,8 +81,9 @@ impl Questions {
         }
     }
 
-    /// Discards the requests that covered writer `id` only by a hash, because its context has changed. Their
-    /// responses could not be interpreted without the previous context.
+    /// Handles a change in the sequence numbers seen from writer `id`, by discarding the outstanding requests
+    /// that covered this writer only by a hash. Interpreting their responses would need the sequence numbers
+    /// from before the change, which were not recorded.
     fn on_seen(&mut self, id: u32) {
         self.asked.retain(|asked| asked.named.contains_key(&id) || id >= asked.writers);
     }
@@ -92,32 +95,35 @@ impl Asked {
         if *self.start == *FIRST { "" } else { &self.start }
     }
 
-    /// Returns the context for writer `id` at the time of the request. The responder has the same context for
-    /// every writer that its response omits.
+    /// Returns the sequence numbers that this store had seen from writer `id` when it made the request. If
+    /// the response omits that writer, the responder has seen the same sequence numbers.
     pub(super) fn seen<'a>(&'a self, id: u32, now: &'a Known) -> &'a Seen {
         self.named.get(&id).unwrap_or(if id < self.writers { &now.seen } else { &NOTHING })
     }
 }
 
-/// The requester's context, reconstructed from its request and indexed by local writer ID.
+/// The causal context of a peer, reconstructed from its sync request.
 #[derive(Default)]
 pub(super) struct RequesterContext<'a> {
-    /// The requester's context for these writers. For all other writers, it is assumed to equal the local
-    /// context.
+    /// The sequence numbers that the requester has seen, by local writer index. For a writer that is not in
+    /// this map, the requester is assumed to have seen the same writes as this store.
     pub(super) seen: Map<u32, &'a Seen>,
-    /// Whether the requester has seen writes from a writer that is unknown here.
+    /// Whether the requester has seen writes from a writer ID that this store does not know.
     pub(super) is_ahead: bool,
-    /// Whether a bucket hash differs for an unknown reason, which makes the request ambiguous.
+    /// Whether one of the request's bucket hashes differs from the local hash for an unknown reason. If so,
+    /// this store cannot determine which writes the requester is missing.
     pub(super) is_unclear: bool,
-    /// The writers in buckets that differ, or that contain a listed writer that is unknown here.
+    /// The local indexes of the writers that this store should list in its own sync request. Their hash
+    /// bucket either differs from the requester's, or contains a writer that only the requester knows.
     to_name: Set<u32>,
-    /// The writers in buckets that differ.
+    /// The local indexes of the writers whose hash bucket differs from the requester's.
     differing: Set<u32>,
-    /// Writers that the request lists and that are unknown here.
+    /// Writer IDs that the request lists and that this store does not know.
     unknown_writers: Vec<&'a Writer>,
 }
 
-/// Returns the bucket of a writer, given the number of buckets.
+/// Returns the index of the hash bucket for the writer whose ID hashes to `identity`. `groups` is the number
+/// of buckets.
 fn group(identity: u64, groups: usize) -> usize {
     (identity % groups as u64) as usize
 }
@@ -131,22 +137,23 @@ impl Store {
         self.request_with(peer, false)
     }
 
-    /// Like `request`, but omits idle writers if `leaves_out` is set. The peer must support the brief form.
+    /// Creates a sync request like `request`. If `leaves_out` is set, idle writers are covered only by hashes
+    /// instead of being listed. Set it only if the peer supports such brief requests.
     pub(super) fn request_with(&mut self, peer: Option<&Question>, leaves_out: bool) -> Question {
         let is_first = self.repair.cursor.is_empty();
-        // Unconfirmed writes make the contents differ from what the context implies. The peer must not treat
-        // that as corruption.
+        // Unconfirmed writes are stored but are not in the causal context, so a peer that compared content
+        // hashes would suspect corruption. Starting at `FIRST` disables that comparison.
         let start = if is_first && self.doubt.is_any() { FIRST.into() } else { self.repair.cursor.clone() };
         let theirs = peer.map(|question| self.theirs(question));
         let past_lives = self.context.iter().filter(|(_, known)| !known.is_last_generation).count();
-        // During a repair, keep listing the writers that the previous request listed.
+        // If a repair is in progress, this request lists at least the same writers as the previous request.
         let before = self.questions.asked.back().filter(|_| !is_first).cloned();
         let is_needed = |id: u32, known: &Known| {
             let differs = |theirs: &RequesterContext<'_>| {
                 let from = peer.map_or("", |question| &question.start);
                 let seen = theirs.seen.get(&id);
-                // A request from the middle of a repair does not cover earlier keys, so assume that its
-                // writers differ.
+                // If the peer's request starts in the middle of the key space, it says nothing about earlier
+                // keys. Assume that the stores differ for every writer that it lists.
                 let is_other = |seen: &&Seen| !from.is_empty() || !known.seen.is_same(seen, from);
                 theirs.differing.contains(&id) || seen.is_some_and(is_other)
             };
@@ -179,11 +186,12 @@ impl Store {
         let groups = match peer.map_or(0, |question| question.others.len()) {
             _ if left_out.is_empty() => 0,
             _ if !leaves_out => self.limits.groups as usize,
-            // A bucket hash adds about 10 bytes to every request, and a bucket that differs costs about 30
-            // bytes per writer. A square root balances the two.
+            // Choose the number of hash buckets. Each bucket adds about 10 bytes to every request. With fewer
+            // buckets, each contains more writers, which cost about 30 bytes each to list if the hash
+            // differs. A square root balances the two costs.
             0 => (left_out.len() / 4).isqrt().min(self.limits.groups as usize).max(1),
-            // Use the peer's number of buckets, so that a differing bucket contains the same writers on both
-            // sides.
+            // Use as many hash buckets as the peer, so that each bucket contains the same writers on both
+            // nodes.
             theirs => theirs,
         };
         let mut others = vec![0; groups];
@@ -202,8 +210,8 @@ impl Store {
         let is_same =
             |asked: &Arc<Asked>| asked.writers == writers && asked.start == start && asked.named == named;
         let questions = &mut self.questions;
-        // An identical request reuses its number. Otherwise new requests could evict it before a slow
-        // response arrives.
+        // If an identical request is outstanding, reuse its number and record. The number of records is
+        // limited, so repeated requests could otherwise evict the original before a slow response arrives.
         let asked_before = questions.asked.iter().position(is_same).and_then(|at| questions.asked.remove(at));
         let asked = asked_before.unwrap_or_else(|| {
             questions.last_number = questions.last_number.wrapping_add(1);
@@ -227,8 +235,9 @@ impl Store {
     /// Returns the causal order of this store relative to the sender of `question`.
     pub(super) fn compare_with(&self, question: &Question) -> Comparison {
         let theirs = self.theirs(question);
-        // A request from the middle of a repair does not cover earlier keys, so either side may have writes
-        // that the other is missing.
+        // A request that starts in the middle of the key space says nothing about earlier keys, and an
+        // ambiguous request hides some writers. In both cases, assume that each store has writes that the
+        // other is missing.
         let is_part = theirs.is_unclear || !question.start.is_empty();
         let mut is_older = is_part || theirs.is_ahead;
         let mut is_newer = is_part;
@@ -243,14 +252,15 @@ impl Store {
         Comparison::of(!is_older, !is_newer)
     }
 
-    /// Returns `true` if the contexts are equal (`is_same`) but the contents differ, which indicates
-    /// corruption.
+    /// Returns `true` if this store and the sender of `question` have seen the same writes (`is_same`) but
+    /// store different values, which indicates corruption.
     pub(super) fn is_defective(&self, question: &Question, is_same: bool) -> bool {
         let differ = question.start.is_empty() && question.contents != self.contents.0;
         is_same && !self.doubt.is_any() && (question.mends || differ)
     }
 
-    /// Reconstructs the requester's context from `question`, as far as the bucket hashes allow.
+    /// Reconstructs the causal context of the sender of `question`. The result can be incomplete, because the
+    /// request covers some writers only by hashes.
     pub(super) fn theirs<'a>(&self, question: &'a Question) -> RequesterContext<'a> {
         let mut theirs = RequesterContext::default();
         let mut others = question.others.clone();
@@ -269,8 +279,8 @@ impl Store {
         let named = named.filter_map(|(_, id, seen)| {
             let id = id?;
             room = room.saturating_sub(self.context.get(id).seen.len_with(seen));
-            // If the contexts are too large to compare, assume that the requester has seen nothing from this
-            // writer.
+            // Once the work limit for comparing causal contexts is used up, assume that the requester has
+            // seen nothing from this writer. At worst, it then receives writes that it already has.
             Some((id, if room == 0 { &NOTHING } else { seen }))
         });
         let named: Map<u32, &Seen> = named.collect();
@@ -294,8 +304,9 @@ impl Store {
         if others.iter().any(|hash| *hash != 0) {
             for (id, known) in self.context.iter().filter(|(id, _)| !named.contains_key(id)) {
                 let rest = &mut others[group(known.identity, count)];
-                // The difference equals this writer's hash, so this is the only writer of the bucket that the
-                // requester is missing.
+                // `rest` is the XOR of the local and the requester's hash for this bucket. If it equals the
+                // hash of a single writer, the requester has seen nothing from that writer and agrees on the
+                // rest of the bucket.
                 if *rest != 0 && *rest == known.hash() {
                     *rest = 0;
                     unseen.push((id, &NOTHING));
@@ -313,12 +324,13 @@ impl Store {
         theirs
     }
 
-    /// Adds one write to the context.
+    /// Marks the write `dot` as seen in the causal context, for all keys.
     pub(super) fn see(&mut self, dot: Dot) {
         self.record(dot.writer, |seen| seen.add_one(dot.sequence));
     }
 
-    /// Updates the context of a writer, and discards the outstanding requests that the update invalidates.
+    /// Calls `record` to modify the sequence numbers seen from writer `id`, and discards the outstanding sync
+    /// requests that the change invalidates.
     pub(super) fn record(&mut self, id: u32, record: impl FnOnce(&mut Seen)) {
         self.unsaved.note_writer(id);
         if self.context.record(id, self.now, record) {

@@ -1,34 +1,34 @@
 //! Unconfirmed writes: writes that are stored here but are temporarily excluded from the causal context.
 //!
-//! The store appears to be missing such a write, so the next anti-entropy repair makes a peer send its own
-//! version of it. The store then compares the two. There are two independent uses:
+//! To its peers, the store appears to be missing such a write, so the next anti-entropy repair makes a peer
+//! send its own copy. The store then compares the two copies. There are two independent uses:
 //!
 //! - **Expiry times.** A value with a TTL is saved with a wall-clock expiry time, and the wall clock may be
 //!   wrong at startup. The value is unconfirmed until a peer reports its remaining TTL, and does not expire
 //!   before then.
 //! - **Local sequence numbers.** A virtual machine that is restored from a snapshot resumes with an old
 //!   sequence counter, and may reuse numbers under which its peers have already seen different writes. The
-//!   only symptom is that all of its links break. When that happens, all local writes since the last contact
-//!   with a peer become unconfirmed.
+//!   only symptom of a restore is that all of the node's links break. When that happens, all local writes
+//!   since the last contact with a peer become unconfirmed.
 //!
-//! Both end after at most [`DOUBTED_MAX`], when the store falls back to its own data. Only the store's sync
-//! requests and its hash exclude unconfirmed writes. Reads, saved records and responses to peers include
-//! them.
+//! In both cases the store waits for at most [`DOUBTED_MAX`], and then falls back to its own data. Only the
+//! store's sync requests and its hash exclude unconfirmed writes. Reads, saved records and responses to peers
+//! include them.
 //!
 //! # Example
 //!
-//! 1. Writer `a` has made writes 1 to 5 and has since received a message from a peer. A snapshot of its
-//!    machine is taken.
-//! 2. It replicates write 6 (`x = 1`). The machine is then restored from the snapshot, and makes a different
-//!    write 6 (`y = 2`).
-//! 3. Its links break and it reconnects. Write 6 is now unconfirmed, so the sync request covers only `a:
-//!    1..=5`.
-//! 4. The peer responds with its write 6, which does not match the local fingerprint. The store becomes a new
-//!    writer `a'`, reissues `y = 2` as write 1 of `a'`, and accepts `x = 1` as write 6 of `a`. Both values
+//! 1. A node with the writer ID `a` has made writes 1 to 5 and has since received a message from a peer. A
+//!    snapshot of its machine is taken.
+//! 2. The node replicates write 6 (`x = 1`). The machine is then restored from the snapshot, and makes a
+//!    different write 6 (`y = 2`).
+//! 3. The node's links break and it reconnects. Write 6 is now unconfirmed, so the sync request covers only
+//!    `a:1..=5`.
+//! 4. The peer responds with its write 6, which does not match the local write 6. The store switches to a new
+//!    writer ID `a'`, reissues `y = 2` as write 1 of `a'`, and accepts `x = 1` as write 6 of `a`. Both values
 //!    survive.
 //!
-//! After an ordinary partition, the peer either has not seen write 6 or responds with an identical one. The
-//! store then adds 6 back to its context and remains writer `a`.
+//! After an ordinary partition, the peer either has not seen write 6 or responds with an identical write. The
+//! store then adds 6 back to its causal context and keeps the writer ID `a`.
 
 use super::Store;
 use super::context::Seen;
@@ -45,41 +45,50 @@ use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// Maximum time for which a write stays unconfirmed. After that, the store trusts its own data. A node
-/// normally reaches its cluster well within this time.
+/// Maximum time for which a store waits for a peer to confirm its recent writes, or the expiry times that it
+/// loaded from disk. After that, the store trusts its own data. A node normally reaches its cluster well
+/// within this time.
 #[doc(alias = "confirmation timeout")]
 pub const DOUBTED_MAX: Duration = Duration::from_secs(10);
 
-/// Maximum number of fingerprints kept for local writes since the last contact with a peer. It should exceed
-/// the number of writes in one second, after which the node has normally received a message or lost its
-/// links.
+/// Maximum number of local writes since the last contact with a peer for which a fingerprint is kept. The
+/// fingerprints detect reused sequence numbers after a snapshot restore.
+///
+/// The limit should exceed the number of writes in one second. Within that time, the node has normally either
+/// received a message or lost its links.
 const FINGERPRINTS_MAX: usize = 4_096;
 
-/// Tracks the writes that are unconfirmed or could become unconfirmed.
+/// Tracks the writes that a peer must confirm before they rejoin the causal context, and the recent local
+/// writes that would need confirmation if all links broke.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Unconfirmed {
-    /// The local writes since the last contact with a peer are `first..=last` of this writer.
+    /// The local index of the writer ID under which this store has written since its last contact with a
+    /// peer. Those writes have the sequence numbers `first..=last`.
     writer: u32,
     first: u32,
     last: u32,
-    /// The entry key and fingerprint of each of those writes, starting at sequence number `fingerprints_from`.
+    /// The entry key and fingerprint of each local write since the last contact with a peer. The first item
+    /// belongs to the sequence number `fingerprints_from`.
     fingerprints: Vec<(Place, u64)>,
     fingerprints_from: u32,
-    /// The deadline for confirming the local writes. `None` if they need no confirmation.
+    /// The time until which the store waits for a peer to confirm that the recent local writes did not reuse
+    /// sequence numbers. `None` if the store is not waiting.
     own_until: Option<Instant>,
-    /// Values whose expiry is known only as a wall-clock time, together with that time.
+    /// The wall-clock expiry time of each value that was loaded from disk and whose remaining TTL no peer has
+    /// reported yet, by write ID.
     by_clock: BTreeMap<Dot, Instant>,
-    /// The deadline for confirming the expiry times in `by_clock`. `None` if they need no confirmation.
+    /// The time until which the store waits for a peer to confirm the expiry times that were loaded from
+    /// disk. `None` if the store is not waiting.
     expiries_until: Option<Instant>,
-    /// Values that were removed while their expiry was unconfirmed. `see_passed` adds them back to the
-    /// context.
+    /// IDs of writes that were removed from the store while their expiry time was unconfirmed. They are still
+    /// excluded from the causal context, until `see_passed` adds them back.
     passed: Vec<Dot>,
-    /// The number of writes seen, including unconfirmed ones. It keeps the version's write count from
-    /// decreasing.
+    /// The number of writes seen, including unconfirmed writes. It is reported as `Version::writes`, which
+    /// must not decrease when writes are temporarily removed from the causal context.
     had: u64,
 }
 
-/// Returns a fingerprint that distinguishes two writes with the same dot and entry key.
+/// Returns a hash that distinguishes two different writes that have the same write ID and entry key.
 fn fingerprint(write: &Sent) -> u64 {
     let total = if let Content::Total { start, total } = write.content {
         chain(start.into(), total.cast_unsigned())
@@ -90,12 +99,14 @@ fn fingerprint(write: &Sent) -> u64 {
 }
 
 impl Unconfirmed {
-    /// Returns `true` if either kind of confirmation is in progress, even if it covers no writes yet.
+    /// Returns `true` if the store is waiting for a peer to confirm local writes or expiry times, even if no
+    /// write is affected yet.
     pub(super) fn is_open(&self) -> bool {
         self.own_until.is_some() || self.expiries_until.is_some()
     }
 
-    /// Treats all earlier local writes as confirmed, and starts tracking at sequence number `next`.
+    /// Treats all earlier local writes as confirmed, and starts tracking new local writes from sequence
+    /// number `next`.
     pub(super) fn begin(&mut self, writer: u32, next: u32) {
         (self.writer, self.first, self.fingerprints_from, self.last) = (writer, next, next, next - 1);
         self.own_until = None;
@@ -134,7 +145,8 @@ impl Unconfirmed {
         self.expiries_until.is_some()
     }
 
-    /// Returns `true` if the store is waiting for peers to confirm that its sequence numbers are unused.
+    /// Returns `true` if the store is waiting for a peer to confirm that new local writes do not reuse
+    /// sequence numbers, as they could after a snapshot restore.
     pub(super) fn is_own_open(&self) -> bool {
         self.own_until.is_some()
     }
@@ -143,13 +155,14 @@ impl Unconfirmed {
         self.own_until.is_some() && self.first <= self.last
     }
 
-    /// Returns `true` if the write is unconfirmed.
+    /// Returns `true` if the write `dot` is waiting for confirmation by a peer, and so is excluded from the
+    /// causal context.
     pub(super) fn contains(&self, dot: Dot) -> bool {
         (self.own_until.is_some() && self.is_own(dot))
             || (self.expiries_until.is_some() && self.by_clock.contains_key(&dot))
     }
 
-    /// Returns the next time at which unconfirmed writes time out.
+    /// Returns the next time at which the store stops waiting for a peer to confirm writes or expiry times.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.expiries_until.into_iter().chain(self.own_until.filter(|_| self.has_own())).min()
     }
@@ -173,7 +186,8 @@ impl Store {
     }
 
     /// Records contact with a peer. `anew` means that all earlier links have broken since the previous
-    /// contact, so the node may have been restored from a snapshot.
+    /// contact. That is the only symptom of a machine being restored from a snapshot, so the local writes
+    /// since the previous contact must then be confirmed by a peer.
     ///
     /// Returns `true` if this call made local writes unconfirmed.
     pub(super) fn on_peer_contact(&mut self, anew: bool, now: Instant) -> bool {
@@ -186,7 +200,8 @@ impl Store {
         self.advance_time(now);
         self.settle_due(&mut Vec::new());
         if self.doubt.own_until.is_some() {
-            // Links can break repeatedly while a confirmation is in progress.
+            // The store is already waiting for confirmation. Keep the existing deadline if the links break
+            // again.
             return false;
         }
         self.doubt.own_until = Some(self.now + DOUBTED_MAX);
@@ -197,14 +212,18 @@ impl Store {
         self.doubt.has_own()
     }
 
-    /// Discards outstanding sync requests and restarts the repair. The context is about to shrink, and
-    /// responses to those requests would assume the larger one.
+    /// Discards outstanding sync requests and restarts anti-entropy repair from the first key.
+    ///
+    /// Call this before removing unconfirmed writes from the causal context. The outstanding requests
+    /// reported those writes as seen, so their responses would not contain the copies needed for
+    /// confirmation.
     fn begin_confirmation(&mut self) {
         self.questions.forget();
         (self.repair.cursor, self.repair.mends) = Default::default();
     }
 
-    /// Removes `runs` from the context without reducing the version's write count.
+    /// Removes the sequence numbers in `runs` from the causal context of `writer`. The total number of writes
+    /// seen is remembered first, so that `Version::writes` does not decrease.
     fn forget_seen(&mut self, writer: u32, runs: &Runs) {
         self.doubt.had = self.version_writes();
         self.context.record(writer, self.now, |seen| seen.remove(runs));
@@ -216,14 +235,15 @@ impl Store {
         if self.doubt.is_open() { seen.max(self.doubt.had) } else { seen }
     }
 
-    /// Returns the hash of the context. While local writes are unconfirmed, the hash is altered so that it
-    /// matches no peer's, which forces a digest exchange.
+    /// Returns the hash of the causal context. While local writes are unconfirmed, the hash is altered so
+    /// that it differs from every peer's hash. The mismatch makes peers exchange sync requests with this
+    /// node, which confirms the writes.
     pub(super) fn seen_hash(&self) -> u64 {
         let (hash, own) = (self.context.hash(), self.doubt.has_own());
         if own { chain(hash, self.doubt.last.into()) } else { hash }
     }
 
-    /// Returns the context for writer `id`, including unconfirmed writes.
+    /// Returns the sequence numbers seen from writer `id`, including those of unconfirmed writes.
     pub(super) fn seen_of(&self, id: u32) -> Cow<'_, Seen> {
         let (seen, doubt) = (&self.context.get(id).seen, &self.doubt);
         let dot = |sequence| Dot { writer: id, sequence };
@@ -239,7 +259,8 @@ impl Store {
         Cow::Owned(seen)
     }
 
-    /// Records a local write. It is added to the context unless local writes currently need confirmation.
+    /// Records a local write and adds it to the causal context. If the store is waiting for a peer to confirm
+    /// its sequence numbers, the write stays unconfirmed instead.
     pub(super) fn note_own(&mut self, place: &Place, write: &Sent) {
         if self.doubt.own_until.is_some_and(|until| until <= self.now) && !self.doubt.has_own() {
             self.doubt.begin(self.own, self.sequence);
@@ -260,7 +281,8 @@ impl Store {
         self.see(dot);
     }
 
-    /// Confirms expiry times in the entry `place`, using the remaining TTLs of the received writes.
+    /// Replaces unconfirmed expiry times in the entry at `place` with the remaining TTLs that a peer has sent
+    /// for the same writes in `came`.
     pub(super) fn confirm_expiries(&mut self, place: &Place, came: &[Sent], changes: &mut Vec<Change>) {
         for sent in came {
             let is_here = self.standing.get(&sent.dot) == Some(place);
@@ -270,14 +292,15 @@ impl Store {
             }
             match sent.left {
                 _ if sent.content.is_delete() => {
-                    // The value has expired on the peer. Remove it, so that the received tombstone replaces
-                    // it.
+                    // The value has already expired on the peer. Remove the local copy, so that the peer's
+                    // tombstone, which has the same write ID, can be stored.
                     changes.extend(self.change(place, &[sent.dot], Vec::new()));
                 }
                 Some(left) => {
                     self.doubt.by_clock.remove(&sent.dot);
                     self.set_expiry(sent.dot, self.now + left);
-                    // Mark this write as seen now, even if other writes of the same writer are still missing.
+                    // The expiry time is confirmed, so add the write back to the causal context now. Do not
+                    // wait for the other writes of the same writer.
                     self.see(sent.dot);
                     self.unsaved.note_place(place);
                 }
@@ -286,10 +309,11 @@ impl Store {
         }
     }
 
-    /// Compares received writes with the unconfirmed local writes that have the same dots.
+    /// Compares received writes with the unconfirmed local writes that have the same write IDs.
     ///
-    /// Local writes up to the last match are confirmed, unless a mismatch precedes it. Writes from the first
-    /// mismatch onwards are reissued, because another instance of this node has used their numbers.
+    /// A mismatch means that this node used the sequence number for another write before it was restored from
+    /// a snapshot. All local writes from the first mismatch onwards are then reissued under a new writer ID.
+    /// Local writes up to the last match are confirmed, unless a mismatch precedes that match.
     pub(super) fn compare_own<'a>(
         &mut self,
         came: impl Iterator<Item = (&'a Place, &'a Sent)>,
@@ -317,15 +341,17 @@ impl Store {
         }
     }
 
-    /// Confirms the local writes up to and including `upto`.
+    /// Confirms the local writes with sequence numbers up to and including `upto`, and adds them back to the
+    /// causal context.
     fn confirm_own_up_to(&mut self, upto: u32) {
         let Unconfirmed { writer, first, .. } = self.doubt;
         self.doubt.first = upto + 1;
         self.record(writer, |seen| seen.add(&Runs::from_iter([(first, upto)])));
     }
 
-    /// Reissues the live local writes numbered `from` or higher under a new writer, because another instance
-    /// of this node has used those numbers.
+    /// Gives the stored local writes with sequence numbers `from` and higher new IDs, under a new writer ID.
+    /// This is needed when another instance of this node, such as the one before a snapshot restore, has used
+    /// the same sequence numbers.
     fn reissue(&mut self, from: u32, changes: &mut Vec<Change>) {
         let Unconfirmed { writer, last, .. } = self.doubt;
         if self.own == writer {
@@ -345,10 +371,11 @@ impl Store {
     }
 
     /// Confirms the local writes if the peer's sync request shows that it has seen none of their sequence
-    /// numbers. `theirs` is `None` if the peer reported no difference.
+    /// numbers, which means that the numbers were not reused. `theirs` is `None` if the peer reported no
+    /// difference.
     pub(super) fn confirm_own(&mut self, theirs: Option<&Question>) {
-        // No peer can match the hash while local writes are unconfirmed, so `None` then only shows that the
-        // peer is alive.
+        // While local writes are unconfirmed, `seen_hash` differs from every peer's hash. A report of no
+        // difference (`None`) then cannot come from a real comparison, and only shows that the peer is alive.
         if self.doubt.own_until.is_none() || (theirs.is_none() && self.doubt.has_own()) {
             return;
         }
@@ -363,11 +390,11 @@ impl Store {
         self.settle_own(&mut Vec::new());
     }
 
-    /// Ends the confirmation of local writes.
+    /// Stops waiting for peers to confirm the local writes, and decides on those that are still unconfirmed.
     ///
-    /// If repair has added an unconfirmed dot to the context without delivering a matching write, another
-    /// instance has used that number. Writes from that number onwards are reissued, and the rest are
-    /// confirmed.
+    /// If repair has marked the ID of such a write as seen without delivering a matching write, another
+    /// instance of this node has used that sequence number. Writes from that number onwards are reissued
+    /// under a new writer ID, and the earlier writes are confirmed.
     fn settle_own(&mut self, changes: &mut Vec<Change>) {
         let Unconfirmed { writer, first, last, .. } = self.doubt;
         if self.doubt.has_own() {
@@ -387,7 +414,8 @@ impl Store {
         self.doubt.begin(self.own, self.sequence + 1);
     }
 
-    /// Ends the confirmation of expiry times. Values that no peer has confirmed expire by the wall clock.
+    /// Stops waiting for peers to confirm the expiry times that were loaded from disk. Values that no peer
+    /// has confirmed expire by the local wall clock.
     fn settle_expiries(&mut self) {
         if self.doubt.expiries_until.take().is_some() {
             for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
@@ -397,10 +425,11 @@ impl Store {
         }
     }
 
-    /// Updates the confirmation state after a repair batch. The last batch ends the confirmation.
+    /// Updates the unconfirmed writes after a repair batch has been merged. After the last batch of a repair
+    /// (`is_last`), the store stops waiting for confirmation.
     ///
-    /// If `doubts_ends` is set, the sender's own expiry times are unconfirmed, so its batch confirms none of
-    /// ours.
+    /// If `doubts_ends` is set, the sender's own expiry times are unconfirmed, so its batch does not confirm
+    /// any local expiry time.
     pub(super) fn settle(&mut self, doubts_ends: bool, is_last: bool, changes: &mut Vec<Change>) {
         if is_last && self.doubt.own_until.is_some() {
             self.settle_own(changes);
@@ -412,7 +441,8 @@ impl Store {
         }
     }
 
-    /// Removes the values with unconfirmed expiry times from the context.
+    /// Removes the writes whose expiry times are unconfirmed from the causal context, so that peers send them
+    /// again with their remaining TTLs.
     fn forget_expiries(&mut self) {
         if self.doubt.expiries_until.is_some() {
             for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
@@ -421,7 +451,8 @@ impl Store {
         }
     }
 
-    /// Ends each confirmation whose deadline has passed.
+    /// Stops waiting for peers to confirm local writes or expiry times, if the respective deadline has
+    /// passed.
     pub(super) fn settle_due(&mut self, changes: &mut Vec<Change>) {
         let is_due = |until: Option<Instant>| until.is_some_and(|until| until <= self.now);
         let (own, ends) = (is_due(self.doubt.own_until), is_due(self.doubt.expiries_until));
@@ -433,7 +464,8 @@ impl Store {
         }
     }
 
-    /// Adds values that were removed while unconfirmed back to the context.
+    /// Marks writes as seen again if they were removed from the store while their expiry time was
+    /// unconfirmed. They no longer need confirmation.
     pub(super) fn see_passed(&mut self) {
         if !self.doubt.passed.is_empty() {
             for (id, runs) in by_writer(core::mem::take(&mut self.doubt.passed)) {
@@ -442,8 +474,9 @@ impl Store {
         }
     }
 
-    /// Recomputes the deadlines of values whose expiry is known only as a wall-clock time. None of them
-    /// expires before the confirmation deadline.
+    /// Recomputes the monotonic expiry time of each value that was loaded with a wall-clock expiry time,
+    /// using the current clock offset. While the store is waiting for peers to confirm these times, no such
+    /// value expires.
     pub(super) fn follow_clock(&mut self) {
         let earliest = self.doubt.expiries_until.unwrap_or(self.now);
         let ends: Vec<(Dot, Instant)> = self.doubt.by_clock.iter().map(|(dot, end)| (*dot, *end)).collect();

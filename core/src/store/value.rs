@@ -16,8 +16,8 @@ pub const VALUE_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of a set element, in bytes.
 pub(crate) const ELEMENT_BYTES_MAX: usize = VALUE_BYTES_MAX;
 
-/// Maximum nesting depth of JSON arrays and objects. JSON parsers commonly stop at 128 levels, and listings
-/// and events wrap a value in a few more.
+/// Maximum nesting depth of JSON arrays and objects in a value. JSON parsers commonly stop at 128 levels. The
+/// limit is lower because API listings and events nest a value inside a few more levels.
 pub const VALUE_DEPTH_MAX: usize = 100;
 
 /// A register value or set element.
@@ -56,7 +56,7 @@ impl Value {
     /// Creates a JSON value from unparsed text. Unlike [`json`](Self::json), this preserves all digits of
     /// numbers that would otherwise lose precision.
     pub fn raw(value: &RawValue) -> Result<Self, InvalidValue> {
-        // A `RawValue` is syntactically valid, but can contain a number that is out of range.
+        // A `RawValue` is always syntactically valid JSON, so parsing fails only if a number is out of range.
         let Ok(parsed) = serde_json::from_str(value.get()) else { return Err(InvalidValue::TooLarge) };
         let plain = Self::json(&parsed)?;
         if !digits::may_lose_any(value.get()) {
@@ -79,8 +79,8 @@ impl Value {
     /// Converts the value to JSON. Raw bytes become an array of numbers.
     pub fn to_json(&self) -> serde_json::Value {
         match self {
-            // Text received in the binary format has not been validated. If it is invalid, return it as a
-            // string.
+            // JSON text that a peer sent in the binary wire format has not been validated. If the text is
+            // invalid or too deeply nested, return it as a JSON string.
             Self::Json(text) => match serde_json::from_str(text) {
                 Ok(value) if is_within(&value, VALUE_DEPTH_MAX) => value,
                 _ => serde_json::Value::String(text.to_string()),
@@ -134,8 +134,8 @@ impl fmt::Debug for Value {
     }
 }
 
-/// The encoding of a value in binary formats, which stores the text or bytes verbatim. JSON frames use
-/// `Readable` instead, which embeds the value itself.
+/// The encoding of a value in binary formats, which stores the JSON text or bytes verbatim. JSON frames use
+/// `Readable` instead, which embeds the value as nested JSON.
 #[derive(Serialize, Deserialize)]
 enum Compact {
     Json(Arc<str>),
@@ -145,8 +145,8 @@ enum Compact {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Readable {
-    /// Kept unparsed until its length has been checked, because a parsed array of zeros takes sixteen times
-    /// as much memory as its text.
+    /// A JSON value. It stays unparsed until its length has been checked, because parsing can multiply its
+    /// size: an array of zeros takes sixteen times as much memory as its text.
     Json(Box<RawValue>),
     Bytes(Arc<[u8]>),
 }

@@ -15,10 +15,12 @@ use core::mem;
 use core::ops::Deref;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The identity of a write: its writer and its sequence number.
+/// The unique ID of a write, called a dot: its writer and its sequence number. A writer is one start of one
+/// node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Dot {
-    /// Index of the writer. It is valid only within one replica or one message.
+    /// Index into a table of writer IDs. Each replica and each message has its own table, so the index is not
+    /// valid elsewhere.
     pub(super) writer: u32,
     /// Sequence number, starting at 1 for each writer.
     pub(super) sequence: u32,
@@ -35,14 +37,14 @@ pub(super) fn sorted(mut dots: Vec<Dot>) -> Vec<Dot> {
 /// The expiry time of a value without a TTL.
 pub(super) const NEVER: Instant = Instant::from_micros(u64::MAX);
 
-/// A live write.
+/// A write as it is stored. It stays in the store until another write supersedes it or it is purged.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Write {
     pub(super) dot: Dot,
     /// Hybrid logical clock timestamp. Only registers use it.
     pub(super) stamp: Hlc,
-    /// When a value expires and becomes a tombstone, or when a tombstone may be collected, by this node's
-    /// monotonic clock.
+    /// For a value, the time at which it expires and becomes a tombstone. For a tombstone, the time at which
+    /// it may be collected. Both use this node's monotonic clock.
     pub(super) ends: Instant,
     pub(super) content: Content,
 }
@@ -54,36 +56,39 @@ pub enum Content {
     Deleted,
     /// The value of a register or multi-value register.
     Value(Value),
-    /// An add of the set element that the entry key names.
+    /// The addition of an element to a set. The element itself is encoded in the entry key.
     Element,
-    /// A counter share: the sum of one run of increments by the writer that the entry key names.
+    /// One writer's subtotal of a counter: the running total of a series of increments. The writer ID is
+    /// encoded in the entry key.
     Total {
-        /// Sequence number of the first increment of the run.
+        /// Sequence number of the first increment in this total. It identifies the series of increments.
         start: u32,
-        /// Sum of the run's increments.
+        /// Sum of the writer's increments to this counter since sequence number `start`.
         total: i64,
     },
     /// A counter tombstone, with the amounts that the delete removed.
     Taken(#[serde(deserialize_with = "read_taken")] Arc<[Taken]>),
 }
 
-/// The amount that a delete removed from one run of increments.
+/// The amount that a counter delete removed from one writer's series of increments.
 ///
-/// An increment that was concurrent with the delete can arrive later, and carries the total of the whole run.
-/// The removed amount is subtracted from that total.
+/// Each increment is replicated as the running total of its series. An increment that was concurrent with the
+/// delete can arrive later, and its total still includes the deleted increments. The removed amount is
+/// subtracted from that total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(alias = "removed amount")]
 pub struct Taken {
-    /// Sequence number of the first increment of the run.
+    /// Sequence number of the first deleted increment. It identifies the series of increments, and matches
+    /// `start` in [`Content::Total`].
     pub start: u32,
     /// Sequence number of the last increment that the delete observed.
     pub last: u32,
-    /// The run's total at that increment.
+    /// Sum of the deleted increments, from sequence number `start` up to and including `last`.
     pub total: i64,
 }
 
-/// Maximum number of runs in one counter tombstone. Correct nodes stay far below it, because they record only
-/// runs whose increments may still arrive.
+/// Maximum number of removed amounts (`Taken`) in one counter tombstone. Correct nodes stay far below this
+/// limit, because they record an amount only for a series of increments that may still be continued.
 pub(super) const TAKEN_MAX: usize = 1 << 18;
 
 fn read_taken<'de, D: Deserializer<'de>>(d: D) -> Result<Arc<[Taken]>, D::Error> {
@@ -109,7 +114,7 @@ impl Content {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Sent {
     pub(super) dot: Dot,
-    /// See [`Write::stamp`].
+    /// The write's hybrid logical clock timestamp. Only registers use it.
     pub(super) stamp: Hlc,
     pub(super) content: Content,
     /// The remaining TTL, if the value has one.
@@ -117,7 +122,8 @@ pub(super) struct Sent {
 }
 
 impl Write {
-    /// Converts the write for sending at `now`.
+    /// Converts the write to the form that is sent to peers, in which the expiry time is replaced by the TTL
+    /// remaining at `now`.
     pub(super) fn sent(&self, now: Instant) -> Sent {
         let expiring = self.ends != NEVER && !self.content.is_delete();
         let left = expiring.then(|| self.ends.since(now));
@@ -142,7 +148,7 @@ impl Write {
 /// The live writes of one entry.
 #[derive(Debug, Clone)]
 pub(super) enum Siblings {
-    /// The common case, which needs no allocation.
+    /// Exactly one write. This is the common case, and needs no allocation.
     One(Write),
     /// No writes, or several.
     Many(Vec<Write>),

@@ -80,7 +80,8 @@ fn expired_value_does_not_hide_concurrent_write() {
     assert_eq!(b.register(&k), Some(&number(2)));
 }
 
-/// A peer that has missed the expired write must not resurrect the value that it replaced.
+/// A peer has missed a write that has since expired, and still has the key's previous value. That previous
+/// value must not come back.
 #[test]
 fn expired_value_acts_as_tombstone() {
     let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
@@ -93,8 +94,8 @@ fn expired_value_acts_as_tombstone() {
     assert_eq!(b.register(&k), None);
 }
 
-/// The replaced value must also stay deleted if one store expires the write and purges its tombstone long
-/// before the others.
+/// A write with a TTL replaces an older value. The older value must stay deleted even if one store expires
+/// the write and purges its tombstone long before the other stores.
 #[test]
 fn value_expired_and_purged_on_peer_acts_as_delete() {
     let limits = Limits { deletes_us: Duration::from_secs(2), ..Limits::default() };
@@ -108,7 +109,7 @@ fn value_expired_and_purged_on_peer_acts_as_delete() {
         ahead.expire(second(at));
     }
     assert_eq!(ahead.deletes(), 0);
-    // This write does not refer to the earlier values of the key.
+    // `ahead` has purged the key, so its new write does not supersede the old value that `late` still has.
     deliver(&ahead.set(&k, number(3), None, second(200)).expect("unused key"), &mut late, second(1));
     repair(&mut a, &mut ahead, second(1));
     deliver(&a.delete(&k, second(1)).1, &mut late, second(1));

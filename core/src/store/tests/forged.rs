@@ -63,8 +63,8 @@ fn invalid_delta_is_rejected_without_changes() {
     assert!(store.is_empty() && store.version() == super::store("b").version());
 }
 
-/// A forged write uses this node's own writer and the highest sequence number. The node continues as a new
-/// writer.
+/// A forged write uses this node's own writer ID and the highest sequence number. The node must switch to a
+/// new writer ID, so that it can still write.
 #[test]
 fn forged_own_write_does_not_block_local_writes() {
     let mut a = store("a");
@@ -87,7 +87,8 @@ fn duplicate_dot_keeps_store_consistent() {
     exercise(&mut a);
 }
 
-/// Returns a register write that expires after `seconds`. It has the same dot for every key.
+/// Returns a write to the register `name` that expires after `seconds`. All returned writes have the same
+/// write ID, which no correct node would produce.
 fn short(name: &str, seconds: u64) -> (Place, Sent) {
     let (stamp, left) = (Hlc::default(), Some(Duration::from_secs(seconds)));
     let sent = Sent { dot: Dot { writer: 0, sequence: 1 }, stamp, left, content: value(1) };
@@ -119,7 +120,8 @@ fn take_rumor(store: &mut Store, (place, sent): (Place, Sent)) {
     assert_sound(store);
 }
 
-/// Asserts that only the smaller key has the write, and that the write expires.
+/// Asserts that, of two keys that received the same write ID, only the smaller key `a` has kept the write.
+/// Also asserts that the write expires.
 fn assert_at_lesser(mut store: Store) {
     assert_eq!(store.iter().map(|item| item.key).collect::<Vec<_>>(), [key("a")]);
     (0..10).for_each(|_| drop(store.expire(second(5))));
@@ -145,8 +147,8 @@ fn smaller_entry_key_wins_duplicate_dot_on_every_path() {
     }
 }
 
-/// The duplicate must also be removed from disk. Otherwise it would reappear after the smaller key is
-/// overwritten.
+/// The saved records use the same write ID under two keys. Loading must drop the write under the larger key,
+/// and remove it from disk too. Otherwise it would reappear after the smaller key is overwritten.
 #[test]
 fn saved_store_with_duplicate_dot_loads() {
     let mut x = store("x");
@@ -222,7 +224,8 @@ fn context_with_unsorted_ranges_is_rejected() {
     assert!(postcard::from_bytes::<Seen>(&bytes.expect("encoding to memory does not fail")).is_err());
 }
 
-/// Merging would copy every local run into every key range of the forged context.
+/// A forged causal context with very many key ranges must be rejected. Merging it would copy every local
+/// interval of sequence numbers into each of those ranges.
 #[test]
 fn overly_fragmented_context_is_rejected() {
     let mut a = store("a");
@@ -239,8 +242,8 @@ fn overly_fragmented_context_is_rejected() {
     assert!(take(100_000, 0) && take(0, 100) && !take(0, 100_000));
 }
 
-/// A forged purge mark must be clamped, because a peer that is missing any write below the mark receives a
-/// listing of all live writes.
+/// A repair batch reports the highest sequence number whose tombstone was purged. A forged, huge number must
+/// be clamped. Otherwise every peer that is missing any write would be sent a list of all stored writes.
 #[test]
 fn purge_mark_is_clamped_to_last_seen_write() {
     let (mut a, mut b) = (store("a"), store("b"));

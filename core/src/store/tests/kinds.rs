@@ -51,7 +51,7 @@ fn multi_value_conflict_remains_until_superseded() {
     assert_eq!(both.values(&k), [&number(1), &number(2)]);
     both.put(&k, number(3), None, NOW).expect("the same kind");
     assert_eq!(merged(&merged(&b, &both), &a).values(&k), [&number(3)]);
-    // A write that is concurrent with the resolution creates a new conflict.
+    // `b` has not seen the write that resolved the conflict, so its next write creates a new conflict.
     b.put(&k, number(4), None, NOW).expect("the same kind");
     assert_eq!(merged(&both, &b).values(&k).len(), 2);
 }
@@ -107,7 +107,8 @@ fn concurrent_increments_survive_counter_delete() {
     assert_eq!(merged(&a, &b).counter(&c), Some(7));
 }
 
-/// Two deletes see different prefixes of a run that contains both increments and decrements.
+/// Two nodes delete a counter after seeing different numbers of another node's increments and decrements. The
+/// delete that saw more of them determines the removed amount.
 #[test]
 fn counter_delete_that_saw_more_increments_wins() {
     let (mut a, c) = (store("a"), key("c"));
@@ -122,7 +123,8 @@ fn counter_delete_that_saw_more_increments_wins() {
     assert_eq!(merged(&merged(&b, &d), &a).counter(&c), Some(7));
 }
 
-/// The tombstone must outlive its retention time while its removed amount still applies to a live total.
+/// A counter tombstone must outlive its retention time while the amount that it removed must still be
+/// subtracted from a concurrent increment's total.
 #[test]
 fn counter_tombstone_is_kept_while_it_affects_the_sum() {
     let (mut a, c) = (store("a"), key("c"));

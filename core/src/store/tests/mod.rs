@@ -1,8 +1,8 @@
 //! Tests of the store as a whole, and their shared helpers.
 //!
-//! - `attack`: randomised runs that check every replica against a reference model.
-//! - `doubt`: unconfirmed writes and expiry times.
-//! - `ends`: TTLs.
+//! - `model`: randomised tests that check every replica against a reference model.
+//! - `unconfirmed`: unconfirmed writes and expiry times.
+//! - `expiry`: TTLs.
 //! - `forged`: malformed and malicious deltas.
 //! - `kinds`: the merge semantics of each kind of value.
 //! - `size`: large stores, many restarts and long-running clusters.
@@ -57,7 +57,8 @@ fn deliver(merged: &Merged, to: &mut Store, now: Instant) -> usize {
     bytes
 }
 
-/// Runs a complete repair of `to` from `from`. Returns the encoded size of each batch.
+/// Runs anti-entropy repair to completion, copying missing writes from `from` to `to`. Returns the encoded
+/// size of each batch.
 fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
     let (mut sizes, mut theirs) = (vec![], from.request(None));
     loop {

@@ -33,13 +33,13 @@ type Name = (Writer, u32);
 struct ModelWrite {
     place: Place,
     name: Name,
-    /// `None` for a delete.
+    /// The written content, or `None` for a delete.
     value: Option<Content>,
     replaced: Vec<Name>,
     has_ttl: bool,
-    /// For counters, the increment. `past` contains the writes to the share that were in effect on the
-    /// writer's replica.
+    /// The amount of the increment, if this is a write to a counter.
     by: i64,
+    /// The earlier writes to the same entry that the writing node had seen and that were not deleted.
     past: BTreeSet<Name>,
 }
 
@@ -52,17 +52,21 @@ enum Message {
 struct Attack {
     rng: Rng,
     now: Instant,
-    /// Maximum duration of a step. Runs differ in how many steps fit in the ten-second confirmation timeout.
+    /// Maximum simulated duration of a step, in milliseconds. It varies by seed, so that either few or many
+    /// steps fit in the ten-second timeout for unconfirmed writes.
     step_ms: u64,
     limits: Limits,
     stores: Vec<Store>,
-    /// The last write count of each store since its restart.
+    /// The most recent `Version::writes` of each store, used to check that it never decreases. A restart
+    /// resets it to 0.
     counted: Vec<u64>,
-    /// The batches of records that each store has saved. An old disk is a prefix of these.
+    /// For each store, the records returned by each call to `save`. Truncating the list simulates an old copy
+    /// of the disk.
     disks: Vec<Vec<Vec<Saved>>>,
     lives: u64,
     keys: Vec<Key>,
-    /// Half of the runs use a single kind, which produces more operations per key.
+    /// If set, all writes use this kind of value, which produces more operations per key. Half of the seeds
+    /// set it.
     only: Option<Kind>,
     is_slow: bool,
     /// Whether sync requests omit idle writers.
@@ -208,10 +212,11 @@ impl Attack {
         }
     }
 
-    /// Returns `true` if counters must be exact after every step.
+    /// Returns `true` if counters must be exact after every step, which requires limits under which
+    /// tombstones are not purged early.
     ///
-    /// If a counter's tombstone is purged early, a later write can arrive before the delete does. The counter
-    /// is then exact only after convergence.
+    /// If a counter's tombstone is purged early, a replica can receive a later increment before it learns of
+    /// the delete. The counter is then exact only after convergence.
     fn are_counters_exact(&self) -> bool {
         self.limits.deletes > 1_000
     }
@@ -274,7 +279,7 @@ impl Attack {
         let other = self.other(node);
         self.now = self.now + Duration::from_millis(self.rng.below(self.step_ms));
         if self.rng.chance(crashes) {
-            // Restart from an arbitrarily old disk, always as a new writer.
+            // Restart the node from an arbitrarily old copy of its disk, with a new generation.
             self.lives += 1;
             let pieces = self.pick(self.disks[node].len() + 1);
             self.disks[node].truncate(pieces);
@@ -369,7 +374,7 @@ impl Attack {
                     let answer = self.stores[to].request_with(Some(&question), self.leaves_out);
                     self.in_flight.push((to, from, Message::Question(answer)));
                 }
-                // There is no response if the request is ambiguous.
+                // `delta` returns `None` if the request's hashes do not show which writes are missing.
                 if let Some(page) = self.stores[to].delta(&question, self.now) {
                     self.in_flight.push((to, from, Message::Page(page.delta)));
                 }
@@ -382,8 +387,8 @@ impl Attack {
 
     /// Repairs every store from every other store, and checks that they converge.
     ///
-    /// Several passes are needed, because the first may only finish a repair in progress, and because a
-    /// repair can unblock a buffered rumor.
+    /// Several passes are needed. The first pass may only finish a repair that was already in progress, and a
+    /// repair can unblock a buffered rumor, whose write must then be replicated too.
     fn settle(&mut self) {
         for _ in 0..4 {
             for node in 0..self.stores.len() {
@@ -440,8 +445,8 @@ fn attack(seed: u64) {
     attack.settle();
 }
 
-/// Set `ATTACK=n` to run one seed. To run more seeds, use `ATTACKS=200000 cargo test --release -p
-/// rumormill-core attack`.
+/// Set `ATTACK=n` to run only seed `n`. To run more seeds, use `ATTACKS=200000 cargo test --release -p
+/// rumormill-core random_runs_match_the_model`.
 #[test]
 fn random_runs_match_the_model_and_converge() {
     let number = |name: &str| env::var(name).ok().and_then(|text| text.parse::<u64>().ok());

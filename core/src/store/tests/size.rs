@@ -1,5 +1,5 @@
 //! Tests of properties that must hold for large stores, after many restarts and in long-running clusters.
-//! Many use small limits, so that a few writes reach them.
+//! Many of the tests set low limits, so that a few writes are enough to reach those limits.
 
 extern crate std;
 
@@ -35,8 +35,8 @@ fn new_replica_receives_all_keys_despite_overwrites() {
     assert_same(&a, &c);
 }
 
-/// The local write invalidates the outstanding request. Treating the discarded response as the end of the
-/// repair would leave the store almost empty.
+/// A local write invalidates the outstanding sync request, so its response is discarded. The store must then
+/// ask for more data. Treating the repair as finished would leave the store almost empty.
 #[test]
 fn local_write_does_not_abort_repair() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
@@ -171,7 +171,8 @@ fn short_lived_keys_leave_bounded_metadata() {
         if ttl.is_none() {
             let (is_deleted, merged) = one.delete(&name, NOW);
             assert!(is_deleted);
-            // The owner of a counter share confirms a delete by another node.
+            // If `other` made the increment, merging the delete produces an acknowledgement, which turns the
+            // counter tombstone into an ordinary tombstone.
             let confirmed =
                 other.merge(merged.news.expect("an update").delta, None, NOW).expect("a valid delta");
             if n % 8 < 4 && n % 2 == 1 {
@@ -190,8 +191,9 @@ fn short_lived_keys_leave_bounded_metadata() {
     }
 }
 
-/// A writer that no longer exists cannot confirm a delete of its share. The removed amount must be kept for
-/// longer than any partition, because a concurrent increment may still arrive.
+/// A counter is deleted, and the node that incremented it never acknowledges the delete. The tombstone with
+/// the removed amount must be kept for longer than any partition, because a concurrent increment may still
+/// arrive.
 #[test]
 fn unconfirmed_counter_delete_is_kept_for_thirty_days() {
     let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
@@ -253,8 +255,9 @@ fn interrupted_repair_wraps_around_to_first_keys() {
     assert_same(&a, &b);
 }
 
-/// The request covers an earlier generation only by a hash. A write from that generation that arrives after
-/// the request is not in the response, and must not be treated as deleted.
+/// A sync request covers an earlier generation of a node only by a hash. A write from that generation then
+/// arrives before the response does. The response does not list the write, but the store must not treat it as
+/// deleted.
 #[test]
 fn late_response_does_not_delete_newer_writes() {
     let limits = Limits { named: 0, ..Limits::default() };
@@ -268,7 +271,7 @@ fn late_response_does_not_delete_newer_writes() {
         deliver(&first, store, NOW);
         deliver(&new_life, store, NOW);
     }
-    // A purged tombstone makes the batch list all live writes.
+    // Purge a tombstone that `b` has not seen, so that the repair batch lists all of `a`'s stored writes.
     a.set(&key("gone"), number(3), None, NOW).expect("unused key");
     a.delete(&key("gone"), NOW);
     a.expire(NOW + limits.deletes_us);
@@ -278,8 +281,8 @@ fn late_response_does_not_delete_newer_writes() {
     assert_eq!(b.register(&key("late")), Some(&number(4)));
 }
 
-/// A coalesced rumor does not record the order of its writes, so a later rumor must not cover only some of
-/// them.
+/// A coalesced rumor does not record the order of the writes that it superseded. A later rumor must not mark
+/// only some of those writes as seen, or a delayed older write could bring its value back.
 #[test]
 fn write_after_coalesced_rumors_does_not_resurrect_old_values() {
     let limits = Limits { told_again: 2, ..Limits::default() };
@@ -296,8 +299,8 @@ fn write_after_coalesced_rumors_does_not_resurrect_old_values() {
     assert_eq!(c.values(&key("m")), [&number(5)]);
 }
 
-/// An oversized entry is skipped and is not marked as seen. The repair continues after it, and delivers it
-/// once it is small enough.
+/// An entry that is too large for any repair batch is skipped and is not marked as seen. The repair continues
+/// with the next key. A later repair delivers the entry once it is small enough.
 #[test]
 fn oversized_entry_does_not_block_repair() {
     let limits = Limits { page_bytes: 500, entry_bytes: 1_000, ..Limits::default() };
@@ -315,8 +318,8 @@ fn oversized_entry_does_not_block_repair() {
     assert_same(&a, &b);
 }
 
-/// The stores have equal contexts but different contents. Neither deletes anything, and the store that still
-/// has a value writes it again.
+/// Two stores have seen the same writes, but each has lost a different value. Neither store may treat the
+/// loss as a delete, and the store that still has a value must write it again.
 #[test]
 fn value_lost_through_corruption_is_restored() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
@@ -338,8 +341,8 @@ fn value_lost_through_corruption_is_restored() {
     assert_eq!((a.len(), a.mended(), b.mended()), (200, 1, 1));
 }
 
-/// A responder that does not know one of the requester's writers has a different context, so different
-/// contents do not indicate data loss.
+/// Different contents indicate corruption only if both stores have seen the same writes. Here the responder
+/// has seen nothing from node `c`, so the value that has expired on the responder must not be restored.
 #[test]
 fn value_expired_on_peer_is_not_treated_as_corruption() {
     let limits = Limits { deletes_us: Duration::from_secs(1), ..Limits::default() };
@@ -395,7 +398,8 @@ fn incremental_saves_reproduce_the_store() {
     assert_eq!(newest(&whole), newest(&disk), "no stale records remain on disk");
 }
 
-/// Requests are sent more often than slow responses arrive, and their level of detail differs between peers.
+/// A node sends further sync requests, which list different writers for different peers, before a slow
+/// response arrives. That response must still be accepted.
 #[test]
 fn response_is_accepted_after_later_requests() {
     let limits = Limits { questions: 2, named: 0, ..Limits::default() };
@@ -414,8 +418,8 @@ fn response_is_accepted_after_later_requests() {
     assert_same(&a, &b);
 }
 
-/// A repair is interrupted, and the stores may differ before its cursor. If the resulting request compared as
-/// equal, nodes that only pull would never finish the repair.
+/// A sync request from an interrupted repair says nothing about the keys before its cursor, where the stores
+/// may differ. If `compare` reported the stores as equal, nodes that only pull would never finish the repair.
 #[test]
 fn mid_repair_request_never_compares_as_equal() {
     let (mut a, mut b) = (small_pages("a"), small_pages("b"));
@@ -433,8 +437,8 @@ fn mid_repair_request_never_compares_as_equal() {
     assert_eq!(a.compare(&question), Comparison::Conflict);
 }
 
-/// A peer that has purged a tombstone sends batches that do not list it. The delete must still propagate from
-/// the receiver to a third node.
+/// Node `a` has purged a tombstone, so its repair batch makes `b` drop the same tombstone. The delete must
+/// still propagate from `b` to `c`, which has never seen it.
 #[test]
 fn delete_purged_on_one_replica_still_reaches_a_third() {
     let (mut a, mut b, mut c, mut d) = (store("a"), store("b"), store("c"), store("d"));
@@ -446,7 +450,8 @@ fn delete_purged_on_one_replica_still_reaches_a_third() {
     for store in [&mut a, &mut b] {
         deliver(&delete, store, NOW);
     }
-    // `b` misses these writes, so that it receives a listing of all live writes.
+    // `b` misses this write and its delete, so that its repair batch from `a` lists all of `a`'s stored
+    // writes.
     deliver(&a.set(&key("own"), number(1), None, NOW).expect("unused key"), &mut c, NOW);
     deliver(&a.delete(&key("own"), NOW).1, &mut c, NOW);
     a.expire(NOW + Limits::default().deletes_us);
@@ -455,7 +460,7 @@ fn delete_purged_on_one_replica_still_reaches_a_third() {
     assert_eq!(c.register(&key("gone")), None);
 }
 
-/// The memory for outstanding requests stays bounded in a cluster with many writers.
+/// The memory used to record outstanding sync requests stays bounded when each request lists many writer IDs.
 #[test]
 fn outstanding_requests_are_bounded_by_writer_count() {
     let limits = Limits { asked_of: 500, ..Limits::default() };

@@ -19,8 +19,8 @@ fn with_lock() -> (Store, Store) {
     (a, back)
 }
 
-/// Asserts that the stores have the same version and size. Expiry times are not compared, because the clocks
-/// differ.
+/// Asserts that the stores have the same `Version` (state hash and write count) and number of values. Expiry
+/// times are not compared, because the stores' clocks differ.
 #[track_caller]
 fn assert_agree(a: &Store, b: &Store) {
     [a, b].into_iter().for_each(assert_sound);
@@ -31,7 +31,8 @@ fn has_lock(store: &Store) -> bool {
     store.register(&key("lock")).is_some()
 }
 
-/// By the wall clock alone, the lock would expire immediately (one hour ahead) or too late (one hour behind).
+/// A node restarts with its wall clock an hour ahead or behind, which would make the key `lock` expire
+/// immediately or too late. The node must use the remaining TTL that a peer reports instead.
 #[test]
 fn peer_ttl_overrides_wrong_clock_at_startup() {
     for now in [START + HOUR, START - HOUR] {
@@ -120,7 +121,8 @@ fn restart_with_earlier_clock_uses_later_generation() {
     }
 }
 
-/// Every second write has a TTL, which fragments the context while those writes are unconfirmed.
+/// Every second write has a TTL. Those writes are excluded from the causal context after a restart, which
+/// leaves it with thousands of gaps until a peer confirms their expiry times.
 #[test]
 fn many_unconfirmed_values_are_confirmed_in_batches() {
     let (mut a, mut b) = (store("a"), store("b"));
@@ -138,7 +140,8 @@ fn many_unconfirmed_values_are_confirmed_in_batches() {
     assert_eq!(b.deadline(), Some(START + HOUR * 3));
 }
 
-/// After an ordinary partition, the peer confirms the local writes, and the store keeps its writer.
+/// After an ordinary partition, the peer confirms that no sequence number was reused, so the store keeps its
+/// writer ID.
 #[test]
 fn store_keeps_its_writer_after_partition() {
     let (mut a, mut b) = (store("a"), store("b"));
@@ -160,8 +163,8 @@ fn store_keeps_its_writer_after_partition() {
     assert_eq!((a.writer(), b.register(&key("k"))), (&writer("a", 1), Some(&number(3))));
 }
 
-/// All nodes restart together, and the clock of one is ahead. That node must not confirm expiry times for
-/// others.
+/// All nodes restart together, and one node's clock is ahead. Its own expiry times are unconfirmed, so the
+/// other nodes must not adopt the TTLs that it reports.
 #[test]
 fn unconfirmed_peer_does_not_confirm_expiry_times() {
     let (mut a, mut ahead) = with_lock();
@@ -179,7 +182,8 @@ fn unconfirmed_peer_does_not_confirm_expiry_times() {
     assert!(has_lock(&ahead) && ahead.deadline() > Some(START + HOUR + HOUR / 3));
 }
 
-/// The first batch contains new writes but does not reach the lock. The second comes from a peer whose own
+/// `Version::writes` must not decrease while the expiry time of the key `lock` is unconfirmed. The first
+/// repair batch contains new writes but ends before `lock`. The second batch comes from a peer whose own
 /// expiry times are unconfirmed.
 #[test]
 fn write_count_never_decreases_while_expiry_is_unconfirmed() {
