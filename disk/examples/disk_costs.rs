@@ -7,7 +7,7 @@ use rumormill_disk::{Disk, Folder, Opened};
 use std::path::{Path, PathBuf};
 use std::time::Instant as Clock;
 
-/// The number of pending changes at which a node commits.
+/// The number of changes per commit. A node also commits when this many changes are pending.
 const BATCH: u64 = 1_000;
 
 fn open(path: &Path, life: u64) -> Opened<Folder> {

@@ -76,7 +76,7 @@ pub enum CommitError {
     Lost(SetAside),
 }
 
-/// A damaged file that was quarantined.
+/// A damaged state file that was quarantined: renamed, so that the node can start a new file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{why}; quarantined as {name}")]
 #[doc(alias = "quarantine")]
@@ -94,7 +94,7 @@ pub struct Opened<M: Medium> {
     pub disk: Disk<M>,
     /// The store as of the last commit. It is empty if there was no commit or the file was damaged.
     pub store: Store,
-    /// Addresses through which the node rejoins its cluster.
+    /// The saved peer addresses, through which the node rejoins its cluster.
     pub contacts: Vec<Address>,
     /// The quarantined file, if the data was damaged.
     pub set_aside: Option<SetAside>,
@@ -127,8 +127,8 @@ pub struct Opened<M: Medium> {
 /// ```
 #[derive(Debug)]
 pub struct Disk<M: Medium> {
-    /// `None` after an error, because redb then requires reopening. Declared first so that it is closed
-    /// before the medium is released.
+    /// The open state file. `None` after an error, because redb must then reopen the file. This field is
+    /// declared before `medium`, so that the file is closed before the directory lock is released.
     file: Option<File>,
     medium: M,
     owner: Owner,
@@ -138,12 +138,13 @@ pub struct Disk<M: Medium> {
     is_failing: bool,
     /// Records that have not been committed yet.
     pending: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
-    /// The contacts as of the last commit.
+    /// The peer addresses that the last commit saved for rejoining the cluster.
     contacts: Vec<Address>,
 }
 
 impl<M: Medium> Disk<M> {
-    /// Opens or creates a node's data. The store continues as `writer`, which must never have written.
+    /// Opens or creates a node's data. The loaded store makes its new writes under `writer` (node name and
+    /// generation), which must never have been used for a write before.
     pub fn open(medium: M, cluster: &str, writer: Writer, limits: Limits) -> Result<Opened<M>, OpenError> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
         let (pending, contacts) = Default::default();
@@ -185,7 +186,8 @@ impl<M: Medium> Disk<M> {
                 return Err(CommitError::Refused(OpenError::from(failure).to_string()));
             }
         };
-        // If quarantining fails, the next commit finds the damaged file again.
+        // If the damaged file cannot be renamed, return an I/O error. The next commit detects the damage
+        // again and retries.
         let set_aside = self.set_aside(why).map_err(|error| CommitError::Refused(error.to_string()))?;
         self.pending.clear();
         Err(CommitError::Lost(set_aside))
@@ -204,7 +206,8 @@ impl<M: Medium> Disk<M> {
         let backend = self.medium.open().map_err(redb::Error::Io)?;
         let is_new = backend.len().is_ok_and(|len| len == 0);
         let file = File::open(backend).inspect_err(|failure| {
-            // A partly initialised file would be reported as damaged by the next attempt.
+            // An I/O error interrupted the creation of a new file. Truncate the file, or the next attempt
+            // would report its partial contents as damage.
             if is_new && matches!(failure, Failure::Refused(_)) {
                 let _ = self.medium.open().map(|backend| backend.set_len(0));
             }
@@ -225,7 +228,8 @@ impl<M: Medium> Disk<M> {
             None => self.open_file()?,
         };
         let file = self.file.insert(file);
-        // Only a commit that frees space may use the reserve. Any other would consume it permanently.
+        // Release the reserved disk space only if the previous commit failed and this commit shrinks the
+        // data. Any other commit would use that space up permanently, leaving none for later deletes.
         if !(self.is_failing && file.shrinks_with(&self.pending)?) {
             return file.commit(&self.owner, &self.pending, contacts, false);
         }

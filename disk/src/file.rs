@@ -1,5 +1,6 @@
 //! The state file: a redb database with one table for the store's records and one for metadata, such as the
-//! owner. All redb errors are mapped to the few cases that callers handle differently.
+//! names of the node and its cluster. All redb errors are mapped to the few cases that callers handle
+//! differently.
 
 use redb::{Database, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
 use rumormill_core::store::{Limits, Store};
@@ -8,11 +9,12 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// The format version. It must change when the store's records or the tables change.
+/// The version of the state file's format. It must change when the store's records or the tables change.
 const FORMAT: u32 = 1;
 
-/// Size of redb's page cache. It is small because reads are served from the store, and an empty node uses
-/// only about 9 MB.
+/// Size of redb's page cache, in bytes. A small cache is enough, because a running node serves reads from its
+/// in-memory store and not from the file. A large cache would also dominate the memory use of an empty node,
+/// which is about 9 MB.
 const CACHE_BYTES: usize = 1024 * 1024;
 
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
@@ -63,7 +65,8 @@ pub(crate) struct Owner {
 pub(crate) struct File(Option<Database>);
 
 impl File {
-    /// Opens the file and verifies every page, because redb does not verify later reads.
+    /// Opens the file and verifies the checksum of every page. This is the only chance to detect corruption,
+    /// because redb does not verify pages when it reads them later.
     pub(crate) fn open(backend: impl StorageBackend) -> Result<Self, Failure> {
         guarded(|| {
             let mut builder = Database::builder();
@@ -76,7 +79,8 @@ impl File {
         self.0.as_ref().expect("the database is taken only on drop")
     }
 
-    /// Returns the owner, or `None` if nothing has been committed.
+    /// Returns the names of the cluster and node that the file belongs to, or `None` if nothing has been
+    /// committed.
     pub(crate) fn owner(&self) -> Result<Option<Owner>, Failure> {
         let format = self.about("format", |bytes| Some(u32::from_le_bytes(bytes.try_into().ok()?)))?;
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).ok();
@@ -108,7 +112,8 @@ impl File {
         })
     }
 
-    /// Loads the saved store under a new writer. Returns an empty store if none was saved.
+    /// Loads the saved store, which makes its new writes under the writer ID `writer`. Returns an empty store
+    /// if none was saved.
     pub(crate) fn load(&self, writer: Writer, limits: Limits) -> Result<Store, Failure> {
         guarded(|| {
             let table = match self.database().begin_read()?.open_table(RECORDS) {
@@ -153,7 +158,7 @@ impl File {
         guarded(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
     }
 
-    /// Commits the records, the owner and the contacts in one transaction.
+    /// Commits the store's records, the cluster and node names, and the peer addresses in one transaction.
     pub(crate) fn commit(
         &self,
         owner: &Owner,
@@ -166,7 +171,9 @@ impl File {
             {
                 let mut table = transaction.open_table(RECORDS)?;
                 if is_short_of_space {
-                    // Removal merges pages. Overwriting a large value would leave its tombstone on a page of its own.
+                    // Remove the old records before inserting the new ones, because redb merges underfull
+                    // pages on removal. Overwriting a large value in place would leave its small tombstone
+                    // occupying a whole page.
                     for key in records.keys() {
                         table.remove(key.as_slice())?;
                     }
@@ -192,12 +199,13 @@ impl File {
 impl Drop for File {
     fn drop(&mut self) {
         let database = self.0.take();
-        // Closing writes to the file, which can panic if the file is damaged.
+        // Dropping the database writes to the file, and redb can panic if the file is damaged. Ignore such a
+        // panic.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(database)));
     }
 }
 
-/// Runs `work` and reports a panic as damage, because a corrupt page can make redb panic.
+/// Runs `work` and converts a panic to `Failure::Damaged`, because a corrupt page can make redb panic.
 fn guarded<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Failure> {
     match catch_unwind(AssertUnwindSafe(work)) {
         Ok(done) => Ok(done?),

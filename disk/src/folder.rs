@@ -1,4 +1,5 @@
-//! A node's data directory. One process uses it at a time, and only the owner can access its files.
+//! A node's data directory. One process uses it at a time, and only the user that owns its files can access
+//! them.
 
 use crate::{Medium, OpenError};
 use redb::backends::FileBackend;
@@ -12,7 +13,8 @@ const FILE: &str = "state.redb";
 const LOCK: &str = "lock";
 const RESERVE: &str = "reserve";
 
-/// Size of the reserve file: room for 256 database pages, or for several values of the maximum size.
+/// Size of the reserve file, which holds disk space that is released so that deletes can be committed on a
+/// full disk. The size is enough for 256 database pages, or for several values of the maximum size.
 const RESERVE_BYTES: u64 = 1 << 20;
 
 /// A data directory, locked until this value is dropped or the process exits.
@@ -20,7 +22,8 @@ const RESERVE_BYTES: u64 = 1 << 20;
 #[doc(alias = "directory")]
 pub struct Folder {
     path: PathBuf,
-    /// Device and inode number of the file that was opened last.
+    /// Device and inode number of the state file when it was last opened. Used to detect that the file was
+    /// replaced.
     opened: Cell<Option<(u64, u64)>>,
     _lock: File,
 }
@@ -34,7 +37,8 @@ impl Folder {
         Ok(Self { path: path.to_owned(), opened: Cell::new(None), _lock: lock })
     }
 
-    /// Syncs the directory. A new or renamed file survives a power failure only after this.
+    /// Calls `fsync` on the directory. Without this, the creation or renaming of a file can be lost in a
+    /// power failure.
     fn flush(&self) -> io::Result<()> {
         if cfg!(unix) { File::open(&self.path)?.sync_all() } else { Ok(()) }
     }
@@ -55,7 +59,7 @@ impl Medium for Folder {
     fn is_in_place(&self) -> bool {
         match fs::metadata(self.path.join(FILE)) {
             Ok(file) => identity(&file) == self.opened.get(),
-            // The next write reports any other error.
+            // Only a missing file counts as removed. Any other error is reported by the next write.
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }
     }
@@ -74,14 +78,17 @@ impl Medium for Folder {
     fn reserve_space(&self) {
         let path = self.path.join(RESERVE);
         let existed = path.exists();
-        // An existing reserve takes back as much as fits. A new one must not use up the last free space.
+        // Filling fails if the disk is nearly full. If the reserve file already existed, keep it, with as
+        // much space as it could reclaim. If it is new, remove it, so that it does not take the last free
+        // space.
         if fill_reserve(&path).is_err() && !existed {
             let _ = fs::remove_file(path);
         }
     }
 
     fn release_space(&self) {
-        // If this fails, the commit that needs the space reports the full disk.
+        // Truncate the reserve file to free its space. An error can be ignored, because the commit that needs
+        // the space then fails and reports the full disk.
         let _ = OpenOptions::new().write(true).truncate(true).open(self.path.join(RESERVE));
     }
 }
@@ -95,11 +102,13 @@ fn fill_reserve(path: &Path) -> io::Result<()> {
     file.write_all(words.collect::<Vec<_>>().as_flattened())
 }
 
-/// Decides from the result of locking whether this process may use the directory.
+/// Interprets the result of trying to lock the data directory. Returns `Ok` if this process may use the
+/// directory.
 fn is_ours(answer: Result<(), TryLockError>) -> Result<(), OpenError> {
     match answer {
         Err(TryLockError::WouldBlock) => Err(OpenError::InUse),
-        // Some network file systems do not support locks. The database also tries to take its own lock.
+        // Report every error except `Unsupported`, which is accepted because some network file systems have
+        // no locks. redb also tries to lock the state file itself.
         Err(TryLockError::Error(error)) if error.kind() != io::ErrorKind::Unsupported => {
             let hint = "failed to lock the data directory; choose a directory on a local disk";
             Err(OpenError::Refused(format!("{error}: {hint}")))
@@ -114,7 +123,8 @@ fn identity(file: &fs::Metadata) -> Option<(u64, u64)> {
     Some((file.dev(), file.ino()))
 }
 
-/// On other systems an open file cannot be removed.
+/// Returns `None`. On non-Unix systems an open file cannot be removed or replaced, so there is no need to
+/// identify it.
 #[cfg(not(unix))]
 fn identity(_: &fs::Metadata) -> Option<(u64, u64)> {
     None
@@ -131,7 +141,7 @@ fn create_directory(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 
-/// Opens or creates a file, and restricts its permissions to the owner.
+/// Opens or creates a file, and makes it accessible only to the user that owns it.
 fn open(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
@@ -141,7 +151,8 @@ fn open(path: &Path) -> io::Result<File> {
         let file = options.mode(0o600).open(path)?;
         if file.metadata()?.permissions().mode() & 0o077 != 0 {
             match file.set_permissions(fs::Permissions::from_mode(0o600)) {
-                // The file belongs to another user and is group-writable.
+                // Only a file's owner can change its permissions. This file belongs to another user and is
+                // writable through its group, so use it as it is.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
                 done => done?,
             }
@@ -156,7 +167,8 @@ fn open(path: &Path) -> io::Result<File> {
 mod tests {
     use super::*;
 
-    /// prometheus/prometheus #13390.
+    /// A file system that does not support locks must be usable, and any other lock failure must produce an
+    /// error with advice. Motivated by issue 13390 in the GitHub repository prometheus/prometheus.
     #[test]
     fn unsupported_locks_are_accepted_and_failed_locks_are_reported() {
         let with_errno = |number| is_ours(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));

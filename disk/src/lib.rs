@@ -1,9 +1,12 @@
-//! Persistent storage for a node's store and for the addresses through which it rejoins its cluster.
+//! Persistent storage for a node's key-value data and for the peer addresses through which it rejoins its
+//! cluster.
 //!
 //! The engine reports changed records ([`Saved`](rumormill_core::store::Saved)), and a [`Disk`] commits them
-//! atomically, with one sync of the file per commit. The file is read only at startup, and every start uses a
-//! new writer. A disk may therefore be out of date, or be restored from an old copy, without losing data that
-//! other nodes have.
+//! atomically, with one sync of the file per commit. The file is read only at startup.
+//!
+//! It is safe to start from a file that is out of date or was restored from an old copy. Every start of a
+//! node writes under a new writer ID (node name and generation), so new writes cannot be confused with
+//! earlier writes that the file lacks. The node fetches those earlier writes from any peers that have them.
 //!
 //! The database is redb, which the `file` module encapsulates. [`Folder`] keeps the file in a directory;
 //! other locations, such as a simulated disk, implement [`Medium`]. This crate starts no threads and reads no
@@ -27,8 +30,8 @@ pub trait Medium {
     /// Opens the file, creating it if necessary.
     fn open(&self) -> io::Result<Self::File>;
 
-    /// Returns `false` if the file that was opened last has been removed or replaced. Writes to it would then
-    /// be lost.
+    /// Returns `false` if the state file has been removed or replaced since it was last opened. Writes
+    /// through the open handle would then be lost.
     fn is_in_place(&self) -> bool {
         true
     }
@@ -36,11 +39,13 @@ pub trait Medium {
     /// Quarantines a damaged file and returns its new name. The next [`open`](Self::open) creates a new file.
     fn set_aside(&self) -> io::Result<String>;
 
-    /// Occupies some space outside the file, if there is enough, for [`release_space`](Self::release_space) to free.
+    /// Reserves some disk space outside the state file, if enough is free.
+    /// [`release_space`](Self::release_space) frees it when the disk is full.
     ///
-    /// The database is copy-on-write, so even a commit that deletes data needs free space.
+    /// The database is copy-on-write, so even a commit that deletes data needs free space. Without reserved
+    /// space, a node could not delete data from a full disk.
     fn reserve_space(&self) {}
 
-    /// Frees the reserved space.
+    /// Frees the disk space that [`reserve_space`](Self::reserve_space) has reserved.
     fn release_space(&self) {}
 }

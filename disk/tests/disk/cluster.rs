@@ -40,7 +40,7 @@ fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     Found { store: opened.store, contacts: opened.contacts, image, is_lost: false }
 }
 
-/// Like `real`, but also flips a bit on every third disk.
+/// Replays a node's commits like `real`, and then flips one bit on the disk for every third seed.
 fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let found = real(journal, writer.clone(), limits);
     let medium = FaultyDisk::new(journal.seed);

@@ -7,7 +7,7 @@ use rumormill_core::store::Key;
 use rumormill_core::{State, Store};
 use rumormill_disk::CommitError;
 
-/// Makes a random number of writes, many of which overwrite others.
+/// Makes a random number of writes to a small set of keys, so that many writes are overwrites.
 fn write(store: &mut Store, dice: &mut Rng) {
     for _ in 0..=dice.below(30) {
         set(store, &format!("{:0100}", dice.below(200)), dice.below(1 << 40));
@@ -172,7 +172,8 @@ fn old_copy_of_a_disk_opens() {
     assert_eq!(read(&open(medium, "a", 2).expect("open the disk").store, "k"), Some(1));
 }
 
-/// This happens when a machine is cloned.
+/// Two nodes start from copies of the same disk, as happens when a machine is cloned. Each counter increment
+/// must count exactly once after they converge.
 #[test]
 fn cloned_disk_counts_no_increment_twice() {
     let medium = FaultyDisk::new(1);

@@ -22,13 +22,13 @@ pub(crate) struct FaultyDisk(Arc<Mutex<State>>);
 #[derive(Debug)]
 struct State {
     dice: Rng,
-    /// The content that a running process reads.
+    /// The content of the file as a running process sees it, including unsynced writes.
     file: Vec<u8>,
-    /// The content as of the last sync.
+    /// The content of the file as of the last sync. It survives a power failure.
     flushed: Vec<u8>,
     /// The changes since the last sync.
     unflushed: Vec<Change>,
-    /// Number of changes until the power fails, or `None` if it does not fail.
+    /// Number of further writes or resizes until the power fails, or `None` if no failure is scheduled.
     fuse: Option<u64>,
     /// Maximum length of the file.
     space: usize,
@@ -49,7 +49,7 @@ impl FaultyDisk {
         self.0.lock().expect("the lock is not poisoned")
     }
 
-    /// Makes the power fail after this many further changes.
+    /// Makes the power fail after `changes` further writes or resizes.
     pub(crate) fn fail_after(&self, changes: u64) {
         self.state().fuse = Some(changes);
     }
@@ -67,7 +67,7 @@ impl FaultyDisk {
         self.state().lazy_ppm = ppm;
     }
 
-    /// Cuts the power, unless it has already failed, and restores it.
+    /// Simulates a power failure followed by a restart. Each unsynced write is kept, lost or torn at random.
     pub(crate) fn cycle_power(&self) {
         let state = &mut *self.state();
         let mut left = std::mem::take(&mut state.flushed);
@@ -89,7 +89,7 @@ impl FaultyDisk {
         (state.file, state.flushed, state.fuse) = (left.clone(), left, None);
     }
 
-    /// Simulates killing the process: further writes fail, but earlier ones are kept.
+    /// Simulates killing the process: further writes fail, but earlier writes are kept.
     pub(crate) fn kill(&self) {
         self.state().fuse = Some(0);
     }

@@ -5,7 +5,7 @@ use rumormill_disk::{Folder, OpenError};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Returns a path for a data directory, removing any data from an earlier run.
+/// Returns a path for a data directory, and removes any data that an earlier test run left there.
 fn place(name: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&path);

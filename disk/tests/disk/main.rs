@@ -1,5 +1,5 @@
-//! Tests of the storage code on real directories (`folder`) and on a simulated faulty disk (`medium`), both
-//! for one node (`faults`) and for simulated clusters (`cluster`).
+//! Tests of the storage code on real directories (`folder`) and on a simulated faulty disk (`faulty_disk`).
+//! The simulated disk is used both for one node (`faults`) and for simulated clusters (`cluster`).
 
 mod cluster;
 mod faults;

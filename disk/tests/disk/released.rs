@@ -37,7 +37,8 @@ fn expiring(key: &str, value: &str, expires_us: u64) -> Row {
     (key.to_owned(), value.to_owned(), Some(Instant::from_micros(expires_us)))
 }
 
-/// Opens the data directory of `version`. It must contain the keys that all releases share, and those in `expected`.
+/// Opens the data directory that release `version` wrote. Asserts that it contains the keys common to the
+/// test data of all releases, plus the keys in `expected`.
 fn assert_contains(version: &str, mut expected: Vec<Row>) {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("released-{version}"));
     let _ = fs::remove_dir_all(&path);

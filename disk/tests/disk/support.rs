@@ -28,7 +28,8 @@ pub(crate) fn address(name: &str) -> Address {
     Address::new(&format!("ws://{name}/gossip")).expect("a valid address")
 }
 
-/// Returns the seeds to test. Set `DISKS=5000`, for example, to test more than `usual`.
+/// Returns the seeds to test, which are `0..usual` by default. Set the environment variable `DISKS`, for
+/// example to 5000, to test more seeds.
 pub(crate) fn seeds(usual: u64) -> std::ops::Range<u64> {
     0..env::var("DISKS").ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
 }
