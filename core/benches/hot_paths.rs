@@ -40,7 +40,7 @@ fn frame(message: StoreMessage, codec: Codec) -> Bytes {
     wire::encode(&Frame { number: 100_000, message }, codec)
 }
 
-/// Returns a store with `keys` keys, divided evenly among `writers` writers.
+/// Returns a store with `keys` keys, written in equal numbers by `writers` different nodes.
 fn store(writers: usize, keys: usize) -> Store {
     let mut all = Store::new(id(9_999), Generation(EPOCH));
     for writer in 0..writers {
@@ -51,7 +51,7 @@ fn store(writers: usize, keys: usize) -> Store {
     all
 }
 
-/// Runs a complete repair of `to` from `from`.
+/// Runs anti-entropy repair to completion, copying missing writes from `from` to `to`.
 fn repair(to: &mut Store, from: &mut Store) {
     loop {
         let theirs = from.digest(None);

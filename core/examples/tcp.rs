@@ -39,16 +39,17 @@ struct Driver {
     /// The Unix time and the monotonic time at startup.
     began: (Duration, std::time::Instant),
     wakeups: Receiver<Wakeup>,
-    /// Cloned for each I/O thread.
+    /// The sending end of the driver loop's wakeup channel. Each I/O thread gets a clone.
     sender: Sender<Wakeup>,
-    /// The queue of each link's writer thread.
+    /// For each link, the queue of frames that its writer thread sends to the socket.
     links: BTreeMap<LinkId, Sender<Bytes>>,
 }
 
 impl Driver {
     fn start(listen: &str, join: Option<&str>) -> Result<Self, Box<dyn Error>> {
         let listener = TcpListener::bind(listen)?;
-        // Addresses must be WebSocket URLs, but the engine passes them back to the driver unchanged.
+        // `Address` accepts only WebSocket URLs, so add a `ws://` prefix. The engine returns addresses to the
+        // driver unchanged, and `dial` removes the prefix again.
         let address = |host_port: &str| Address::new(&format!("ws://{host_port}"));
         let began = (SystemTime::now().duration_since(UNIX_EPOCH)?, std::time::Instant::now());
         let id = NodeId::new(&listen.replace(':', "-"))?;
@@ -71,17 +72,19 @@ impl Driver {
         Ok(Self { engine, began, wakeups, sender, links: BTreeMap::new() })
     }
 
-    /// Runs the node and passes each event to `on_event`, until it returns `false`.
+    /// Runs the node and passes each event to `on_event`. Stops when `on_event` returns `false`.
     fn run(mut self, mut on_event: impl FnMut(&Event, &Engine<Store>) -> bool) -> io::Result<()> {
         loop {
             while let Some(output) = self.engine.poll() {
                 match output {
                     Output::Dial { link, address } => self.dial(link, address),
                     Output::Send { link, frame } => {
-                        // If the writer thread has exited, the link is about to be reported as down.
+                        // Sending fails only if the link's writer thread has exited. Ignore that, because the
+                        // reader thread is then about to report the link as down.
                         let _ = self.links.get(&link).map(|frames| frames.send(frame));
                     }
-                    // The writer thread sends the remaining frames and then closes the connection.
+                    // Dropping the queue makes the link's writer thread send the remaining frames and then
+                    // close the connection.
                     Output::Close { link, .. } => drop(self.links.remove(&link)),
                     Output::Event(event) if !on_event(&event, &self.engine) => return Ok(()),
                     Output::Event(_) => {}

@@ -9,13 +9,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The hash of a whole state or member list. Equal states have equal hashes.
 ///
-/// It is the XOR of the hashes of all parts, so it can be updated incrementally.
+/// It is the XOR of the hashes of all items, such as values or member records, so it can be updated
+/// incrementally when one item changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct StateHash(pub u64);
 
 impl StateHash {
-    /// Adds the hash of a part, or removes it if it was added before.
+    /// Adds the hash of one item to this combined hash, or removes it if it was added before.
     pub fn toggle(&mut self, part: u64) {
         self.0 ^= part;
     }
@@ -27,8 +28,8 @@ impl fmt::Debug for StateHash {
     }
 }
 
-/// Hashes a string and a sequence of numbers as one part. The encoding is unambiguous, because it includes
-/// the string's length and the numbers have a fixed width.
+/// Hashes one item of a state or member list, given as a string and a sequence of numbers. The encoding is
+/// unambiguous, because it includes the string's length and the numbers have a fixed width.
 pub fn part(text: &str, numbers: &[u64]) -> u64 {
     let mut seed = xxh3_64(text.as_bytes()) ^ (text.len() as u64);
     for number in numbers {

@@ -1,4 +1,4 @@
-//! Identifiers for nodes, generations, writers, links and addresses.
+//! Identifiers for nodes, node starts (generations and writer IDs), links and addresses.
 //!
 //! Names and addresses are validated when they are constructed.
 
@@ -33,7 +33,8 @@ pub enum InvalidName {
 
 /// The name of a node: 1 to 64 ASCII letters, digits, `-`, `_` or `.`.
 ///
-/// Names are ordered bytewise, so all nodes derive the same tree and ring from the same member list.
+/// Names are ordered bytewise, so all nodes sort a member list in the same way and derive the same broadcast
+/// tree and ring from it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(Arc<str>);
 
@@ -158,10 +159,11 @@ impl Generation {
     }
 }
 
-/// A member's incarnation number (SWIM, §4.2). A member refutes a report that it is down by incrementing it.
+/// A member's incarnation number (SWIM, §4.2). A member refutes a report that it is down by incrementing this
+/// number.
 ///
-/// The initial value is the generation number, so the record of a restarted node supersedes all records of
-/// its previous generation.
+/// The initial value is the node's generation number, which increases with every start. The member record of
+/// a restarted node therefore supersedes all records from before the restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
@@ -173,9 +175,10 @@ impl Incarnation {
     }
 }
 
-/// The origin of a write: one generation of a node.
+/// A writer ID, which identifies the origin of a write: one start (generation) of one node.
 ///
-/// Each start creates a new writer, so a node that has lost its data does not reuse sequence numbers.
+/// A write is identified by its writer ID and a sequence number. Each start of a node uses a new writer ID,
+/// so these pairs stay unique even if the node has lost its data and counts from 1 again.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Writer {
     /// The name of the node.

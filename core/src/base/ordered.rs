@@ -294,8 +294,8 @@ impl<K: Ord, V> Extend<(K, V)> for Map<K, V> {
         if self.0[sorted.saturating_sub(1)..].is_sorted_by(|(a, _), (b, _)| a < b) {
             return;
         }
-        // The last of several equal keys wins: the sort is stable, and each duplicate replaces its
-        // predecessor.
+        // If a key occurs several times, keep the value that was added last. The stable sort preserves the
+        // insertion order of equal keys, and `dedup_by` swaps each later duplicate into the retained slot.
         sort::sort_by(&mut self.0, |(a, _), (b, _)| a.cmp(b));
         self.0.dedup_by(|later, earlier| {
             let same = later.0 == earlier.0;

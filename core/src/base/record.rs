@@ -19,9 +19,9 @@ use serde::{Deserialize, Serialize, Serializer, de};
 /// Maximum number of trailing zero bytes that the encoder omits.
 const UNSENT_MAX: u8 = 32;
 
-/// Maximum number of missing bytes that the decoder fills with zeros: `UNSENT_MAX` omitted bytes, and the
-/// same number again for fields added in later versions. It bounds the size to which a short input can
-/// expand.
+/// Maximum number of missing bytes at the end of a record that the decoder fills with zeros. This allows for
+/// the `UNSENT_MAX` zeros that the encoder may omit, and as many again for fields that an older sender does
+/// not have. The limit bounds the size to which a short input can expand.
 const MISSING_MAX: u8 = 2 * UNSENT_MAX;
 
 /// Maximum number of records in a list, which is more than any node sends in one message. Without a limit, a
@@ -239,7 +239,8 @@ impl<'de> Flavor<'de> for Body<'de> {
     }
 
     fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
-        // The encoder cannot distinguish a string of one zero byte from the number 0, and omits it too.
+        // The encoder omits trailing zero bytes, and cannot distinguish a string of one zero byte from the
+        // number 0. Restore such a string if the input has ended.
         if count == 1 && self.rest.is_empty() {
             return self.pop().map(|_| &[0][..]);
         }

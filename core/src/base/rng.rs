@@ -1,8 +1,8 @@
 //! The engine's random number generator: one ChaCha8 stream per engine, seeded by the driver.
 //!
-//! A stream cipher is used because an attacker that could predict a node's choice of peers could starve one
-//! of them of gossip. All draws are 64 bits wide and never involve `usize`, so every target produces the same
-//! sequence.
+//! A stream cipher is used because an attacker that could predict which peers a node chooses could starve a
+//! peer of gossip. All draws are 64 bits wide and never involve `usize`, so 32-bit and 64-bit targets produce
+//! the same sequence.
 
 use crate::time::Duration;
 use alloc::vec::Vec;
