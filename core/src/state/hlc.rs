@@ -1,18 +1,18 @@
 //! The hybrid logical clock that orders concurrent writes to registers (Kulkarni et al., "Logical Physical
 //! Clocks", 2014).
 //!
-//! A timestamp stays close to the wall clock, and is later than the timestamps that its writer had accepted.
-//! The caller supplies the current time.
+//! A timestamp stays close to the wall clock, and is later than the timestamps that the writing node had
+//! already accepted from its peers. The caller supplies the current time.
 
 use crate::time::{Duration, Instant};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
 /// Maximum amount by which a received timestamp may be ahead of the wall clock and still advance the local
-/// clock.
+/// hybrid logical clock.
 ///
-/// Synchronised clocks agree to within a second, whereas misconfigured ones are often wrong by minutes or
-/// hours.
+/// One minute separates normal skew from misconfiguration: synchronised clocks agree to within a second,
+/// whereas misconfigured clocks are often wrong by minutes or hours.
 pub const AHEAD_MAX: Duration = Duration::from_secs(60);
 
 /// A hybrid logical clock timestamp, in microseconds since the Unix epoch.
@@ -33,9 +33,9 @@ impl fmt::Debug for Hlc {
 impl Hlc {
     /// Advances the clock and returns the timestamp for a local write at `now`.
     ///
-    /// If the clock is more than [`AHEAD_MAX`] ahead of `now`, the wall clock must have been set back, and
-    /// the clock restarts at `now`. This is safe because a write supersedes the writes that its writer has
-    /// seen, regardless of their timestamps.
+    /// If this clock is more than [`AHEAD_MAX`] ahead of `now`, the wall clock must have been set back, and
+    /// this clock restarts at `now`. Going backwards is safe because timestamps only order concurrent writes.
+    /// A write always supersedes the writes that its node has already seen.
     pub fn tick(&mut self, now: Instant) -> Self {
         let is_believable = self.0 <= (now + AHEAD_MAX).as_micros();
         self.0 = if is_believable { now.as_micros().max(self.0.saturating_add(1)) } else { now.as_micros() };

@@ -16,8 +16,8 @@ pub enum Kind {
     Register,
     /// A counter that any node can increment or decrement.
     Counter,
-    /// A multi-value register, which keeps all concurrent writes until a write that has seen them replaces
-    /// them.
+    /// A multi-value register. It keeps all concurrently written values until a node that has seen those
+    /// values writes a new value.
     MultiValue,
     /// An add-wins set: an element remains if it is added and removed concurrently.
     Set,

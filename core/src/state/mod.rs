@@ -1,7 +1,7 @@
 //! The [`State`] trait, through which the engine replicates data without interpreting it.
 //!
-//! A state reports its version, compares itself with a digest, produces and merges deltas, and serializes
-//! itself. There are two implementations: [`text::Text`], a single string, and
+//! A state summarises itself as a [`Version`], compares itself with a peer's digest, produces and merges
+//! deltas, and serializes itself. There are two implementations: [`text::Text`], a single string, and
 //! [`Store`](crate::store::Store). This module is independent of peers and messages.
 
 pub mod hlc;
@@ -24,9 +24,9 @@ use serde::{Deserialize, Serialize};
 pub enum Comparison {
     /// Both states have seen the same writes.
     Equal,
-    /// This state has seen all writes of the other, and more.
+    /// This state has seen every write that the other state has seen, and more.
     Newer,
-    /// The other state has seen all writes of this one, and more.
+    /// The other state has seen every write that this state has seen, and more.
     Older,
     /// The states are concurrent: each has seen a write that the other has not.
     Conflict,
@@ -63,7 +63,7 @@ pub struct WriteId(pub u64);
 pub struct Part<D> {
     /// The delta.
     pub delta: D,
-    /// The IDs of the writes.
+    /// The IDs of the writes that `delta` covers.
     pub writes: Vec<WriteId>,
 }
 
@@ -106,13 +106,13 @@ impl<D> Default for Merged<D> {
     }
 }
 
-/// The role of a merged delta in the first sync. See [`State::merge_batch`].
+/// Describes how a merged repair batch contributed to a node's first sync. See [`State::merge_batch`].
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Batch {
-    /// The delta begins a pass over the whole state.
+    /// Whether the batch is the first of a transfer that covers the whole state.
     pub is_first: bool,
-    /// The delta supplied data that the target requires.
+    /// Whether the batch supplied data that was still missing for the first sync.
     pub is_progress: bool,
 }
 
@@ -138,25 +138,27 @@ pub trait State: Sized {
     /// A set of changes that can be merged into another state.
     type Delta: Clone + Debug + Serialize + DeserializeOwned;
 
-    /// Returns the current version.
+    /// Returns the state's hash and write count, which replicas compare to detect differences.
     fn version(&self) -> Version;
 
-    /// Returns the writers whose writes this state has seen, or an empty list if the state contains no data.
+    /// Returns the writer IDs from which this state has seen writes, or an empty list if the state contains
+    /// no data.
     ///
-    /// The engine compares them to detect that two unrelated clusters have merged. The default disables that
-    /// check.
+    /// Nodes of unrelated clusters have no writer IDs in common, so the engine uses this list to detect that
+    /// two clusters have merged. The default implementation disables that check.
     fn writers(&self) -> Vec<&Writer> {
         Vec::new()
     }
 
-    /// Returns a digest, which requests the writes that this state is missing.
+    /// Returns a digest: a description of the writes that this state has seen. A peer responds to it with the
+    /// missing writes.
     ///
-    /// `theirs` is the peer's digest, if it is known. The state can use it to add detail where the two may
-    /// differ.
+    /// `theirs` is the peer's digest, if it is known. The state can use it to add detail where the two states
+    /// may differ.
     fn digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest;
 
-    /// Like [`digest`](Self::digest), but may omit idle writers. The engine calls it only for peers that
-    /// support such digests.
+    /// Like [`digest`](Self::digest), but may omit writer IDs that have no recent writes. The engine calls it
+    /// only for peers that support such digests.
     fn brief_digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest {
         self.digest(theirs)
     }
@@ -183,8 +185,8 @@ pub trait State: Sized {
 
     /// Merges a delta from another node. Deltas may be delayed, reordered or duplicated.
     ///
-    /// If `only` is set, the sender is a restricted client, and only the writes of that writer may be
-    /// accepted.
+    /// If `only` is set, the sender is a client that may submit only its own writes. Only writes with that
+    /// writer ID may then be accepted.
     fn merge(
         &mut self,
         delta: Self::Delta,
@@ -194,9 +196,12 @@ pub trait State: Sized {
 
     /// Merges a repair delta during the node's first sync.
     ///
-    /// If `adopt` is set and the delta is the first of several batches, the state records what the sender has as
-    /// a target, together with the sender's own [deficit](Self::deficit), which `adopt` contains. The default
-    /// suits a state that always fits in one delta.
+    /// If `adopt` is set and the delta is the first of several batches, the state records a *sync target*:
+    /// the writes that it must receive to complete the sync. The target consists of all writes that the
+    /// sender has seen, and those that the sender is itself still missing. `adopt` contains the latter, as
+    /// encoded by [`deficit`](Self::deficit).
+    ///
+    /// The default implementation suits a state that always fits in one delta.
     fn merge_batch(
         &mut self,
         delta: Self::Delta,
@@ -207,40 +212,44 @@ pub trait State: Sized {
         Ok((self.merge(delta, None, now)?, Batch { is_first: true, is_progress: false }))
     }
 
-    /// Returns `true` if the state has not reached a target that [`merge_batch`](Self::merge_batch) recorded.
+    /// Returns `true` if the state is still missing writes from the sync target that
+    /// [`merge_batch`](Self::merge_batch) recorded.
     fn has_deficit(&self) -> bool {
         false
     }
 
-    /// Encodes the unreached targets for a peer. The result is empty if there are none.
+    /// Encodes the deficit, which is the part of the sync target that this state has not received, for
+    /// sending to a peer. The result is empty if no writes are known to be missing.
     fn deficit(&self) -> Vec<u8> {
         Vec::new()
     }
 
-    /// Discards the unreached targets.
+    /// Discards the sync target, so that the state no longer reports any writes as missing.
     fn clear_deficit(&mut self) {}
 
-    /// Returns `true` if `delta` responds to a digest that has been superseded. The repair then continues
-    /// only from the response to the newer digest.
+    /// Returns `true` if `delta` responds to an old digest, and this state has since produced a newer digest.
+    /// Anti-entropy repair then continues only from the response to the newer digest.
     fn is_outdated(&self, delta: &Self::Delta) -> bool {
         let _ = delta;
         false
     }
 
-    /// Updates a queued delta: accounts for the time `waited`, for example in its TTLs, and then coalesces
-    /// `more` into it.
+    /// Updates a delta in a send queue. Subtracts the time that it has `waited` from any TTLs in it, and then
+    /// coalesces `more` into it.
     fn join(waiting: &mut Self::Delta, waited: Duration, more: Option<Self::Delta>);
 
     /// Serializes the whole state.
     fn marshal(&self) -> Vec<u8>;
 
-    /// Restores a state from the output of [`marshal`](Self::marshal). `writer` must not have written before.
+    /// Restores a state from the output of [`marshal`](Self::marshal). The state makes its new writes under
+    /// the writer ID `writer`, which must not have been used before.
     fn unmarshal(bytes: &[u8], writer: Writer) -> Result<Self, DecodeError>;
 
     /// Called when a message arrives from a peer.
     ///
-    /// `anew` means that all links that previously delivered messages have broken. The node may then have
-    /// been restored from a snapshot, and its recent writes may reuse sequence numbers.
+    /// `anew` means that all links that previously delivered messages have broken. That also happens when a
+    /// virtual machine is restored from a snapshot, in which case the node's recent writes may reuse sequence
+    /// numbers.
     ///
     /// Returns `true` if writes made since the previous contact must be sent by anti-entropy repair instead
     /// of being broadcast.

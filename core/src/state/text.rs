@@ -17,8 +17,8 @@ pub const TEXT_BYTES_MAX: usize = 64 * 1024;
 
 /// A replicated last-writer-wins string.
 ///
-/// Of two concurrent writes, the one with the later timestamp wins. Ties are broken by the author, so the
-/// result does not depend on which peer delivered a write.
+/// Of two concurrent writes, the write with the later timestamp wins. Ties are broken by the author's writer
+/// ID, so all replicas choose the same write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Text {
     writer: Writer,
@@ -42,7 +42,7 @@ pub struct Written {
 pub struct TextTooLong;
 
 impl Text {
-    /// Creates an empty string that the given generation of `node` writes to.
+    /// Creates an empty string. Local writes use the writer ID formed by `node` and `generation`.
     pub fn new(node: NodeId, generation: Generation) -> Self {
         Self { writer: Writer { node, generation }, clock: Hlc::default(), current: Written::default() }
     }
@@ -52,7 +52,8 @@ impl Text {
         &self.current.value
     }
 
-    /// Returns the writer of the current string, or `None` if it has never been set.
+    /// Returns the name and generation of the node that wrote the current string, or `None` if it has never
+    /// been set.
     pub fn author(&self) -> Option<&Writer> {
         self.current.author.as_ref()
     }

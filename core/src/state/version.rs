@@ -1,5 +1,5 @@
-//! Version vectors, which record the writes that a replica has seen from each writer (Parker et al.,
-//! "Detection of Mutual Inconsistency in Distributed Systems", 1983).
+//! Version vectors, which record the writes that a replica has seen from each writer, that is, from each
+//! start of each node (Parker et al., "Detection of Mutual Inconsistency in Distributed Systems", 1983).
 //!
 //! Merging does not increment a vector, and entries are never pruned.
 
@@ -12,7 +12,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// For each writer, the highest sequence number up to which all writes have been seen.
+/// For each writer ID, the highest sequence number up to which all writes have been seen.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VersionVector {
     entries: Map<Writer, u64>,
@@ -80,7 +80,7 @@ impl VersionVector {
         self.entries.values().fold(0, |sum, n| sum.saturating_add(*n))
     }
 
-    /// Returns an iterator over the writers and their sequence numbers, in writer order.
+    /// Returns an iterator over the writer IDs and their sequence numbers, ordered by writer ID.
     pub fn iter(&self) -> impl Iterator<Item = (&Writer, u64)> {
         self.entries.iter().map(|(writer, sequence)| (writer, *sequence))
     }
@@ -98,8 +98,8 @@ fn entry_hash(writer: &Writer, sequence: u64) -> u64 {
 impl FromIterator<(Writer, u64)> for VersionVector {
     fn from_iter<I: IntoIterator<Item = (Writer, u64)>>(entries: I) -> Self {
         let mut entries: Vec<(Writer, u64)> = entries.into_iter().filter(|(_, n)| *n > 0).collect();
-        // Input from a peer is normally sorted already. Otherwise, sorting puts the highest number of a
-        // repeated writer last, so that it wins.
+        // A vector from a peer is normally sorted and has no duplicates. If a writer ID does occur twice,
+        // sorting puts its highest sequence number last, and the map keeps the last value.
         if !entries.is_sorted_by(|(a, _), (b, _)| a < b) {
             sort::sort(&mut entries);
         }
