@@ -81,7 +81,8 @@ pub(crate) fn encode_with<D: Serialize, X: Serialize>(
 struct Whole<M, T> {
     number: u64,
     message: M,
-    /// Version 0.1.1 released this field under the name `delivery`.
+    /// The frame's optional extension fields. The JSON name is `delivery`, because release 0.1.1 used that
+    /// name.
     #[serde(default, rename = "delivery")]
     extensions: T,
 }
@@ -103,7 +104,8 @@ pub(crate) fn preview_unknown() -> Bytes {
 
 fn compact(number: u64, message: &impl Serialize) -> Bytes {
     let message = record::encode(message);
-    // The first message type is encoded as zero, which the record encoding may omit.
+    // The first byte is the message type. `message` can be empty, because the record encoding omits trailing
+    // zeros and the first `Message` variant has type 0.
     let (kind, body) = message.split_first().unwrap_or((&0, &[]));
     let head = postcard::to_allocvec(&(number, *kind, body.len() as u32)).expect("numbers encode");
     [&head, body].concat().into()
@@ -191,7 +193,8 @@ where
                     rest.len()
                 )));
             }
-            // `MessageKind::Hello` has no type number.
+            // Skip message types that a later release has added. The number of known types is one less than
+            // the length of `MessageKind::ALL`, because `Hello` has no type number.
             if usize::from(kind) >= MessageKind::ALL.len() - 1 {
                 return Ok(None);
             }
@@ -217,7 +220,7 @@ fn is_unknown(bytes: &[u8]) -> bool {
         message: &'a RawValue,
     }
     let frame: Option<Unread<'_>> = serde_json::from_slice(bytes).ok();
-    // The message is either a string that names its type, or an object whose only key does.
+    // In JSON, a message is either a string that names its type, or an object whose only key names its type.
     let kind = frame.and_then(|Unread { message }| {
         let text = message.get();
         text.strip_prefix('{').unwrap_or(text).trim_start().strip_prefix('"')?.split('"').next()

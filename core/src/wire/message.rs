@@ -15,7 +15,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// Maximum size of a frame that is sent or accepted, in bytes.
 ///
 /// Most frames are small, and a repair batch is normally 64 KiB. The limit leaves room for a key with a
-/// hundred concurrent values of the maximum size, or for a context with fifty thousand past generations.
+/// hundred concurrent values of the maximum size, or for a causal context that covers fifty thousand node
+/// starts.
 pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The newest protocol version that this build supports.
@@ -24,7 +25,8 @@ pub const VERSION: u16 = 3;
 /// The oldest protocol version that this build supports.
 pub const VERSION_OLDEST: u16 = 3;
 
-/// Feature bit in a [`Hello`]: the sender understands digests that omit writers without recent writes.
+/// Feature bit in a [`Hello`]: the sender understands digests that omit the writer IDs that have no recent
+/// writes.
 pub const LEAVES_OUT: u64 = 1;
 
 /// Feature bit in a [`Hello`]: the sender is joining and no peer has admitted it yet.
@@ -33,16 +35,17 @@ pub const JOINS: u64 = 2;
 /// Feature bit in a [`Hello`]: the sender supports range-based broadcast.
 pub const RANGES: u64 = 4;
 
-/// Feature bit in a [`Hello`]: the sender understands [`Origin`] and [`MergeReport`]. Bits 3 and 4 are the
-/// [`SyncFlag`].
+/// Feature bit in a [`Hello`]: the sender understands [`Origin`] and [`MergeReport`]. This is bit 5, because
+/// [`SyncFlag`] occupies bits 3 and 4.
 pub(crate) const ORIGINS: u64 = 32;
 
-/// Maximum number of writers in an [`Origin`].
+/// Maximum number of hashes in the `writers` list of an [`Origin`].
 pub(crate) const ORIGIN_MAX: usize = 32;
 
 /// The handshake message, which is the first frame in each direction.
 ///
-/// The first three fields are the same in every protocol version, so any version can reject any other.
+/// The first three fields are the same in every protocol version, so a node can always decode enough to
+/// reject an incompatible peer with a clear reason.
 #[doc(alias = "handshake")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
@@ -63,8 +66,9 @@ pub struct Hello {
     pub incarnation: Incarnation,
     /// The address at which the sender can be dialled.
     pub address: Option<Address>,
-    /// The member that the sender dialled, or `None` on an incoming link or a link to a seed. It reveals that
-    /// another node, possibly of another cluster, has taken over the member's address.
+    /// The name of the member that the sender dialled, or `None` on an incoming link or a link to a seed. If
+    /// this is not the receiver's name, the receiver has taken over that member's address, and may belong to
+    /// another cluster.
     pub to: Option<NodeId>,
 }
 
@@ -80,32 +84,35 @@ pub struct Frame<D, X> {
 }
 
 /// Optional fields that follow the message in a frame. All additions to the protocol go here, because
-/// [`Message`] is released and cannot gain variants or fields.
+/// [`Message`] is a released public type and cannot gain variants or fields.
 ///
-/// A receiver skips the fields that it does not know, and version 0.1.0 skips them all. Append new fields
-/// at the end, and make their default (zero, `None` or empty) mean "absent": the compact encoding omits
-/// trailing zeros. A new exchange attaches its field to an empty [`Message::Members`], and is sent only to
-/// peers whose [`Hello`] has the matching feature bit.
+/// A receiver skips the fields that it does not know, and release 0.1.0 skips all of these fields. Append new
+/// fields at the end. Their default (zero, `None` or empty) must mean "absent", because the binary encoding
+/// omits trailing zeros. To add a new kind of message, attach a field to an empty [`Message::Members`], and
+/// send it only to peers whose [`Hello`] has the matching feature bit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Extensions {
-    /// The end of the ring range to which the receiver must forward the message. `None` lets the receiver
-    /// decide.
+    /// In range-based broadcast, the end of the range of members to which the receiver must forward the
+    /// message. `None` lets the receiver choose the range.
     #[serde(default)]
     pub(crate) until: Option<NodeId>,
-    /// The minimum number of seconds for which nodes must keep using tree broadcast, because some do not
-    /// support ranges.
+    /// The minimum number of seconds for which nodes must keep using tree broadcast, because the cluster has
+    /// members that do not support range-based broadcast.
     #[serde(default)]
     pub(crate) tree_s: u8,
-    /// The sender's sync state. Set on `Summary`, `InSync`, `Digest` and `Delta`.
+    /// The sender's progress in its first sync. Set on `Summary`, `InSync`, `Digest` and `Delta` messages.
     #[serde(default)]
     pub(crate) sync: SyncFlag,
-    /// The sender's deficit, as its state encodes it. Set on `Delta`.
+    /// The writes that the sender knows to exist but has not received, as encoded by `State::deficit`. Set on
+    /// `Delta` messages.
     #[serde(default)]
     pub(crate) deficit: Vec<u8>,
-    /// The origin of the sender's data. Sent once, directly after the handshake.
+    /// Identifies the cluster that the sender's data comes from, so that an accidental merge of two clusters
+    /// can be detected. Sent once, directly after the handshake.
     #[serde(default)]
     pub(crate) origin: Option<Origin>,
-    /// A merge of two clusters, which the receiver reports and forwards.
+    /// A report that two separate clusters have become connected. The receiver emits a notice and forwards
+    /// the report.
     #[serde(default)]
     pub(crate) merge: Option<MergeReport>,
 }
@@ -113,23 +120,27 @@ pub(crate) struct Extensions {
 /// Identifies the cluster that a node's data comes from. See `engine::merge`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Origin {
-    /// Hashes of the names of the oldest writers.
+    /// Hashes of the node names of the oldest writers in the sender's store. These lists overlap for nodes of
+    /// the same cluster.
     #[serde(deserialize_with = "record::bounded::<ORIGIN_MAX, _, _>")]
     pub(crate) writers: Vec<u32>,
-    /// Whether the sender knew the receiver as a member before this link.
+    /// Whether the sender knew the receiver as a member before this link was opened.
     pub(crate) knows_receiver: bool,
 }
 
-/// A report that the node `via` has found its origin to be disjoint from that of `peer`.
+/// A report that two separate clusters have become connected. The node `via` has found that its [`Origin`]
+/// has nothing in common with that of `peer`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MergeReport {
-    /// Derived from the two origins, so that reports of one merge from different nodes have the same ID.
+    /// Identifies the cluster merge. It is derived from both clusters' [`Origin`] values, so that different
+    /// nodes report the same merge under the same ID.
     pub(crate) id: u32,
     pub(crate) via: NodeId,
     pub(crate) peer: NodeId,
 }
 
-/// The sender's progress in its first sync. Versions before 0.2.0 send none, and count as synced.
+/// The sender's progress in its first sync. Releases before 0.2.0 do not send this flag, and are treated as
+/// synced.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct SyncFlag(u8);
@@ -139,9 +150,9 @@ impl SyncFlag {
     pub(crate) const SYNCED: Self = Self(0);
     /// The first sync is not complete, but no data is known to be missing.
     pub(crate) const STARTING: Self = Self(1);
-    /// A synced node exists, and the sender has not compared with one yet.
+    /// The sender knows that a synced node exists, but has not yet compared its state with such a node.
     pub(crate) const WAITING: Self = Self(2);
-    /// The sender has a deficit.
+    /// The sender knows of writes that it has not received yet.
     pub(crate) const PARTIAL: Self = Self(3);
 
     /// Position of the flag in the features of a [`Hello`], where it takes bits 3 and 4.
@@ -175,7 +186,8 @@ pub enum Message<D, X> {
     /// The response to a `Summary` if the states are equal. Version 0.1.0 also sends it if the summary has no
     /// state hash.
     InSync,
-    /// An acknowledgement without a result. Either no comparison was requested, or the response is deferred.
+    /// A response to a `Summary` that carries no comparison result. Either the `Summary` requested no
+    /// comparison of states, or the result will be sent later.
     Deferred,
     /// The writes that the sender has seen, in response to a `Summary` with a different hash.
     Digest {
@@ -204,7 +216,7 @@ pub enum Message<D, X> {
         /// The next step of a member list comparison, if one is in progress.
         compare: Option<Compare>,
     },
-    /// A status request, used by dashboards and during a handoff.
+    /// A status request, sent for dashboards and by a leaving node that is handing off its writes.
     Survey,
     /// The response to `Survey`.
     Report(Report),
@@ -213,15 +225,16 @@ pub enum Message<D, X> {
         /// The member to probe.
         target: NodeId,
     },
-    /// The response to `ProbeRequest`. Even a negative response shows that the requester is not partitioned.
+    /// The response to `ProbeRequest`. Even if the target has not responded, this message shows the requester
+    /// that its own network connection works.
     ProbeReply {
         /// The probed member.
         target: NodeId,
         /// Whether the member has responded so far.
         heard: bool,
     },
-    /// The IDs of writes that the sender has (Plumtree's `IHAVE`). An empty list reports that rumors are
-    /// being lost.
+    /// The IDs of writes that the sender has (Plumtree's `IHAVE`). An empty list has a special meaning: it
+    /// reports that the sender has missed rumors.
     Announce {
         /// The announced writes.
         #[serde(deserialize_with = "record::bounded::<{ record::LIST_MAX }, _, _>")]
@@ -243,48 +256,49 @@ pub enum Message<D, X> {
 pub struct MemberUpdate {
     /// The record.
     pub member: Member,
-    /// For how many seconds the member has been known to be gone, or 0 if it is active. This lets all nodes
-    /// purge it at about the same time without synchronised clocks.
+    /// For how many seconds the member has been known to be down or to have left, or 0 if it is active.
+    /// Sending a duration lets all nodes purge the member at about the same time without synchronised clocks.
     pub gone_s: u32,
 }
 
-/// Returns an upper bound on a record's size in bytes, in either codec and in memory. It is the size of the
-/// strings plus a generous allowance for field names and numbers.
+/// Returns an upper bound on the size of a member record in bytes, in either codec and in memory. The bound
+/// is the size of the record's strings plus a generous allowance for field names and numbers.
 pub fn update_bytes_max(member: &Member) -> usize {
     let accusers: usize = member.accusers.iter().map(|id| 4 + id.as_str().len()).sum();
     let texts = member.id.as_str().len()
         + member.address.as_ref().map_or(0, |address| 2 * address.as_str().len())
         + member.relay.as_ref().map_or(0, |relay| relay.as_str().len());
-    // A quotation mark takes two bytes in JSON.
+    // The metadata size is doubled below, because JSON escaping turns a quotation mark into two bytes.
     let metadata = &member.metadata;
     let tags =
         metadata.services.iter().map(|service| service.tags.len()).sum::<usize>() + metadata.tags.len();
     256 + texts + accusers + 2 * metadata.bytes() + 256 * metadata.services.len() + 128 * tags
 }
 
-/// Deserializes at most as many records as fit into a frame.
+/// Deserializes a list of member records. Fails if their estimated total size exceeds the frame size limit.
 fn read_members<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Record<MemberUpdate>>, D::Error> {
     record::upto(d, FRAME_BYTES_MAX, |Record(told): &Record<MemberUpdate>| update_bytes_max(&told.member))
 }
 
-/// One step of a member list comparison. The lists are divided into parts by a hash of the member's name.
+/// One step of a member list comparison. Each list is divided into hash buckets by member name. The variants
+/// call these buckets *parts*.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Compare {
-    /// The hash of each part of the sender's list. The receiver replies with `Members` for the parts that
-    /// differ.
+    /// The hash of each bucket of the sender's member list. The receiver replies with `Members` for the
+    /// buckets that differ.
     Parts(Vec<u32>),
-    /// The hashes of the sender's records in some parts. The receiver sends the records that the sender is
-    /// missing, and requests its own missing records with `Wanted`.
+    /// The hashes of the sender's member records in selected buckets. The receiver sends the records that the
+    /// sender is missing, and requests its own missing records with `Wanted`.
     Members {
-        /// The total number of parts.
+        /// The total number of buckets into which the member list is divided.
         of: u16,
-        /// The selected parts, in ascending order.
+        /// The indexes of the buckets that `hashes` covers, in ascending order.
         parts: Vec<u16>,
-        /// The hash of each record in those parts.
+        /// The hash of each member record in the buckets listed in `parts`.
         hashes: Vec<u32>,
     },
-    /// A request for the records with these hashes.
+    /// A request for the member records that have these hashes.
     Wanted(Vec<u32>),
 }
 
@@ -293,23 +307,23 @@ pub enum Compare {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    /// The number of writes that its state has seen.
+    /// The number of writes that the reporting node has seen.
     pub version: u64,
-    /// The hash of its state.
+    /// The hash of the reporting node's replicated state.
     pub store: StateHash,
-    /// The hash of its member list.
+    /// The hash of the reporting node's member list.
     pub members: StateHash,
-    /// The number of active members in its list, including itself.
+    /// The number of active members in the reporting node's member list, including the node itself.
     pub active: u32,
-    /// The total number of members in its list.
+    /// The total number of members in the reporting node's member list.
     pub known: u32,
-    /// The number of gossip messages that it has sent since it started.
+    /// The number of gossip messages that the reporting node has sent since it started.
     pub sent_messages: u64,
-    /// The total size of those messages, in bytes.
+    /// The total size of the gossip messages that the reporting node has sent since it started, in bytes.
     pub sent_bytes: u64,
-    /// The number of messages that its rate limiter has deferred.
+    /// The number of messages that the reporting node's rate limiter has deferred.
     pub throttled: u64,
-    /// Its remaining rate limiter tokens, or `None` if it has no limit.
+    /// The number of tokens left in the reporting node's rate limiter, or `None` if it has no rate limit.
     pub tokens: Option<u32>,
 }
 
@@ -456,7 +470,7 @@ pub enum Cause {
     Silence,
     /// The peer is marked as down and may have returned.
     Return,
-    /// The peer needs a record that it does not have, usually to refute it.
+    /// The peer is missing a member record, usually a suspicion about itself that it must refute.
     Correction,
     /// An observer is watching the cluster through this node.
     Survey,
