@@ -168,7 +168,8 @@ mod tests {
     use super::*;
 
     /// A file system that does not support locks must be usable, and any other lock failure must produce an
-    /// error with advice. Motivated by issue 13390 in the GitHub repository prometheus/prometheus.
+    /// error with advice. In prometheus/prometheus issue 13390, a server failed to start with only "no locks
+    /// available".
     #[test]
     fn unsupported_locks_are_accepted_and_failed_locks_are_reported() {
         let with_errno = |number| is_ours(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));
