@@ -46,9 +46,11 @@ pub struct StatusExtension {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct CapacityView {
-    /// How close the store is to the nearer limit.
+    /// How full the store is, judged by its size limit (`bytes_max`) or its memory limit (`memory_max`),
+    /// whichever is more heavily used.
     pub level: CapacityLevel,
-    /// Percentage used of the nearer limit, rounded down. It can exceed 100.
+    /// Percentage used of `bytes_max` or of `memory_max`, whichever is higher, rounded down. It can exceed
+    /// 100.
     pub used_percent: u32,
     /// Limit on the total size of keys and values (`store.bytes`), in bytes.
     pub bytes_max: u64,
@@ -59,18 +61,20 @@ pub struct CapacityView {
     pub memory_max: Option<u64>,
 }
 
-/// How close a store is to the nearer of its limits.
+/// How full a store is, judged by its size limit (`store_bytes_max`) or its memory limit
+/// (`store_memory_max`), whichever is more heavily used.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum CapacityLevel {
-    /// Less than 80% is used.
+    /// The store uses less than 80% of both its size limit and its memory limit.
     #[default]
     Ok,
-    /// At least 80% is used.
+    /// The store uses at least 80% of its size limit or of its memory limit.
     NearlyFull,
-    /// The limit is reached. Client writes that would grow the store are rejected.
+    /// The store has reached its size limit or its memory limit. Client writes that would grow the store are
+    /// rejected.
     Full,
 }
 
