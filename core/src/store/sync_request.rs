@@ -152,7 +152,7 @@ impl Store {
             let differs = |theirs: &RequesterContext<'_>| {
                 let from = peer.map_or("", |question| &question.start);
                 let seen = theirs.seen.get(&id);
-                // If the peer's request starts in the middle of the key space, it says nothing about earlier
+                // If the peer's request starts in the middle of the key space, it does not describe earlier
                 // keys. Assume that the stores differ for every writer that it lists.
                 let is_other = |seen: &&Seen| !from.is_empty() || !known.seen.is_same(seen, from);
                 theirs.differing.contains(&id) || seen.is_some_and(is_other)
@@ -235,7 +235,7 @@ impl Store {
     /// Returns the causal order of this store relative to the sender of `question`.
     pub(super) fn compare_with(&self, question: &Question) -> Comparison {
         let theirs = self.theirs(question);
-        // A request that starts in the middle of the key space says nothing about earlier keys, and an
+        // A request that starts in the middle of the key space does not describe earlier keys, and an
         // ambiguous request hides some writers. In both cases, assume that each store has writes that the
         // other is missing.
         let is_part = theirs.is_unclear || !question.start.is_empty();

@@ -418,7 +418,7 @@ fn response_is_accepted_after_later_requests() {
     assert_same(&a, &b);
 }
 
-/// A sync request from an interrupted repair says nothing about the keys before its cursor, where the stores
+/// A sync request from an interrupted repair does not describe the keys before its cursor, where the stores
 /// may differ. If `compare` reported the stores as equal, nodes that only pull would never finish the repair.
 #[test]
 fn mid_repair_request_never_compares_as_equal() {
