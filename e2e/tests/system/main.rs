@@ -79,5 +79,5 @@ fn trial(name: &str, requirement: Requirement, test: fn()) -> Trial {
 }
 
 fn program() -> PathBuf {
-    rumormill_e2e::settings::node_program().get_program().into()
+    rumormill_e2e::settings::node_binary().get_program().into()
 }

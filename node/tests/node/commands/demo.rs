@@ -139,6 +139,6 @@ fn manual_demo_is_driven_by_stdin() {
         2,
         "each of the other two nodes receives the value once: {printed}"
     );
-    assert!(stderr_text.contains("now: n1 \"hello\"  n2 \"hello\"  n3 \"hello\""), "{stderr_text}");
-    assert!(!stderr_text.contains("did not complete"), "{stderr_text}");
+    assert!(printed.contains("now: n1 \"hello\"  n2 \"hello\"  n3 \"hello\""), "{printed}");
+    assert!(!printed.contains("did not complete"), "{printed}");
 }
