@@ -14,6 +14,7 @@ mod expected;
 mod acknowledged;
 mod backwards;
 mod bounded;
+mod broadcast;
 mod convergence;
 mod counters;
 mod dead;

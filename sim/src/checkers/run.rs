@@ -6,6 +6,7 @@
 use super::acknowledged::Acknowledged;
 use super::backwards::Backwards;
 use super::bounded::Bounded;
+use super::broadcast::Broadcast;
 use super::convergence::Convergence;
 use super::counters::Counters;
 use super::dead::Dead;
@@ -29,7 +30,7 @@ use crate::sim::{Sim, Totals};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::hash::StateHash;
 use rumormill_core::store::{DOUBTED_MAX, Key};
-use rumormill_core::{Duration, Generation, Instant, State, Tuning};
+use rumormill_core::{Duration, Generation, Instant, State};
 use serde::{Deserialize, Serialize};
 
 /// Interval between periodic checks, in simulated time.
@@ -104,7 +105,7 @@ impl Run {
         let (clocks, mut acts): (Vec<Timed>, Vec<Timed>) = scenario.acts.iter().cloned().partition(at_start);
         acts.sort_by_key(|timed| timed.at_us);
         let mut fault_history = FaultHistory::new(scenario);
-        let mut checkers = checkers(&scenario.tuning);
+        let mut checkers = checkers(scenario);
         let storage = scenario.has_power_cuts().then_some(storage);
         let mut sim = Sim::with_storage(Scenario { acts: clocks.clone(), ..scenario.clone() }, storage)?;
         let ledger = Ledger::new(scenario.nodes);
@@ -360,9 +361,9 @@ fn may_have_seen(record: &TraceRecord) -> bool {
     }
 }
 
-fn checkers(tuning: &Tuning) -> Vec<Box<dyn Checker>> {
+fn checkers(scenario: &Scenario) -> Vec<Box<dyn Checker>> {
     vec![
-        Box::new(Limit::new(tuning.limiter)),
+        Box::new(Limit::new(scenario.tuning.limiter)),
         Box::new(Backwards::default()),
         Box::new(Synced::default()),
         Box::new(Bounded),
@@ -378,5 +379,35 @@ fn checkers(tuning: &Tuning) -> Vec<Box<dyn Checker>> {
         Box::new(Left::default()),
         Box::new(Forgotten::default()),
         Box::new(Convergence),
+        Box::new(Broadcast::new(scenario)),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::swarm;
+    use rumormill_core::{Strategy, Tuning};
+
+    /// The checker expects the hybrid strategy, but the nodes use one that is worse. This also shows that the
+    /// checker's preconditions hold in most generated scenarios.
+    #[test]
+    fn broadcast_checker_reports_missing_rumors_and_long_paths() {
+        let outcome = |expected: &Scenario, strategy| {
+            let tuning = Tuning { strategy, arity: 1, ..expected.tuning };
+            let actual = Scenario { tuning, until_us: Duration::from_secs(26), ..expected.clone() };
+            let mut run = Run::new(&actual, disk::honest).expect("the scenario is valid");
+            run.checkers = vec![Box::new(Broadcast::new(expected))];
+            run.checked(true).violation.map_or(String::new(), |violation| violation.what)
+        };
+        let is_missed = |seed: &u64| {
+            outcome(&swarm::broadcast_scenario(*seed), Strategy::Random).contains("did not reach")
+        };
+        let missed = (0..10).filter(is_missed).count();
+        assert!(missed >= 7, "only {missed} of 10 scenarios were checked");
+        let write = Act::Set { node: 0, key: "k".into(), value: 1.into() };
+        let acts = vec![Timed { at_us: Duration::from_secs(10), act: write }];
+        let chain = outcome(&Scenario { nodes: 30, acts, ..Scenario::default() }, Strategy::Tree);
+        assert_eq!(chain, "the broadcast of 'k' from n00 took 12 hops to reach n12; the limit is 11");
+    }
 }

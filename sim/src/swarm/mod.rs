@@ -7,6 +7,7 @@
 //! Name conflicts are not generated. The tests of `rumormill-core` cover them.
 
 mod picker;
+mod broadcast;
 mod rolling;
 mod setup;
 mod faults;
@@ -41,7 +42,15 @@ pub fn scenario(seed: u64) -> Scenario {
     if picker.chance(8) {
         return rolling::scenario(seed, &mut picker);
     }
+    if picker.chance(5) {
+        return broadcast_scenario(seed);
+    }
     draw(seed, Picker::new("swarm", seed), false)
+}
+
+/// Generates a scenario that exercises the broadcast with various link limits, zones and paused nodes.
+pub(crate) fn broadcast_scenario(seed: u64) -> Scenario {
+    broadcast::scenario(seed, &mut Picker::new("broadcast", seed))
 }
 
 /// Generates a scenario with thousands of keys, which takes seconds to run.

@@ -1,0 +1,172 @@
+//! Checks that a write reaches every responsive node as a rumor, within a bounded number of hops. The other
+//! checkers cannot see a broken broadcast, because anti-entropy hides it.
+//!
+//! The check applies to the hybrid strategy on a lossless network, as long as the only actions are writes,
+//! zones and pauses. It follows a write if no other write is in transit, the member lists have been stable for
+//! a few rounds, and all responsive nodes have noticed the paused ones.
+//!
+//! [`Property`] is released and cannot gain a variant, so violations are reported as
+//! [`Property::Convergence`].
+
+use super::{Checker, Property, View};
+use crate::scenario::{Act, Network, Scenario};
+use crate::sim::Sim;
+use rumormill_core::event::{Event, TraceEvent, TraceRecord};
+use rumormill_core::{Duration, Instant, LimiterConfig, MessageKind, NodeId, State, Status, Strategy};
+use std::collections::BTreeMap;
+
+/// Upper bound on the latencies between two rumors of one broadcast. It allows for a dial and a handshake.
+const LATENCIES_PER_HOP: u64 = 8;
+
+/// Number of rounds after a membership change within which the nodes have dialled their new neighbours.
+const SETTLING_ROUNDS: u64 = 4;
+
+/// Additional time for that, because a link can be evicted only after it has been idle for a second.
+const EVICTING: Duration = Duration::from_secs(2);
+
+pub(super) struct Broadcast {
+    /// Whether the settings and all actions so far allow the check.
+    applies: bool,
+    nodes: u32,
+    links_max: u32,
+    has_zones: bool,
+    interval: Duration,
+    /// The longest latency between two nodes.
+    latency: Duration,
+    /// When a member list last changed, or a message was last delayed or lost.
+    disturbed_at: Instant,
+    /// When a write was last made or received as a rumor.
+    active_at: Instant,
+    /// The hop count of each node that the followed write has reached. Empty if no write is followed.
+    hops: BTreeMap<NodeId, u32>,
+}
+
+impl Broadcast {
+    pub(super) fn new(scenario: &Scenario) -> Self {
+        let Scenario { tuning, network, nodes, .. } = *scenario;
+        Self {
+            applies: tuning.strategy == Strategy::Hybrid
+                && [LimiterConfig::Unlimited, LimiterConfig::default()].contains(&tuning.limiter)
+                && network == Network { latency: network.latency, ..Network::default() },
+            nodes,
+            links_max: tuning.links_max,
+            has_zones: false,
+            interval: tuning.interval_us,
+            latency: network.latency.longest(),
+            disturbed_at: Instant::ZERO,
+            active_at: Instant::ZERO,
+            hops: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the maximum number of hops while `paused` nodes are paused.
+    fn hops_max(&self, paused: u32) -> u32 {
+        let root = |fingers| (1_u32..).find(|it| it.saturating_pow(fingers) >= self.nodes).unwrap_or(1);
+        // Gateways can take half of the link budget.
+        let fingers = (self.links_max / if self.has_zones { 4 } else { 2 }).clamp(2, u32::BITS);
+        // More fingers must never give a deeper broadcast than the bound for fewer fingers.
+        let bound = (2..=fingers).map(|fingers| fingers * root(fingers)).min().unwrap_or(0);
+        // A finger may be an eighth shorter than its ideal offset, and a suspect can merge two subranges.
+        bound * 8 / 7 + paused * root(fingers) + u32::from(self.has_zones)
+    }
+
+    fn is_idle(&self, now: Instant) -> bool {
+        now.since(self.active_at) > self.latency * LATENCIES_PER_HOP
+    }
+
+    fn is_settled(&self, now: Instant) -> bool {
+        let settling = self.interval * SETTLING_ROUNDS + EVICTING + self.latency * LATENCIES_PER_HOP;
+        now.since(self.disturbed_at) >= settling
+    }
+
+    fn disturb(&mut self, at: Instant) {
+        self.disturbed_at = at;
+        self.hops.clear();
+    }
+}
+
+/// Returns `true` if the responsive nodes have equal member lists, in which exactly they are alive.
+fn agree_on_members(sim: &Sim) -> bool {
+    let mut lists = sim.iter().filter(|node| !node.paused).map(|node| Some(node.engine?.members()));
+    let Some(Some(first)) = lists.next() else { return false };
+    lists.all(|list| list.is_some_and(|list| list.hash() == first.hash()))
+        && sim.iter().all(|node| (first.status(node.id) == Some(Status::Alive)) != node.paused)
+}
+
+impl Checker for Broadcast {
+    fn property(&self) -> Property {
+        Property::Convergence
+    }
+
+    fn on_act(&mut self, act: &Act, view: &View<'_>) {
+        let (sim, now) = (view.sim, view.sim.now());
+        self.hops.clear();
+        if let Some((node, _)) = act.written() {
+            let writer = sim.node(node);
+            let is_broadcast = matches!(act, Act::Set { .. })
+                && sim.latest().is_some_and(|write| write.at == now)
+                && writer.engine.is_some_and(|engine| engine.state().may_tell());
+            let is_quiet = self.applies && self.is_idle(now) && self.is_settled(now);
+            if is_broadcast && is_quiet && agree_on_members(sim) {
+                self.hops.insert(writer.id.clone(), 0);
+            }
+            self.active_at = now;
+            return;
+        }
+        self.disturb(now);
+        match act {
+            Act::Pause { .. } => {}
+            Act::Zones { sizes, latency } => {
+                (self.has_zones, self.latency) = (true, self.latency.max(latency.longest()));
+                // The gateways of a small zone cannot accept links from all members of a much larger one.
+                let rest = self.nodes.saturating_sub(sizes.iter().sum());
+                let sizes = || sizes.iter().copied().chain([rest]).filter(|size| *size > 0);
+                let are_even = sizes().max() <= sizes().min().map(|size| size * 2);
+                self.applies &= are_even || self.nodes <= self.links_max;
+            }
+            _ => self.applies = false,
+        }
+    }
+
+    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+        match (&record.event, &record.node) {
+            (TraceEvent::Node(Event::Received { from, kind: MessageKind::Rumor, .. }), Some(node)) => {
+                self.active_at = record.at;
+                if let Some(hops) = self.hops.get(from).copied() {
+                    self.hops.entry(node.clone()).or_insert(hops + 1);
+                }
+            }
+            (
+                TraceEvent::Node(
+                    Event::Member { .. }
+                    | Event::Throttled { .. }
+                    | Event::Received { kind: MessageKind::Members, news: true, .. },
+                )
+                // A rumor is lost if it crosses the closing of an idle link.
+                | TraceEvent::Lost { kind: MessageKind::Rumor, .. },
+                _,
+            ) => self.disturb(record.at),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn on_records_end(&mut self, view: &View<'_>) -> Result<(), String> {
+        if self.hops.is_empty() || !self.is_idle(view.sim.now()) {
+            return Ok(());
+        }
+        let hops = std::mem::take(&mut self.hops);
+        let Some(write) = view.sim.latest() else { return Ok(()) };
+        let most = self.hops_max(view.sim.iter().filter(|node| node.paused).count() as u32);
+        for node in view.sim.iter().filter(|node| !node.paused) {
+            let outcome = match hops.get(node.id) {
+                Some(hops) if *hops <= most => continue,
+                Some(hops) => format!("took {hops} hops to reach {}; the limit is {most}", node.id),
+                None => format!("did not reach {}", node.id),
+            };
+            let writer = view.sim.node(write.node).id;
+            return Err(format!("the broadcast of '{}' from {writer} {outcome}", write.key));
+        }
+        Ok(())
+    }
+}
