@@ -15,7 +15,7 @@ pub mod tree;
 mod zones;
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
-pub use ranges::sender;
+pub use ranges::{sender, senders};
 
 use crate::config::{EngineConfig, Strategy, Tuning};
 use crate::id::NodeId;
@@ -91,8 +91,8 @@ impl<S: State> Broadcast<S> {
     }
 
     /// Brings the zones up to date with the member list. Must be called before targets are selected.
-    pub(crate) fn refresh(&mut self, members: &Members) {
-        self.zones.follow(members);
+    pub(crate) fn refresh(&mut self, members: &Members, tuning: &Tuning) {
+        self.zones.follow(members, tuning.links_max);
     }
 
     /// Records that a member's record has changed from `before` to `after`.

@@ -8,7 +8,8 @@
 //! subrange up to the next one. The first subrange always goes to the node's successor, even if that link
 //! must be dialled first. Subranges do not overlap, so no member receives a duplicate. With finger links at
 //! the offsets given by [`distances`], a broadcast takes at most ⌈log_k n⌉ hops. (El-Ansary, Alima, Brand and
-//! Haridi, "Efficient Broadcast in Structured P2P Networks", 2003, apply this scheme to Chord's fingers.)
+//! Haridi, "Efficient Broadcast in Structured P2P Networks", 2003, apply this scheme to Chord's fingers.) A
+//! node chooses k to fit its link budget. Nodes need not agree on it, because any split covers the range.
 //!
 //! # Example
 //!
@@ -33,18 +34,18 @@ use crate::id::NodeId;
 use crate::membership::Members;
 use alloc::vec::Vec;
 
-/// The base k of the finger offsets. With 10, a broadcast reaches a thousand members in three hops, and each
+/// The preferred base k of the finger offsets. With 10, a broadcast reaches a thousand members in three hops, and each
 /// node keeps 27 links.
 const PARTS: u32 = 10;
 
-/// The base for a node that can keep at least `MANY_LINKS` finger links. With 32, a broadcast reaches a
+/// The preferred base if `links_max` is at least `MANY_LINKS`. With 32, a broadcast reaches a
 /// thousand members in two hops, and each node keeps 62 links.
 const MANY_PARTS: u32 = 32;
-const MANY_LINKS: u32 = 128;
+const MANY_LINKS: u32 = 256;
 
 /// Maximum number of consecutive members that are skipped in search of one that can forward. It is sized for
 /// a cluster of thousands in which a tenth of the members have failed.
-const RECEIVERS_MAX: u32 = 16;
+pub(super) const RECEIVERS_MAX: u32 = 16;
 
 /// Members sorted by name, wrapping around from the last to the first.
 pub(crate) trait Ring {
@@ -98,23 +99,39 @@ impl Ring for Vec<NodeId> {
     }
 }
 
-/// Returns the finger offsets for a ring of `count` members: 1 to k − 1 times each power of k, thinned to at
-/// most `most` offsets.
-pub(crate) fn distances(count: u32, most: u32) -> Vec<u32> {
-    let parts = if most < MANY_LINKS { PARTS } else { MANY_PARTS };
-    let mut distances = Vec::new();
-    let mut step = 1;
-    while step < count {
-        distances.extend((1..parts).map(|part| part * step).take_while(|distance| *distance < count));
-        step = step.saturating_mul(parts);
-    }
-    thin(&mut distances, count, most);
-    distances
+/// Returns the finger offsets for a ring of `count` members.
+///
+/// Fingers and the links to `gateways` other zones share half of `links_max`, which leaves room for those of
+/// other nodes. The offsets are 1 to k − 1 times each power of k, for the largest base k that fits. If even
+/// base 2 does not fit, the d available offsets are the powers of r = ⌈count^(1/d)⌉, and a broadcast takes
+/// fewer than d·r hops.
+pub(crate) fn distances(count: u32, links_max: u32, gateways: u32) -> Vec<u32> {
+    let most = (links_max / 2).saturating_sub(gateways).max(1);
+    let offsets = |base: u32, multiples: u32| {
+        let (mut offsets, mut step) = (Vec::new(), 1_u32);
+        while step < count {
+            offsets.extend((1..=multiples).map(|it| step.saturating_mul(it)).take_while(|it| *it < count));
+            step = step.saturating_mul(base);
+        }
+        offsets
+    };
+    let preferred = if links_max < MANY_LINKS { PARTS } else { MANY_PARTS };
+    let mut candidates = (2..=preferred).rev().map(|base| offsets(base, base - 1));
+    candidates.find(|offsets| offsets.len() as u32 <= most).unwrap_or_else(|| {
+        offsets((2..count).find(|ratio| ratio.saturating_pow(most) >= count).unwrap_or(count), 1)
+    })
+}
+
+/// Returns the maximum number of gateways that a node in a cluster of `count` members may use. It leaves half
+/// of the budget of [`distances`] to the fingers, or less if that is enough for base 2.
+pub(crate) fn gateways_max(count: u32, links_max: u32) -> u32 {
+    let budget = links_max / 2;
+    budget.saturating_sub((budget / 2).max(2).min(count.next_power_of_two().ilog2()))
 }
 
 /// Reduces the sorted `distances` to at most `most` offsets, spread evenly over `0..far`. Keeps the first
 /// one.
-fn thin(distances: &mut Vec<u32>, far: u32, most: u32) {
+pub(crate) fn thin(distances: &mut Vec<u32>, far: u32, most: u32) {
     if distances.len() as u32 <= most {
         return;
     }
@@ -125,11 +142,32 @@ fn thin(distances: &mut Vec<u32>, far: u32, most: u32) {
     *distances = left;
 }
 
+/// Returns the parent of each node in a range broadcast among `count` members with this `links_max`.
+///
+/// Indices and elements are ring offsets relative to the writer, which is its own parent. Assumes a single
+/// zone in which all nodes are responsive and have their ideal finger links.
+///
+/// ```
+/// let parents = rumormill_core::broadcast::senders(25, 64);
+/// assert_eq!((parents[7], parents[20], parents[23]), (0, 0, 20));
+/// ```
+#[doc(alias = "parent offsets")]
+pub fn senders(count: u32, links_max: u32) -> Vec<u32> {
+    let fingers = distances(count, links_max, 0);
+    let mut parents: Vec<u32> = Vec::new();
+    for distance in 0..count {
+        // The first hop takes the longest finger that does not pass the node. Its receiver does the same.
+        let hop = fingers.iter().rfind(|finger| **finger <= distance).filter(|hop| **hop < distance);
+        parents.push(hop.map_or(0, |hop| hop + parents[(distance - hop) as usize]));
+    }
+    parents
+}
+
 /// Returns the ring offset of the parent of the node at offset `distance` in a range broadcast. Both offsets
 /// are relative to the writer.
 ///
 /// Assumes that all nodes have their base-10 finger links. The result is `distance` with its lowest non-zero
-/// digit cleared, so the parent of 23 is 20 and the parent of 20 is 0.
+/// digit cleared, so the parent of 23 is 20 and the parent of 20 is 0. [`senders`] also covers other bases.
 #[doc(alias = "parent offset")]
 pub fn sender(distance: u32) -> u32 {
     let mut step = 1;
@@ -269,7 +307,7 @@ mod tests {
     use alloc::format;
 
     fn name(at: u32) -> NodeId {
-        NodeId::new(&format!("n{at:04}")).expect("a valid name")
+        NodeId::new(&format!("n{at:05}")).expect("a valid name")
     }
 
     fn list(of: impl Iterator<Item = u32>) -> Members {
@@ -289,7 +327,7 @@ mod tests {
     ) -> (Vec<u32>, u32) {
         let linked: BTreeMap<&NodeId, Vec<NodeId>> = lists
             .iter()
-            .map(|(id, members)| (id, kept(id, *members, &[], &distances(members.tree_count(), 32))))
+            .map(|(id, members)| (id, kept(id, *members, &[], &distances(members.tree_count(), 64, 0))))
             .collect();
         let (mut hops, mut messages) = (BTreeMap::from([(name(origin), 0)]), 0);
         let mut due = VecDeque::from([(name(origin), name(origin), name(origin))]);
@@ -323,6 +361,58 @@ mod tests {
         }
     }
 
+    const SIZES: [u32; 10] = [10, 11, 64, 100, 101, 1_000, 1_001, 6_001, 10_000, 16_384];
+
+    fn depth(parents: &[u32]) -> u32 {
+        let mut hops = alloc::vec![0; parents.len()];
+        (1..parents.len()).for_each(|at| hops[at] = hops[parents[at] as usize] + 1);
+        hops.into_iter().max().unwrap_or(0)
+    }
+
+    #[test]
+    fn depth_is_bounded_for_every_link_budget() {
+        for count in SIZES {
+            for links_max in 4..=256 {
+                let fingers = links_max / 2;
+                assert!(distances(count, links_max, 0).len() as u32 <= fingers);
+                let root = (1_u32..).find(|root| root.saturating_pow(fingers) >= count).expect("a root");
+                let binary = count.next_power_of_two().ilog2();
+                let bound = if fingers >= binary { binary } else { fingers * root };
+                let depth = depth(&senders(count, links_max));
+                assert!(depth <= bound, "{count} members, links_max {links_max}: {depth} hops");
+            }
+        }
+        let by_default = [100, 1_000, 6_000, 6_001, 10_000, 16_384].map(|count| depth(&senders(count, 64)));
+        assert_eq!(by_default, [2, 3, 4, 4, 5, 5]);
+    }
+
+    #[test]
+    fn every_link_budget_reaches_each_member_once_from_its_predicted_parent() {
+        for count in SIZES {
+            let ring: Vec<NodeId> = (0..count).map(name).collect();
+            for links_max in [4, 6, 8, 16, 28, 52, 64, 256] {
+                let fingers = distances(count, links_max, 0);
+                let mut parents = alloc::vec![None; count as usize];
+                parents[0] = Some(0);
+                let mut due = alloc::vec![(0, name(0))];
+                while let Some((by, until)) = due.pop() {
+                    let linked: Vec<NodeId> =
+                        fingers.iter().map(|finger| ring[((by + finger) % count) as usize].clone()).collect();
+                    let own = &ring[by as usize];
+                    for (to, until) in divide(own, &until, &ring, &linked, |_| Role::Forwards, u32::MAX) {
+                        let at = ring.position(&to).expect("a member");
+                        assert_eq!(parents[at as usize].replace(by), None, "{to} received a duplicate");
+                        if ring.distance(&to, &until) != Some(1) {
+                            due.push((at, until));
+                        }
+                    }
+                }
+                let predicted = senders(count, links_max).into_iter().map(Some);
+                assert!(predicted.eq(parents), "{count} members, links_max {links_max}");
+            }
+        }
+    }
+
     /// Half of the members have learned of some joins or failures, and the other half have not.
     #[test]
     fn differing_member_lists_cause_few_misses_and_few_extra_messages() {
@@ -351,10 +441,11 @@ mod tests {
     #[test]
     fn sender_returns_the_parent_offset() {
         assert_eq!([0, 7, 20, 23, 100, 405, 999].map(sender), [0, 0, 0, 20, 0, 400, 990]);
+        assert!((0..6_000).map(sender).eq(senders(6_000, 64)));
         let members = list(0..300);
         for at in [0, 20, 200] {
             let until = if at == 0 { 0 } else { at + if at == 20 { 10 } else { 100 } };
-            let linked = kept(&name(at), &members, &[], &distances(300, 32));
+            let linked = kept(&name(at), &members, &[], &distances(300, 64, 0));
             let targets =
                 divide(&name(at), &name(until % 300), &members, &linked, |_| Role::Forwards, u32::MAX);
             assert!(!targets.is_empty());
@@ -376,7 +467,7 @@ mod tests {
     #[test]
     fn limited_fanout_still_covers_the_whole_ring() {
         let members = list(0..1_000);
-        let linked: Vec<NodeId> = distances(1_000, 32).into_iter().map(name).collect();
+        let linked: Vec<NodeId> = distances(1_000, 64, 0).into_iter().map(name).collect();
         let role = |id: &NodeId| if *id == name(0) { Role::Informed } else { Role::Forwards };
         let targets = divide(&name(0), &name(0), &members, &linked, role, 2);
         assert_eq!(targets, [(name(1), name(500)), (name(500), name(0))]);
@@ -409,7 +500,7 @@ mod tests {
         let (before, after) = (list((0..1_000).filter(|at| *at != 500)), list(0..1_000));
         let mut moved = 0;
         for at in (0..1_000).filter(|at| *at != 500) {
-            let distances = distances(1_000, 32);
+            let distances = distances(1_000, 64, 0);
             let linked = kept(&name(at), &before, &[], &distances);
             moved +=
                 kept(&name(at), &after, &linked, &distances).iter().filter(|id| !linked.contains(id)).count();

@@ -100,6 +100,7 @@ impl<S: State> Router<'_, S> {
                 let own = &self.config.id;
                 neighbours.extend(ranges::kept(own, self.ring(), &self.peers.all(), &self.kept_distances()));
                 neighbours.extend(self.gateways());
+                neighbours.extend(self.successor(own).filter(|id| !neighbours.contains(id)).cloned());
                 neighbours
             }
             Topology::Plumtree => self.broadcast.plumtree.neighbours(),
@@ -137,6 +138,7 @@ impl<S: State> Router<'_, S> {
             }
             Topology::Ranges => {
                 neighbours.contains(id)
+                    || self.successor(id) == Some(own)
                     || ranges::is_kept(id, own, self.ring(), &self.kept_distances())
                     || self.broadcast.zones.gateways(id, members, |_| false).contains(own)
             }
@@ -205,7 +207,7 @@ impl<S: State> Router<'_, S> {
         let targets = if self.topology() != Topology::Ranges {
             self.neighbours()
         } else if self.broadcast.recent.is_lossy(self.now) {
-            let distances = ranges::distances(self.ring().count(), ANNOUNCED_TO);
+            let distances = self.distances(ANNOUNCED_TO);
             ranges::used(&self.config.id, self.ring(), &self.active_peers(), &distances)
         } else {
             // The range that missed the rumor may be on either side of this node.
@@ -294,9 +296,8 @@ impl<S: State> Router<'_, S> {
         if next.any(|id| self.peers.contains(id)) {
             return None;
         }
-        self.active_peers()
-            .into_iter()
-            .find(|id| self.peers.supports_ranges(id) && ring.position(id).is_some())
+        let can_forward = |id: &NodeId| self.peers.supports_ranges(id) && !self.is_suspect(id);
+        self.active_peers().into_iter().find(|id| can_forward(id) && ring.position(id).is_some())
     }
 
     /// Splits the ring range between `after` and `until` into subranges, and returns their recipients.
@@ -321,8 +322,7 @@ impl<S: State> Router<'_, S> {
         let mut linked = self.peers.all();
         if *after == self.config.id {
             linked.retain(|id| role(id) == Role::Forwards);
-            let distances = ranges::distances(ring.count(), self.config.tuning.links_max / 2);
-            linked = ranges::used(after, ring, &linked, &distances);
+            linked = ranges::used(after, ring, &linked, &self.distances(u32::MAX));
         }
         let targets = ranges::divide(after, until, ring, &linked, role, most);
         targets.into_iter().map(|(id, until)| (id, Some(until))).collect()
@@ -338,11 +338,28 @@ impl<S: State> Router<'_, S> {
         self.broadcast.zones.gateways(&self.config.id, self.members, |id| self.peers.contains(id))
     }
 
-    /// Returns the finger offsets at which this node keeps links. They use at most half of `links_max`, which
-    /// leaves room for the fingers of other nodes.
+    /// Returns the first member after `of` on this node's ring that is not suspected. Only that member can
+    /// cover the start of a range, so both ends keep this link even if it is not a finger.
+    fn successor(&self, of: &NodeId) -> Option<&NodeId> {
+        let ring = self.ring();
+        let at = ring.position(of)?;
+        let distances = 1..ring.count().min(ranges::RECEIVERS_MAX + 1);
+        distances
+            .filter_map(|distance| ring.at((at + distance) % ring.count()))
+            .find(|id| !self.is_suspect(id))
+    }
+
+    /// Returns this node's finger offsets, or at most `most` of them, spread evenly around the ring.
+    fn distances(&self, most: u32) -> Vec<u32> {
+        let (count, gateways) = (self.ring().count(), self.broadcast.zones.gateway_count());
+        let mut distances = ranges::distances(count, self.config.tuning.links_max, gateways);
+        ranges::thin(&mut distances, count, most);
+        distances
+    }
+
+    /// Returns the finger offsets at which this node keeps links.
     fn kept_distances(&self) -> Vec<u32> {
-        let most = if self.is_forming() { FORMING } else { u32::MAX };
-        ranges::distances(self.ring().count(), most.min(self.config.tuning.links_max / 2))
+        self.distances(if self.is_forming() { FORMING } else { u32::MAX })
     }
 
     /// Returns the connected peers that are active members.
@@ -359,6 +376,10 @@ impl<S: State> Router<'_, S> {
 
     fn is_forming(&self) -> bool {
         self.broadcast.throttle.is_forming(self.pace())
+    }
+
+    fn is_suspect(&self, id: &NodeId) -> bool {
+        self.members.status(id) == Some(Status::Suspect)
     }
 
     fn is_client(&self) -> bool {

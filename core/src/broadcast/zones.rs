@@ -2,25 +2,27 @@
 //!
 //! A member tag assigns each member to a zone, and each zone forms its own ring. The writer sends a write
 //! once to a gateway in every other zone, which then broadcasts it within that zone. Members without the tag
-//! form one zone.
+//! form one zone. If the gateway links do not fit in `links_max`, zones with adjacent names share a ring.
 
-use super::ranges::Ring;
+use super::ranges::{self, Ring};
 use crate::hash::StateHash;
 use crate::id::NodeId;
-use crate::membership::{Member, Members};
+use crate::membership::{Member, Members, Status};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The members grouped by zone. There are no groups if all members are in the same zone.
+/// The members grouped into rings by zone. There are no rings if all members would be on the same one.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Zones {
     /// The name of the zone tag. An empty name disables zones.
     tag: String,
-    /// The hash of the member list from which `rings` was built.
-    of: Option<StateHash>,
-    /// The broadcast members of each zone, sorted by name.
-    rings: BTreeMap<String, Vec<NodeId>>,
+    /// The hash of the member list and the `links_max` from which `rings` was built.
+    of: Option<(StateHash, u32)>,
+    /// The index in `rings` of each zone.
+    indices: BTreeMap<String, usize>,
+    /// The broadcast members of each ring, sorted by name.
+    rings: Vec<Vec<NodeId>>,
 }
 
 impl Zones {
@@ -29,24 +31,33 @@ impl Zones {
         (self.tag, self.of) = (tag.into(), None);
     }
 
-    /// Rebuilds the rings if the member list or the tag has changed.
-    pub(crate) fn follow(&mut self, members: &Members) {
-        if self.of.replace(members.hash()) == Some(members.hash()) {
+    /// Rebuilds the rings if the member list, the tag or the link limit has changed.
+    pub(crate) fn follow(&mut self, members: &Members, links_max: u32) {
+        let of = (members.hash(), links_max);
+        if self.of.replace(of) == Some(of) {
             return;
         }
+        self.indices.clear();
         self.rings.clear();
         if self.tag.is_empty() || !members.has_tags() {
             return;
         }
-        for member in (0..members.tree_count()).filter_map(|at| members.tree_at(at)) {
-            let zone = self.zone(member);
-            match self.rings.get_mut(zone) {
-                Some(ring) => ring.push(member.id.clone()),
-                None => drop(self.rings.insert(zone.into(), alloc::vec![member.id.clone()])),
+        let all = || (0..members.tree_count()).filter_map(|at| members.tree_at(at));
+        for member in all() {
+            if self.index(member).is_none() {
+                self.indices.insert(self.zone(member).into(), 0);
             }
         }
-        if self.rings.len() == 1 {
-            self.rings.clear();
+        let zones = self.indices.len();
+        let count = zones.min(ranges::gateways_max(members.tree_count(), links_max) as usize + 1);
+        if count <= 1 {
+            return self.indices.clear();
+        }
+        self.indices.values_mut().enumerate().for_each(|(at, index)| *index = at * count / zones);
+        self.rings.resize(count, Vec::new());
+        for member in all() {
+            let index = self.indices[self.zone(member)];
+            self.rings[index].push(member.id.clone());
         }
     }
 
@@ -55,34 +66,41 @@ impl Zones {
         member.metadata.tags.get(&self.tag).map_or("", String::as_str)
     }
 
-    /// Returns the ring of the zone that contains `of`, or the ring of all members if there are no zones.
+    fn index(&self, member: &Member) -> Option<usize> {
+        self.indices.get(self.zone(member)).copied()
+    }
+
+    /// Returns the ring that contains `of`, or the ring of all members if there are no zones.
     pub(crate) fn ring<'a>(&'a self, of: &NodeId, members: &'a Members) -> &'a dyn Ring {
-        let ring = members.member(of).and_then(|member| self.rings.get(self.zone(member)));
+        let ring = members.member(of).and_then(|member| self.rings.get(self.index(member)?));
         ring.map_or(members, |ring| ring)
     }
 
-    /// Returns the gateway that `of` uses in each other zone.
+    /// Returns the number of gateways that each node uses.
+    pub(crate) fn gateway_count(&self) -> u32 {
+        self.rings.len().saturating_sub(1) as u32
+    }
+
+    /// Returns the gateway that `of` uses on each other ring.
     ///
-    /// A member that is already linked is preferred. Otherwise the gateway is the member at the same relative
-    /// position in its zone as `of`, which spreads the load across gateways.
+    /// Suspects are skipped, and a member that is already linked is preferred. Otherwise the gateway is the
+    /// member at the same relative position on its ring as `of`, which spreads the load across gateways.
     pub(crate) fn gateways(
         &self,
         of: &NodeId,
         members: &Members,
         linked: impl Fn(&NodeId) -> bool,
     ) -> Vec<NodeId> {
-        let Some(own) = members.member(of).map(|member| self.zone(member)) else { return Vec::new() };
-        let Some((at, count)) = self.rings.get(own).and_then(|ring| Some((ring.position(of)?, ring.count())))
-        else {
-            return Vec::new();
+        let Some(own) = members.member(of).and_then(|member| self.index(member)) else { return Vec::new() };
+        let Some(at) = self.rings[own].position(of) else { return Vec::new() };
+        let is_trusted = |id: &&NodeId| members.status(id) != Some(Status::Suspect);
+        let gateway = |(_, ring): (usize, &Vec<NodeId>)| {
+            let there = at as usize * ring.len() / self.rings[own].len();
+            let mut from_there = ring[there..].iter().chain(&ring[..there]);
+            let best = from_there.clone().filter(|id| linked(id)).find(is_trusted);
+            best.or_else(|| from_there.find(is_trusted)).unwrap_or(&ring[there]).clone()
         };
-        let others = self.rings.iter().filter(|(zone, _)| *zone != own).map(|(_, ring)| ring);
-        let partner = |ring: &Vec<NodeId>| {
-            let there = (u64::from(at) * u64::from(ring.count()) / u64::from(count)) as usize;
-            let from_there = ring[there..].iter().chain(&ring[..there]);
-            from_there.clone().find(|id| linked(id)).unwrap_or(&ring[there]).clone()
-        };
-        others.map(partner).collect()
+        self.rings.iter().enumerate().filter(|(index, _)| *index != own).map(gateway).collect()
     }
 }
 
@@ -90,7 +108,7 @@ impl Zones {
 mod tests {
     use super::*;
     use crate::id::{Address, Generation};
-    use crate::membership::{Metadata, Status, Tags};
+    use crate::membership::{Metadata, Tags};
     use alloc::sync::Arc;
 
     /// Builds a member list from pairs of a one-letter name and an optional zone.
@@ -122,7 +140,7 @@ mod tests {
             list(&[("a", Some("eu")), ("b", None), ("c", Some("us")), ("d", None), ("e", Some("eu"))]);
         let mut zones = Zones::default();
         zones.set_tag("zone");
-        zones.follow(&members);
+        zones.follow(&members, 64);
         assert_eq!(["a", "b", "c", "d"].map(|of| ring(&zones, of, &members)), ["ae", "bd", "c", "bd"]);
         assert_eq!(
             ["a", "b", "c", "d"].map(|of| gateways(&zones, of, &members, "")),
@@ -130,11 +148,37 @@ mod tests {
         );
         assert_eq!(gateways(&zones, "a", &members, "d"), "dc", "an existing link is preferred");
         zones.set_tag("");
-        zones.follow(&members);
+        zones.follow(&members, 64);
         assert_eq!(
             (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),
             ("abcde", String::new())
         );
+    }
+
+    #[test]
+    fn suspect_is_a_gateway_only_if_its_whole_zone_is_suspected() {
+        let all = list(&[("a", Some("eu")), ("b", Some("us")), ("c", Some("us"))]);
+        for (suspects, expected) in [("", "b"), ("b", "c"), ("bc", "b")] {
+            let status =
+                |id: &NodeId| if suspects.contains(id.as_str()) { Status::Suspect } else { Status::Alive };
+            let members = all.iter().map(|it| Member { status: status(&it.id), ..it.clone() }).collect();
+            let mut zones = Zones::default();
+            zones.set_tag("zone");
+            zones.follow(&members, 64);
+            assert_eq!(gateways(&zones, "a", &members, "b"), expected, "suspects: {suspects}");
+        }
+    }
+
+    #[test]
+    fn zones_share_rings_if_their_gateways_do_not_fit() {
+        let members = list(&["a", "b", "c", "d", "e", "f"].map(|name| (name, Some(name))));
+        let mut zones = Zones::default();
+        zones.set_tag("zone");
+        for (links_max, own, others) in [(16, "a", "bcdef"), (8, "ab", "ce"), (4, "abcdef", "")] {
+            zones.follow(&members, links_max);
+            assert_eq!(ring(&zones, "a", &members), own);
+            assert_eq!(gateways(&zones, "a", &members, ""), others);
+        }
     }
 
     #[test]
@@ -143,7 +187,7 @@ mod tests {
             let members = list(&[("a", zone), ("b", zone), ("c", zone)]);
             let mut zones = Zones::default();
             zones.set_tag("zone");
-            zones.follow(&members);
+            zones.follow(&members, 64);
             assert_eq!(
                 (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),
                 ("abc", String::new())

@@ -61,7 +61,7 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) {
         let Some(news) = news else { return };
-        self.broadcast.refresh(self.membership.list());
+        self.broadcast.refresh(self.membership.list(), &self.config.tuning);
         self.broadcast.on_update(&news, from, now);
         if self.router().is_single_path() && self.broadcast.recent.is_lossy(now) {
             // If there are too many writes to announce, anti-entropy covers them: such a busy node differs
@@ -181,7 +181,7 @@ impl<S: State> Engine<S> {
         if ids.is_empty() {
             return;
         }
-        self.broadcast.refresh(self.membership.list());
+        self.broadcast.refresh(self.membership.list(), &self.config.tuning);
         let is_bulk = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
         for (target, until) in self.router().record_targets(ids, until, from, is_bulk) {
             if !is_bulk {
@@ -197,7 +197,7 @@ impl<S: State> Engine<S> {
         if self.lifecycle != Lifecycle::Running {
             return;
         }
-        self.broadcast.refresh(self.membership.list());
+        self.broadcast.refresh(self.membership.list(), &self.config.tuning);
         for id in self.router().neighbours_to_dial() {
             if !self.links.is_linked(&id) {
                 self.dial(Target::Peer(id), now);

@@ -45,13 +45,21 @@ impl<S: State> Engine<S> {
         {
             return true;
         }
-        if !self.evict_if_full(self.config.tuning.links_max, now) {
+        if !self.evict_if_full(self.config.tuning.links_max, now) && !self.may_exceed_limit(&target) {
             return false;
         }
         self.stats.dials += 1;
         let link = self.links.dial(target, now);
         self.outputs.push_back(Output::Dial { link, address });
         true
+    }
+
+    /// Returns `true` if the target is a neighbour and only incoming links leave no room for it. Otherwise the
+    /// links that other nodes need could keep this node from forwarding their broadcasts.
+    fn may_exceed_limit(&self, target: &Target) -> bool {
+        self.links.outgoing() < self.config.tuning.links_max
+            && self.links.to_nodes() < self.total_links_max()
+            && matches!(target, Target::Peer(id) if self.router().neighbours().contains(id))
     }
 
     /// Returns `true` if dialling this peer is in backoff, or if another node has taken over its address.

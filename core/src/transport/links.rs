@@ -138,6 +138,11 @@ impl Links {
         self.len() - self.to_browser_clients()
     }
 
+    /// Returns the number of links that this node has dialled.
+    pub(crate) fn outgoing(&self) -> u32 {
+        self.table.values().filter(|link| link.target.is_some()).count() as u32
+    }
+
     pub(crate) fn get(&self, id: LinkId) -> Option<&Link> {
         self.table.get(&id)
     }

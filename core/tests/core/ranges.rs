@@ -2,7 +2,7 @@
 
 use crate::net::{Net, id};
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Event, MessageKind, NodeId, Tags, Tuning, Value};
+use rumormill_core::{Duration, Event, MessageKind, NodeId, Status, Tags, Tuning, Value};
 
 const COUNT: u32 = 30;
 
@@ -125,5 +125,46 @@ fn write_crosses_once_to_each_other_zone() {
             _ => false,
         });
         assert_eq!(crossed.count(), 2, "by {}", name(at));
+    }
+}
+
+#[test]
+fn suspected_gateway_is_bypassed() {
+    let names = [0, 1, 2, 3, 4, 5].map(name);
+    let names = names.each_ref().map(String::as_str);
+    let mut net = Net::joined(&names, Tuning::default());
+    for (name, zone) in names.into_iter().zip(["a", "a", "a", "b", "b", "b"]) {
+        net.command(name, |engine, now| {
+            engine.set_zone_tag("zone");
+            engine.set_tags(Tags::from([("zone".to_owned(), zone.to_owned())]), now)
+        })
+        .expect("valid");
+    }
+    net.run(Duration::from_secs(30));
+    let targets = net.engine("n00").pushes_to();
+    let gateway = targets.iter().find(|id| id.as_str() > "n02").expect("a gateway");
+    net.cut(&[gateway.as_str()], &names);
+    net.run_until("all other nodes suspect the gateway", |net| {
+        let mut others = net.engines.values().filter(|engine| engine.id() != gateway);
+        others.all(|engine| engine.members().status(gateway) == Some(Status::Suspect))
+    });
+    // No time passes, so anti-entropy cannot deliver the write.
+    write(&mut net, 0, 1);
+    assert_eq!(has(&net, 1).0, 5);
+}
+
+/// Nodes with different limits, or of different versions, have different fingers.
+#[test]
+fn write_is_sent_once_to_each_member_if_link_limits_differ() {
+    let mut net = joined(&[]);
+    for at in 0..COUNT {
+        let tuning = Tuning { links_max: [8, 12, 64][at as usize % 3], ..Tuning::default() };
+        net.command(&name(at), |engine, now| engine.tune(tuning, now)).expect("valid");
+    }
+    net.run(Duration::from_secs(60));
+    for at in [0, 13, COUNT - 1] {
+        let before = has(&net, at).1;
+        write(&mut net, at, at);
+        assert_eq!(has(&net, at), (COUNT as usize, before + u64::from(COUNT) - 1), "by {}", name(at));
     }
 }
