@@ -16,6 +16,7 @@ use crate::runtime::disk::{CommitTask, Pace};
 use crate::runtime::driver::Driver;
 use crate::trust::{Certificate, CertificateError, CertificateFiles, Keys, Proofs, recall_revoked};
 use rumormill_api::Protection;
+use rumormill_core::config::CrashDetection;
 use rumormill_core::id::InvalidName;
 use rumormill_core::store::Limits;
 use rumormill_core::{
@@ -86,6 +87,7 @@ pub struct NodeBuilder {
     join: Vec<String>,
     tags: Tags,
     zone_tag: Option<String>,
+    crash_detection: CrashDetection,
     origins: Vec<String>,
     hosts: Vec<String>,
     page: Option<PathBuf>,
@@ -207,6 +209,15 @@ impl NodeBuilder {
     #[must_use]
     pub fn zone_tag(mut self, name: impl Into<String>) -> Self {
         self.zone_tag = Some(name.into());
+        self
+    }
+
+    /// Sets whether refused connections let the node mark a member as down before the suspicion timeout.
+    ///
+    /// All nodes should use the same setting. Defaults to [`CrashDetection::Auto`].
+    #[must_use]
+    pub fn crash_detection(mut self, detection: CrashDetection) -> Self {
+        self.crash_detection = detection;
         self
     }
 
@@ -462,6 +473,7 @@ impl NodeBuilder {
         engine.set_tags(self.tags, clock.now())?;
         let zone_tag = self.zone_tag.unwrap_or_else(|| DEFAULT_ZONE_TAG.into());
         engine.set_zone_tag(&zone_tag);
+        engine.set_crash_detection(self.crash_detection);
         engine.rejoin(contacts, clock.now());
         if let Some(timeout) = self.sync_timeout {
             engine.set_sync_timeout(crate::write::micros(timeout));

@@ -77,6 +77,33 @@ impl Mode {
     }
 }
 
+/// How a node detects a member whose process has exited while its machine is still running.
+///
+/// See [`Engine::set_crash_detection`](crate::Engine::set_crash_detection).
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum CrashDetection {
+    /// Like `Fast`, unless [`Tuning::probe_us`] exceeds 1 s or [`Tuning::suspicion_mult`] exceeds 4. Longer
+    /// timeouts suggest that the operator wants to tolerate restarts.
+    #[default]
+    Auto,
+    /// Marks a member as down once its address has refused connections for 0.9 s and other members confirm it.
+    Fast,
+    /// Treats a refused connection like any other failed probe, so the suspicion timeout applies.
+    Timeout,
+}
+
+impl CrashDetection {
+    /// Returns `true` if refused connections count as evidence of a crash.
+    pub(crate) fn is_fast(self, tuning: &Tuning) -> bool {
+        match self {
+            Self::Auto => tuning.probe_us <= Duration::from_secs(1) && tuning.suspicion_mult <= 4,
+            Self::Fast => true,
+            Self::Timeout => false,
+        }
+    }
+}
+
 macro_rules! words {
     ($type:ident, $what:literal, $($word:literal => $value:ident),+) => {
         impl $type {
@@ -103,8 +130,9 @@ macro_rules! words {
 }
 words!(Strategy, "strategy", "random" => Random, "tree" => Tree, "hybrid" => Hybrid, "plumtree" => Plumtree);
 words!(Mode, "mode", "push" => Push, "pull" => Pull, "push-pull" => PushPull);
+words!(CrashDetection, "crash detection", "auto" => Auto, "fast" => Fast, "timeout" => Timeout);
 
-/// The error returned when a string is not the name of a [`Strategy`] or [`Mode`].
+/// The error returned when a string is not the name of a [`Strategy`], [`Mode`] or [`CrashDetection`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UnknownWord {
     what: &'static str,

@@ -4,9 +4,9 @@
 
 use super::{Engine, Lifecycle};
 use crate::id::{Incarnation, NodeId};
-use crate::membership::TRY_EVERY;
 use crate::membership::detector::Step;
 use crate::membership::member::{Member, Status};
+use crate::membership::{CONFIRMERS, TRY_EVERY};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::Instant;
@@ -78,10 +78,25 @@ impl<S: State> Engine<S> {
             }
         }
         self.links.back_off(id, now + TRY_EVERY);
-        if self.membership.on_refused(id, now)
-            && let Some(record) = self.membership.list().member(id).cloned()
-        {
-            self.mark_down(record);
+        let is_down = self.membership.on_refused(id, now);
+        match self.membership.list().member(id).cloned() {
+            Some(record) if is_down => self.mark_down(record),
+            Some(record) => self.find_witnesses(&record),
+            None => {}
+        }
+    }
+
+    /// Sends a suspicion directly to all members that could confirm it, if this node has almost no peers left.
+    ///
+    /// After most of a cluster has crashed, broadcasts may not reach the survivors. The dials also reveal which
+    /// other members refuse connections. Clusters with more than `links_max` members rely on the timeout, so
+    /// that an isolated node does not dial thousands of members.
+    fn find_witnesses(&mut self, suspect: &Member) {
+        let is_small = self.membership.list().tree_count() <= self.config.tuning.links_max;
+        if is_small && suspect.accusers.len() < CONFIRMERS && self.linked_partners().len() < CONFIRMERS {
+            for witness in self.membership.witnesses(suspect).filter(|id| **id != self.config.id) {
+                self.pending.outbox(witness).members.insert(suspect.id.clone(), Cause::Silence);
+            }
         }
     }
 

@@ -51,7 +51,7 @@ pub use readiness::Readiness;
 pub use stats::{Stats, Tally};
 
 use crate::broadcast::Broadcast;
-use crate::config::{ConfigError, EngineConfig, FirstRound, Tuning};
+use crate::config::{ConfigError, CrashDetection, EngineConfig, FirstRound, Tuning};
 use crate::engine::event::Event;
 use crate::id::{Address, LinkId, NodeId};
 use crate::membership::{Member, MemberMap, Members, Membership, Status};
@@ -461,6 +461,14 @@ impl<S: State> Engine<S> {
     /// An empty tag, which is the default, disables zones. All nodes should use the same tag.
     pub fn set_zone_tag(&mut self, tag: &str) {
         self.broadcast.set_zone_tag(tag);
+    }
+
+    /// Sets whether refused connections let this node mark a member as down before the suspicion timeout.
+    ///
+    /// Defaults to [`CrashDetection::Auto`]. All nodes should use the same setting, because a node accepts its
+    /// peers' reports that a member is down.
+    pub fn set_crash_detection(&mut self, detection: CrashDetection) {
+        self.membership.crash_detection = detection;
     }
 
     /// Enables or disables the events for sent and received messages.

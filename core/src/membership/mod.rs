@@ -23,10 +23,10 @@ pub(crate) use inactive::Due;
 pub use list::{MemberMap, Members};
 pub use member::{Member, Status};
 pub use metadata::{Health, InvalidMetadata, Metadata, Service, Tags};
-pub(crate) use refused::TRY_EVERY;
+pub(crate) use refused::{CONFIRMERS, TRY_EVERY};
 pub(crate) use refutation::Claim;
 
-use crate::config::Tuning;
+use crate::config::{CrashDetection, Tuning};
 use crate::id::{Address, Incarnation, NodeId};
 use crate::time::{Duration, Instant};
 use absent::Absent;
@@ -50,6 +50,7 @@ pub(crate) struct Membership {
     deaths: Deaths,
     absent: Absent,
     refused: Refused,
+    pub(crate) crash_detection: CrashDetection,
     pub(crate) metadata: OwnMetadata,
     /// The incarnation with which this node refuted another node's claim to its name.
     name_claimed: Option<Incarnation>,
@@ -74,6 +75,7 @@ impl Membership {
             deaths: Deaths::default(),
             absent: Absent::default(),
             refused: Refused::default(),
+            crash_detection: CrashDetection::default(),
             metadata: OwnMetadata::default(),
             name_claimed: None,
             surveyed: None,

@@ -3,7 +3,8 @@
 //! When a process dies, its host still responds with "connection refused". That reveals the failure within a
 //! second, long before a timeout would. A restart looks the same for a moment, and a firewall or proxy can
 //! look the same permanently. The address is therefore retried for a while, and several members must confirm
-//! the refusal.
+//! the refusal. Members that refuse connections themselves are not expected to confirm it, so the detection
+//! also works if most of a cluster crashes.
 
 use super::Membership;
 use super::member::{Member, Status};
@@ -20,9 +21,9 @@ const REFUSED_MIN: Duration = Duration::from_millis(900);
 /// Interval between dials during that time.
 pub(crate) const TRY_EVERY: Duration = Duration::from_millis(225);
 
-/// Number of members that must confirm the refusal, if the cluster has that many others. A firewall between
-/// two nodes is then not enough.
-const CONFIRMERS: usize = 3;
+/// Number of members that must confirm the refusal, if that many have survived. A firewall between two
+/// nodes is then not enough.
+pub(crate) const CONFIRMERS: usize = 3;
 
 /// For each member that refuses connections, the time of the first refusal and the time of the next dial.
 #[derive(Debug, Clone, Default)]
@@ -32,12 +33,9 @@ impl Membership {
     /// Returns `true` if a refused connection counts as evidence that the member is down.
     ///
     /// It does not count if the member has an extended probe timeout, for example after refuting a suspicion,
-    /// because something between the nodes is then the likely cause. Nor does it count if the operator has
-    /// configured slower failure detection than the default.
+    /// because something between the nodes is then the likely cause.
     pub(crate) fn trusts_refusal(&self, id: &NodeId, tuning: &Tuning) -> bool {
-        let usual = Tuning::default();
-        let is_usual = tuning.probe_us <= usual.probe_us && tuning.suspicion_mult <= usual.suspicion_mult;
-        is_usual
+        self.crash_detection.is_fast(tuning)
             && !self.own().is_client()
             && self.list.is_active(id)
             && !self.detector.has_extended_timeout(id)
@@ -49,9 +47,18 @@ impl Membership {
         let (since, again_at) = self.refused.0.or_insert_with(id.clone(), || (now, now));
         *again_at = now + TRY_EVERY;
         let has_lasted = now.since(*since) >= REFUSED_MIN;
-        let others = self.list.tree_count().saturating_sub(1) as usize;
-        let is_found_by = |count| self.list.member(id).is_some_and(|member| member.accusers.len() >= count);
-        has_lasted && is_found_by(CONFIRMERS.min(others))
+        let is_confirmed =
+            |member: &Member| member.accusers.len() >= CONFIRMERS || self.witnesses(member).next().is_none();
+        has_lasted && self.list.member(id).is_some_and(is_confirmed)
+    }
+
+    /// Returns the members that could still confirm the suspicion of `suspect`: those on the ring that have not
+    /// done so and do not refuse connections themselves.
+    pub(crate) fn witnesses<'a>(&'a self, suspect: &'a Member) -> impl Iterator<Item = &'a NodeId> {
+        let ring = self.list.iter().filter(|member| member.is_in_tree()).map(|member| &member.id);
+        ring.filter(|id| {
+            **id != suspect.id && !suspect.accusers.contains(id) && !self.refused.0.contains_key(*id)
+        })
     }
 
     /// Returns the members that are due to be dialled again, and schedules their next dial.

@@ -3,6 +3,7 @@
 
 use crate::faulty_peer::{FaultyPeer, claim};
 use crate::net::{Net, address, config, id};
+use rumormill_core::config::CrashDetection;
 use rumormill_core::store::Key;
 use rumormill_core::wire::MessageKind;
 use rumormill_core::{Duration, Event, Status, Tuning, Value};
@@ -126,6 +127,55 @@ fn longer_suspicion_timeout_also_applies_to_refused_connections() {
     net.kill("c");
     net.run(Duration::from_secs(7));
     assert!(!was_down(&net, "c"));
+}
+
+#[test]
+fn crash_detection_setting_overrides_the_timeouts() {
+    for (detection, suspicion_mult, is_fast) in
+        [(CrashDetection::Fast, 8, true), (CrashDetection::Timeout, 4, false)]
+    {
+        let mut net = Net::joined(&["a", "b", "c"], Tuning { suspicion_mult, ..Tuning::default() });
+        net.engines.values_mut().for_each(|engine| engine.set_crash_detection(detection));
+        net.kill("c");
+        net.run(Duration::from_secs(3));
+        assert_eq!(was_down(&net, "c"), is_fast, "{detection}");
+    }
+}
+
+#[test]
+fn members_that_crash_together_are_marked_down_quickly() {
+    for (count, survivors) in [(2, 1), (3, 1), (4, 2), (5, 2), (5, 1), (6, 3), (30, 1), (30, 2)] {
+        let names: Vec<String> = (0..count).map(|at| format!("n{at:02}")).collect();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let mut net = Net::joined(&names, Tuning::default());
+        net.run(Duration::from_secs(40));
+        let alive: Vec<&str> = (0..survivors).map(|at| names[at * count / survivors]).collect();
+        let dead: Vec<&str> = names.iter().copied().filter(|name| !alive.contains(name)).collect();
+        net.kill_together(&dead);
+        net.run(Duration::from_millis(1_500));
+        for (at, of) in alive.iter().flat_map(|at| names.iter().map(move |of| (at, of))) {
+            let expected = if dead.contains(of) { Status::Down } else { Status::Alive };
+            let status = net.engine(at).members().status(&id(of));
+            assert_eq!(status, Some(expected), "{survivors} of {count} survive: {of} at {at}");
+        }
+    }
+}
+
+/// Only "a" reaches all other live nodes. In the last case, the other witnesses crash at the same time.
+#[test]
+fn rejecting_firewall_causes_no_false_death_if_a_third_node_reaches_both_sides() {
+    for (live, dead) in [(3, 0), (4, 0), (5, 0), (3, 2)] {
+        let names = &["a", "b", "c", "d", "e"][..live + dead];
+        let mut net = Net::joined(names, Tuning::default());
+        net.kill_together(&names[live..]);
+        for one in 1..live {
+            (one + 1..live).for_each(|other| net.reject(names[one], names[other]));
+        }
+        net.run(Duration::from_secs(60));
+        for (at, name) in names.iter().enumerate() {
+            assert_eq!(was_down(&net, name), at >= live, "{name} of {live} live and {dead} dead nodes");
+        }
+    }
 }
 
 /// A proxy refuses all connections to a live node, which can still dial its peers.

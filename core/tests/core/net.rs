@@ -42,6 +42,8 @@ pub(crate) struct Net<S: State = Store> {
     pub(crate) cuts: BTreeSet<(NodeId, NodeId)>,
     /// Live nodes whose address refuses all connections.
     pub(crate) refused: BTreeSet<NodeId>,
+    /// Ordered pairs of nodes between which a firewall rejects new connections.
+    pub(crate) rejected: BTreeSet<(NodeId, NodeId)>,
     /// Nodes that use only the wire features of version 0.1.0.
     pub(crate) released: BTreeSet<NodeId>,
     links: BTreeMap<End, End>,
@@ -118,6 +120,7 @@ impl<S: State> Net<S> {
             dials: Vec::new(),
             cuts: BTreeSet::new(),
             refused: BTreeSet::new(),
+            rejected: BTreeSet::new(),
             released: BTreeSet::new(),
             links: BTreeMap::new(),
             heard: BTreeMap::new(),
@@ -142,9 +145,14 @@ impl<S: State> Net<S> {
 
     /// Kills a node without a graceful leave.
     pub(crate) fn kill(&mut self, name: &str) {
-        let dead = id(name);
-        self.engines.remove(&dead);
-        let ends: Vec<End> = self.links.keys().filter(|(node, _)| *node == dead).cloned().collect();
+        self.kill_together(&[name]);
+    }
+
+    /// Kills nodes at the same instant.
+    pub(crate) fn kill_together(&mut self, names: &[&str]) {
+        self.engines.retain(|node, _| !names.contains(&node.as_str()));
+        let ends: Vec<End> =
+            self.links.keys().filter(|(node, _)| names.contains(&node.as_str())).cloned().collect();
         for end in ends {
             self.break_link(&end);
         }
@@ -158,6 +166,17 @@ impl<S: State> Net<S> {
                 self.cuts.insert((id(b), id(a)));
             }
         }
+    }
+
+    /// Puts a firewall between two nodes, which resets their links and rejects new connections.
+    pub(crate) fn reject(&mut self, a: &str, b: &str) {
+        self.rejected.extend([(id(a), id(b)), (id(b), id(a))]);
+        let between = self.links.iter().filter(|(here, there)| here.0 == id(a) && there.0 == id(b));
+        for end in between.map(|(here, _)| here.clone()).collect::<Vec<End>>() {
+            self.break_link(&end);
+            self.queue.push_back((end.0, Input::LinkDown { link: end.1, reason: "reset".into() }));
+        }
+        self.settle();
     }
 
     /// Passes an input to an engine, as its driver would.
@@ -290,7 +309,8 @@ impl<S: State> Net<S> {
 
     fn dial(&mut self, from: NodeId, link: LinkId, to: &Address) {
         self.dials.push(to.clone());
-        let mut listeners = self.engines.keys().filter(|id| !self.refused.contains(id));
+        let is_rejected = |id: &NodeId| self.rejected.contains(&(from.clone(), id.clone()));
+        let mut listeners = self.engines.keys().filter(|id| !self.refused.contains(id) && !is_rejected(id));
         let listener = listeners.find(|id| address(id.as_str()) == *to).cloned();
         let failure = if listener.is_none() { LinkFailure::Refused } else { LinkFailure::NoAnswer };
         let reachable = listener.filter(|peer| !self.cuts.contains(&(from.clone(), peer.clone())));

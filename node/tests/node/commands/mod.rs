@@ -17,6 +17,8 @@ mod disk;
 mod conventions;
 /// Starting, querying, killing and restarting nodes.
 mod nodes;
+/// Detection of nodes that are killed together.
+mod crashes;
 /// File encodings, paths and environment variable formats.
 mod files;
 /// Operational problems reported against other systems.

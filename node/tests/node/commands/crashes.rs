@@ -1,0 +1,46 @@
+use super::{Running, free_ports, rumormill, until, value};
+use std::net::TcpStream;
+use std::process::Stdio;
+use std::time::Instant;
+
+struct Node {
+    running: Running,
+    url: String,
+}
+
+impl Node {
+    /// Starts a node whose probes time out after a minute. Within the time limit of this test, only refused
+    /// connections can therefore mark a member as down.
+    fn start(name: &str, join: &[&str]) -> Self {
+        let listen = free_ports(1);
+        let mut command = rumormill(&["run", "--name", name, "--listen", &listen, "--probe-ms", "60000"]);
+        command.args(join).env("RUMORMILL_CRASH_DETECTION", "fast").stderr(Stdio::null());
+        let running = Running(command.spawn().expect("run rumormill"));
+        until("the node to listen", || TcpStream::connect(&listen).ok());
+        Self { running, url: format!("http://{listen}") }
+    }
+
+    /// Waits until exactly the members `names` have this status.
+    fn lists(&self, status: &str, names: &[&str]) {
+        until(&format!("{names:?} to be {status}"), || {
+            let list = value(&["members", "--json", "--url", &self.url]);
+            let found = list["members"].as_array()?.iter().filter(|member| member["status"] == status);
+            found.filter_map(|member| member["id"].as_str()).eq(names.iter().copied()).then_some(())
+        });
+    }
+}
+
+#[test]
+fn nodes_killed_together_are_marked_down_by_refused_connections() {
+    for (count, survivors) in [(2, 1), (4, 2), (5, 2)] {
+        let names = &["a", "b", "c", "d", "e"][..count];
+        let mut nodes = vec![Node::start("a", &[])];
+        let seed = nodes[0].url.clone();
+        nodes.extend(names[1..].iter().map(|name| Node::start(name, &["--join", &seed])));
+        nodes.iter().for_each(|node| node.lists("alive", names));
+        let killed_at = Instant::now();
+        nodes[survivors..].iter_mut().for_each(|node| node.running.0.kill().expect("kill process"));
+        nodes[..survivors].iter().for_each(|node| node.lists("down", &names[survivors..]));
+        println!("{} of {count} were marked as down within {:?}", count - survivors, killed_at.elapsed());
+    }
+}
