@@ -1,7 +1,7 @@
 //! Broadcast trees that are determined by the member list alone.
 
 use super::layout::{Layout, Point};
-use rumormill_core::broadcast::{sender, tree::Tree};
+use rumormill_core::broadcast::{senders, tree::Tree};
 use rumormill_core::{Strategy, Tuning};
 
 /// The tree along which updates are forwarded.
@@ -10,7 +10,10 @@ pub enum BroadcastTree {
     /// Each node sends to its children, regardless of the writer.
     Fixed(Tree),
     /// Range-based broadcast, with the first node as the writer.
-    FromFirst,
+    FromFirst {
+        /// The link limit, which determines the fanout.
+        links_max: u32,
+    },
 }
 
 impl BroadcastTree {
@@ -19,7 +22,7 @@ impl BroadcastTree {
     pub fn of(tuning: &Tuning, has_zones: bool) -> Option<Self> {
         match tuning.strategy {
             Strategy::Tree => Some(Self::Fixed((*tuning).into())),
-            Strategy::Hybrid => (!has_zones).then_some(Self::FromFirst),
+            Strategy::Hybrid => (!has_zones).then_some(Self::FromFirst { links_max: tuning.links_max }),
             Strategy::Random | Strategy::Plumtree => None,
         }
     }
@@ -32,7 +35,7 @@ impl BroadcastTree {
                     |parent| tree.targets(parent, count).into_iter().map(move |child| (parent, child));
                 (0..count).flat_map(children).collect()
             }
-            Self::FromFirst => (1..count).map(|node| (sender(node), node)).collect(),
+            Self::FromFirst { links_max } => senders(count, links_max).into_iter().zip(0..).skip(1).collect(),
         }
     }
 
@@ -40,10 +43,11 @@ impl BroadcastTree {
     pub fn layout(self, count: u32, width: f32, height: f32) -> Layout {
         match self {
             Self::Fixed(tree) => Layout::tree(count, tree, width, height),
-            Self::FromFirst => {
-                let parents: Vec<Option<u32>> = (0..count).map(|node| Some(sender(node))).collect();
+            Self::FromFirst { links_max } => {
+                let senders = senders(count, links_max);
+                let parents: Vec<Option<u32>> = senders.iter().copied().map(Some).collect();
                 let mut layout = Layout::by_parents(&parents, width, height);
-                above_their_children(&mut layout.nodes);
+                above_their_children(&mut layout.nodes, &senders);
                 layout
             }
         }
@@ -52,7 +56,8 @@ impl BroadcastTree {
 
 /// Reorders the root's children so that those that forward are spread along the row, above their own
 /// children.
-fn above_their_children(places: &mut [Point]) {
+fn above_their_children(places: &mut [Point], senders: &[u32]) {
+    let sender = |node: u32| senders[node as usize];
     let count = places.len() as u32;
     let row: Vec<u32> = (1..count).filter(|node| sender(*node) == 0).collect();
     let (parents, mut order): (Vec<u32>, Vec<u32>) =
@@ -70,7 +75,8 @@ mod tests {
 
     #[test]
     fn range_broadcast_reaches_each_other_node_once() {
-        let told: Vec<u32> = BroadcastTree::FromFirst.edges(120).into_iter().map(|(_, node)| node).collect();
+        let ranges = BroadcastTree::FromFirst { links_max: 8 };
+        let told: Vec<u32> = ranges.edges(120).into_iter().map(|(_, node)| node).collect();
         assert_eq!(told, (1..120).collect::<Vec<_>>());
         let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() }, true);
         assert_eq!(tree.map(|tree| tree.edges(120).len()), Some(238), "two children each, with cycles");

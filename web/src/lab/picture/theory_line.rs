@@ -3,7 +3,7 @@
 
 use crate::browser::math::pow;
 use crate::format::{counted, group};
-use rumormill_core::broadcast::sender;
+use rumormill_core::broadcast::senders;
 use rumormill_core::{Mode, Strategy, Tuning};
 use rumormill_sim::{Network, theory};
 
@@ -36,7 +36,7 @@ pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Opt
         caveats.push("Assumes no partition.");
     }
     match tuning.strategy {
-        Strategy::Hybrid => Some(ranges(nodes, network, caveats)),
+        Strategy::Hybrid => Some(ranges(nodes, tuning, network, caveats)),
         Strategy::Tree => tree(nodes, tuning, network, caveats),
         Strategy::Random => random(nodes, tuning, caveats),
         // Plumtree's tree depends on arrival order, so there is no formula for its depth.
@@ -45,11 +45,11 @@ pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Opt
 }
 
 /// Predicts range-based broadcast, in which each member receives the write once, from the parent given by
-/// [`sender`].
-fn ranges(nodes: u32, network: &Network, mut caveats: Vec<&'static str>) -> TheoryLine {
+/// [`senders`].
+fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'static str>) -> TheoryLine {
     let mut hops = vec![0_u32; nodes as usize];
-    for distance in 1..nodes {
-        hops[distance as usize] = hops[sender(distance) as usize] + 1;
+    for (distance, sender) in senders(nodes, tuning.links_max).into_iter().enumerate().skip(1) {
+        hops[distance] = hops[sender as usize] + 1;
     }
     let most = hops.iter().copied().max().unwrap_or(0);
     let reached = |hop: u32| hops.iter().filter(|hops| **hops <= hop).count() as f32 / nodes as f32;

@@ -333,8 +333,9 @@ fn senders(sim: &Sim, writer: u32) -> Option<Vec<Option<u32>>> {
     let (first, count) = (members.tree_position(engine.id())?, members.tree_count());
     let at = |distance: u32| sim.index_of(&members.tree_at((first + distance) % count)?.id);
     let mut senders = vec![None; sim.nodes() as usize];
+    let parents = rumormill_core::broadcast::senders(count, engine.config().tuning.links_max);
     for distance in 1..count {
-        senders[at(distance)? as usize] = at(rumormill_core::broadcast::sender(distance));
+        senders[at(distance)? as usize] = at(parents[distance as usize]);
     }
     Some(senders)
 }

@@ -83,7 +83,7 @@ pub(super) fn colour_by_write(rows: &mut [MemberRow], view: &View, measure: &Mea
 pub(super) fn cluster(rows: &[MemberRow], tree: Option<BroadcastTree>, measure: Option<&Measure>) -> Cluster {
     let observer = rows.iter().position(|row| row.is_self).map(|at| at as u32);
     // Where the tree depends on who writes, that is the observer. Members that nobody can dial stand last.
-    let first = observer.filter(|_| tree == Some(BroadcastTree::FromFirst)).unwrap_or(0);
+    let first = observer.filter(|_| matches!(tree, Some(BroadcastTree::FromFirst { .. }))).unwrap_or(0);
     let (mut tree_order, mut last) = (Vec::new(), Vec::new());
     for at in (first..rows.len() as u32).chain(0..first) {
         match &rows[at as usize] {
