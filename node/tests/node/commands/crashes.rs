@@ -9,12 +9,13 @@ struct Node {
 }
 
 impl Node {
-    /// Starts a node whose probes time out after a minute. Within the time limit of this test, only refused
+    /// Starts a node whose suspicions last for 400 s. Within the time limit of this test, only refused
     /// connections can therefore mark a member as down.
     fn start(name: &str, join: &[&str]) -> Self {
         let listen = free_ports(1);
-        let mut command = rumormill(&["run", "--name", name, "--listen", &listen, "--probe-ms", "60000"]);
-        command.args(join).env("RUMORMILL_CRASH_DETECTION", "fast").stderr(Stdio::null());
+        let mut command = rumormill(&["run", "--name", name, "--listen", &listen, "--probe-ms", "4000"]);
+        command.args(join).stderr(Stdio::null());
+        command.env("RUMORMILL_CRASH_DETECTION", "fast").env("RUMORMILL_SUSPICION_MULT", "100");
         let running = Running(command.spawn().expect("run rumormill"));
         until("the node to listen", || TcpStream::connect(&listen).ok());
         Self { running, url: format!("http://{listen}") }
