@@ -16,20 +16,24 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Rust
         run: |
           rustup toolchain install stable --profile minimal --component clippy,rustfmt
           rustup default stable
-      - uses: actions/cache@v4
+      # Caches the compiled dependencies, the registry and ~/.cargo/bin.
+      - uses: Swatinem/rust-cache@v2
         with:
-          path: |
-            ~/.cargo/bin
-            ~/.cargo/registry
-            target/tools
-          key: tools-${{ runner.os }}-${{ hashFiles('Cargo.lock', 'xtask/src/tools/*') }}
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      # Before saving, rust-cache deletes the files in target/tools but keeps the directories, which would pass for installed
+      # tools. The tools therefore have their own cache. It must come second, because caches are saved in reverse order.
+      - run: rm -rf target/tools
+      - uses: actions/cache@v6
+        with:
+          path: target/tools
+          key: tools-${{ runner.os }}-${{ hashFiles('Cargo.lock', 'xtask/src/tools/**') }}
       - run: .ci/run
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: screenshots
