@@ -6,7 +6,8 @@
 #   kubectl exec rumormill-0 -- rumormill dashboard --no-open    # prints a single-use link, valid for one minute
 #   kubectl exec rumormill-0 -- rumormill members
 #
-# Access requires the cluster key or a token. The network policy also blocks connections from unlabelled pods.
+# Clients connect to rumormill-api:7700, which forwards only to ready pods. They need the cluster key or a token, and the
+# network policy admits only pods with the label rumormill-client=true.
 
 apiVersion: v1
 kind: Service
@@ -20,6 +21,17 @@ spec:
   selector: { app: rumormill }
   ports:
     - { name: gossip, port: 7700, targetPort: gossip }
+---
+# The service for clients. It omits pods that are still syncing or are shutting down.
+apiVersion: v1
+kind: Service
+metadata:
+  name: rumormill-api
+  labels: { app: rumormill }
+spec:
+  selector: { app: rumormill }
+  ports:
+    - { name: api, port: 7700, targetPort: gossip }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -60,6 +72,12 @@ spec:
               value: http://$(RUMORMILL_NAME).rumormill:7700
             - name: RUMORMILL_JOIN
               value: http://rumormill:7700
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # Clients can send tokens to these names over plain HTTP. Remove this variable to require TLS.
+            - name: RUMORMILL_HOSTS
+              value: "rumormill-api,rumormill-api.$(POD_NAMESPACE),rumormill-api.$(POD_NAMESPACE).svc,\
+                rumormill-api.$(POD_NAMESPACE).svc.cluster.local"
             - name: RUMORMILL_KEY_FILE
               value: /etc/rumormill/key
             # A terminating pod keeps serving for six seconds, until clients have stopped sending it requests.

@@ -5,14 +5,17 @@ use super::operations::code;
 use super::{Process, Running, free_ports, home, output, rumormill, succeeds, text, until};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
 const DOCKERFILE: &str = include_str!("../../../../deploy/Dockerfile");
 const COMPOSE: &str = include_str!("../../../../deploy/compose.yaml");
 const KUBERNETES: &str = include_str!("../../../../deploy/kubernetes.yaml");
 const UNIT: &str = include_str!("../../../../deploy/rumormill.service");
 const NODE: &str = include_str!("../../../../deploy/node.yaml");
+const NODE_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/node.yaml");
 
 /// Environment variables by name.
 type Environment = BTreeMap<String, String>;
@@ -108,6 +111,16 @@ impl Container {
         let mut command = in_container(words, &self.environment);
         command.env("RUMORMILL_URL", &self.url).output().expect("run the binary")
     }
+
+    /// Lists the keys over plain HTTP as a client that connects to `host`, and returns the status line.
+    fn list_keys(&self, host: &str, token: &str) -> String {
+        let mut stream = TcpStream::connect(self.url.trim_start_matches("http://")).expect("connect");
+        stream.set_read_timeout(Some(Duration::from_secs(30))).expect("set the timeout");
+        let headers = format!("host: {host}:7700\r\nauthorization: Bearer {token}");
+        let request = format!("GET /api/v1/keys HTTP/1.1\r\n{headers}\r\n\r\n");
+        stream.write_all(request.as_bytes()).expect("send the request");
+        BufReader::new(stream).lines().next().expect("a response").expect("a status line")
+    }
 }
 
 #[test]
@@ -135,8 +148,11 @@ fn kubernetes_pods_form_a_ready_cluster() {
         let mut environment = Environment::new();
         for variable in container["env"].as_array().expect("a list") {
             let name = variable["name"].as_str().expect("a name").to_owned();
-            // The only variable without a literal value is the pod's name.
-            let mut value = variable["value"].as_str().unwrap_or(&pod).to_owned();
+            let mut value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+                Some("metadata.name") => pod.clone(),
+                Some("metadata.namespace") => "shop".to_owned(),
+                _ => variable["value"].as_str().expect("a literal value").to_owned(),
+            };
             for (name, known) in &environment {
                 value = value.replace(&format!("$({name})"), known);
             }
@@ -144,26 +160,34 @@ fn kubernetes_pods_form_a_ready_cluster() {
         }
         (format!("{pod}.{service}"), environment)
     };
+    let for_clients = parts
+        .iter()
+        .find(|part| part["kind"] == "Service" && part["spec"]["publishNotReadyAddresses"] != true)
+        .expect("a Service that lists only ready pods");
+    assert_eq!(for_clients["spec"]["selector"], set["spec"]["template"]["metadata"]["labels"]);
+    let name = for_clients["metadata"]["name"].as_str().expect("a name");
     for node in start(service, (0..3).map(pod).collect()) {
         for probe in ["livenessProbe", "readinessProbe"] {
             let path = container[probe]["httpGet"]["path"].as_str().expect("a path");
             until(path, || (code(&node.url, "GET", path, "") == Some(200)).then_some(()));
         }
+        let token = text(&node.output(&["rumormill", "token", "--role", "read"]).stdout).trim().to_owned();
+        for domain in ["", ".shop", ".shop.svc", ".shop.svc.cluster.local"] {
+            assert_eq!(node.list_keys(&format!("{name}{domain}"), &token), "HTTP/1.1 200 OK", "{domain}");
+        }
+        assert_ne!(node.list_keys("unlisted", &token), "HTTP/1.1 200 OK");
     }
 }
 
 #[test]
 fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/node.yaml");
-    let command =
-        after("ExecStart=/usr/local/bin/rumormill ", UNIT).replace("/etc/rumormill/node.yaml", file);
+    let command = after("ExecStart=/usr/local/bin/rumormill ", UNIT)
+        .replace("/etc/rumormill/node.yaml", NODE_PATH)
+        .replace("${CREDENTIALS_DIRECTORY}", &home().join("rumormill").display().to_string());
     let (run, further) = command.split_once(' ').expect("arguments");
     assert_eq!(run, "run");
-    let (variable, _) = after("Environment=", UNIT).split_once('=').expect("NAME=value");
-    let mut command = rumormill(&[]);
-    command.env(variable, home().join("rumormill").join("key"));
     let further: Vec<_> = further.split(' ').collect();
-    Process::start_by(command, "service", "127.0.0.1:0", &further).holds("service", "alive");
+    Process::start_by(rumormill(&[]), "service", "127.0.0.1:0", &further).holds("service", "alive");
 
     let usage_status =
         output(&["run", "--listen", "nowhere"]).status.code().expect("an exit code").to_string();
@@ -172,6 +196,44 @@ fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
         prevented.split(' ').any(|status| status == usage_status),
         "{usage_status} is not in {prevented}"
     );
+}
+
+/// A systemd older than 247 does not set `CREDENTIALS_DIRECTORY`, and replaces it with an empty string.
+#[test]
+fn systemd_unit_does_not_start_without_its_key() {
+    let command = after("ExecStart=/usr/local/bin/rumormill ", UNIT)
+        .replace("/etc/rumormill/node.yaml", NODE_PATH)
+        .replace("${CREDENTIALS_DIRECTORY}", "");
+    let mut command = rumormill(&command.split(' ').collect::<Vec<_>>());
+    command.args(["--listen", "127.0.0.1:0"]).stderr(Stdio::piped());
+    let mut node = Running(command.spawn().expect("run the binary"));
+    assert!(!until("the node to exit", || node.0.try_wait().expect("wait")).success());
+    let stderr = std::io::read_to_string(node.0.stderr.take().expect("piped")).expect("UTF-8");
+    assert!(stderr.contains("/key"), "{stderr}");
+}
+
+#[cfg(unix)]
+#[test]
+fn systemd_reload_signals_the_node_only_if_the_configuration_is_valid() {
+    use std::os::unix::process::ExitStatusExt;
+    const SIGHUP: i32 = 1;
+    const SIGKILL: i32 = 9;
+
+    let script = after("ExecReload=/bin/sh -c ", UNIT).trim_matches('\'');
+    let script = script.replace("/usr/local/bin/rumormill", env!("CARGO_BIN_EXE_rumormill"));
+    for (file, signal) in [(NODE_PATH, SIGHUP), ("/missing/node.yaml", SIGKILL)] {
+        let mut main = Running(Command::new("sleep").arg("60").spawn().expect("run sleep"));
+        let mut reload = Command::new("/bin/sh");
+        reload.args(["-c", &script.replace("/etc/rumormill/node.yaml", file)]);
+        // An empty PATH shows that the command needs no other program.
+        reload.env_clear().env("PATH", "").env("MAINPID", main.0.id().to_string());
+        let reloaded = reload.output().expect("run the shell");
+        assert_eq!(reloaded.status.success(), signal == SIGHUP, "{}", text(&reloaded.stderr));
+        if signal == SIGKILL {
+            main.0.kill().expect("kill sleep");
+        }
+        assert_eq!(main.0.wait().expect("wait").signal(), Some(signal), "{file}");
+    }
 }
 
 #[test]
