@@ -5,14 +5,21 @@
 #   docker run --rm -v rumormill:/etc/rumormill -p 7700:7700 rumormill run --advertise http://THIS-HOST:7700
 #
 # Commands in the container use the node's key: docker exec CONTAINER rumormill members
+#
+# The health check does not see the flags of `run`. If you change the cluster name, the key file or `insecure`, use the
+# environment variables: -e RUMORMILL_CLUSTER=NAME. If you change the port, also set RUMORMILL_URL.
+#
+# The image needs no init program, because a node that runs as PID 1 reaps orphaned processes.
 
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --release --locked -p rumormill-node
+RUN cargo xtask notices > LICENSE-THIRD-PARTY.txt
 
 FROM debian:bookworm-slim
 COPY --from=build /src/target/release/rumormill /usr/local/bin/rumormill
+COPY --from=build /src/LICENSE-* /usr/share/doc/rumormill/
 # A new volume inherits the owner and permissions of this directory.
 RUN install -d -o 65532 -g 65532 -m 700 /etc/rumormill
 USER 65532:65532

@@ -61,6 +61,8 @@ pub(crate) enum Command {
     PackPage,
     /// Build the release artifacts in target/dist: Linux binaries, packages, the dashboard and checksums
     Dist,
+    /// Print the third-party licence notices for a binary that is built from source on this machine
+    Notices,
     /// Install the tools that these commands need
     ///
     /// If GitHub is unreachable, set TOOLS_MIRROR to the URL of a mirror.

@@ -48,6 +48,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Bundle => demo::bundle(&project()?),
         Command::PackPage => dist::pack_page(&project()?),
         Command::Dist => dist::run(&project()?),
+        Command::Notices => dist::print_notices(&project()?),
         Command::RenewPage => page::renew(&project()?),
         Command::Demo { arguments } => demo::run(&project()?, &arguments),
         Command::Test { groups } => groups::run(&project()?, &groups),

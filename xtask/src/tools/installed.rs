@@ -1,4 +1,4 @@
-//! Installs Trunk, wasm-bindgen and cargo-semver-checks.
+//! Installs Trunk, wasm-bindgen, cargo-semver-checks and cargo-deb.
 //!
 //! A suitable version of Trunk or wasm-bindgen on `PATH` is reused. Otherwise the official archive is
 //! downloaded, and if that fails, `cargo install` builds the tool from source.
@@ -23,6 +23,9 @@ const TRUNK_VERSION: &str = "0.21.14";
 /// This tool reads rustdoc's JSON output, so a newer Rust toolchain may need a newer version.
 const SEMVER_CHECKS_VERSION: &str = "0.51.0";
 
+/// The version of cargo-deb, which builds the Debian package.
+const CARGO_DEB_VERSION: &str = "3.8.0";
+
 /// The version prefix of Trunk releases that support `Trunk.toml` and `index.html`.
 const TRUNK_LINE: &str = "trunk 0.21.";
 
@@ -31,7 +34,7 @@ const MIRROR: &str = "TOOLS_MIRROR";
 
 /// A tool to install.
 struct Tool<'a> {
-    program: &'static str,
+    program: &'a str,
     version: &'a str,
     /// Arguments for `cargo install`.
     package: &'a [&'a str],
@@ -73,11 +76,35 @@ pub(super) fn bindgen(project: &Project, progress: &Progress, path: &OsStr) -> R
 
 /// Installs cargo-semver-checks if necessary and returns its path. Only `cargo xtask released` needs it.
 pub(crate) fn semver_checks(project: &Project, progress: &Progress) -> Result<PathBuf> {
-    let (program, version) = ("cargo-semver-checks", SEMVER_CHECKS_VERSION);
+    cargo_plugin(project, progress, "semver-checks", SEMVER_CHECKS_VERSION, &[])
+}
+
+/// Installs cargo-deb if necessary and returns its path. Only `cargo xtask dist` needs it.
+pub(crate) fn cargo_deb(project: &Project, progress: &Progress) -> Result<PathBuf> {
+    // The default features compile a C library for xz compression.
+    cargo_plugin(
+        project,
+        progress,
+        "deb",
+        CARGO_DEB_VERSION,
+        &["--no-default-features", "--features", "gzip"],
+    )
+}
+
+/// Builds the cargo subcommand `name` into the project's tools directory unless `version` is already there,
+/// and returns its path. `options` are passed to `cargo install`.
+fn cargo_plugin(
+    project: &Project,
+    progress: &Progress,
+    name: &str,
+    version: &str,
+    options: &[&str],
+) -> Result<PathBuf> {
+    let program = &format!("cargo-{name}");
     let root = project.tools();
     let installed = root.join("bin").join(format!("{program}{}", env::consts::EXE_SUFFIX));
-    if process::answer(&installed, &["semver-checks", "--version"]) != Some(format!("{program} {version}")) {
-        let package = &[program, "--version", version, "--locked"];
+    if process::answer(&installed, &[name, "--version"]) != Some(format!("{program} {version}")) {
+        let package = &[&[program, "--version", version, "--locked"], options].concat();
         let tool = Tool { program, version, package, root: &root };
         let about = "building it from source, a few minutes";
         progress.run(&format!("{program} {version}"), about, |step| tool.build(project, step))?;

@@ -14,7 +14,7 @@ mod python;
 pub(crate) mod targets;
 
 pub(crate) use browser::Browser;
-pub(crate) use installed::semver_checks;
+pub(crate) use installed::{cargo_deb, semver_checks};
 
 use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result};
