@@ -68,8 +68,9 @@ impl Packager {
         }
         let mut command = release.command(&self.cargo_deb);
         command.args(["--package", "rumormill-node", "--target", target, "--locked", "--no-build"]);
-        command.args(["--no-strip", "--compress-type", "gz", "--maintainer", MAINTAINER]);
-        command.args(["--deb-version", &debian_version(VERSION)]);
+        // The built-in compressor is Zopfli, which is slow and saves only about 2 %.
+        command.args(["--no-strip", "--compress-type", "gz", "--compress-system"]);
+        command.args(["--maintainer", MAINTAINER, "--deb-version", &debian_version(VERSION)]);
         // The file name has the Cargo version, because GitHub renames release assets that contain `~`.
         command.arg("--output").arg(release.out.join(format!("rumormill_{VERSION}_{architecture}.deb")));
         progress.run(architecture, "building the Debian package", |step| process::quiet(step, &mut command))
