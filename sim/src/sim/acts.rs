@@ -33,7 +33,7 @@ pub enum ActError {
     #[error(transparent)]
     Invalid(#[from] ScenarioError),
     /// The node is not running.
-    #[error("node {0} is not up: restart it first")]
+    #[error("node {0} is not running; restart it first")]
     NotUp(u32),
     /// The node is already running.
     #[error("node {0} is up: crash it first")]

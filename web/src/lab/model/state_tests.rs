@@ -228,7 +228,7 @@ fn node_actions_require_a_selection() {
     pair.fault("k");
     assert_eq!(pair.view.detail.as_ref().map(|detail| detail.state), Some(NodeState::Down));
     pair.dispatch(Action::Write);
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not up")));
+    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not running")));
     pair.fault("k");
     assert!(pair.view.detail.as_ref().is_some_and(|detail| detail.state.is_up()));
 }

@@ -129,7 +129,7 @@ fn invalid_commands_are_rejected_with_reason() {
         };
     assert_eq!(crash(&mut machine).refused, None);
     let again = crash(&mut machine);
-    assert!(again.refused.is_some_and(|why| why.contains("not up")));
+    assert!(again.refused.is_some_and(|why| why.contains("not running")));
     assert_eq!(again.marks[1].state, NodeState::Down);
     let still_there = machine.execute(Command::ReportOptions(ReportOptions::default()));
     assert_eq!(frame(still_there).refused, None, "a rejection is reported once");
