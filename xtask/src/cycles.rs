@@ -17,6 +17,7 @@ fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>)
             "mod" => within.to_vec(),
             // Crate roots, other crates and tests.
             "lib" | "main" | "bin" | "tests" => continue,
+            _ if name.ends_with("_tests") => continue,
             _ => [within, &[name]].concat(),
         };
         if path.is_dir() {
@@ -26,7 +27,8 @@ fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>)
         let text = fs::read_to_string(&path).unwrap();
         let code = text.split("#[cfg(test)]\nmod").next().unwrap();
         let code: Vec<&str> = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-        found.insert(module, code.join("\n"));
+        // A visibility such as `pub(in crate::lab)` is not a dependency.
+        found.insert(module, code.join("\n").replace("pub(in crate::", "pub(in "));
     }
 }
 
@@ -103,6 +105,12 @@ fn node_modules_have_no_dependency_cycle() {
 fn broadcast_and_wire_modules_have_no_dependency_cycle() {
     check("core/src", &["broadcast"]);
     check("core/src", &["wire"]);
+}
+
+#[test]
+fn draw_and_lab_modules_have_no_dependency_cycle() {
+    check("web/src", &["draw"]);
+    check("web/src", &["lab"]);
 }
 
 #[test]
