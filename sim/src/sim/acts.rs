@@ -36,7 +36,7 @@ pub enum ActError {
     #[error("node {0} is not running; restart it first")]
     NotUp(u32),
     /// The node is already running.
-    #[error("node {0} is up: crash it first")]
+    #[error("node {0} is already running; crash it first")]
     Up(u32),
     /// The node is already leaving.
     #[error("node {0} is already leaving")]
