@@ -83,16 +83,14 @@ impl Release {
     /// Builds the release's `rumormill` binary without optimisation and returns its path.
     fn build(&self, project: &Project, progress: &Progress, source: &Path) -> Result<PathBuf> {
         let target = directory(project).join(self.version).join("target");
-        let settings = [
-            "debug=false",
-            "incremental=false",
-            "package.rumormill-core.opt-level=0",
-            "package.rumormill-sim.opt-level=0",
-            // Dependencies are reused only if their profile is the same as in the project's own builds.
-            "package.\"*\".debug=false",
-        ];
+        let settings =
+            ["incremental=false", "package.rumormill-core.opt-level=0", "package.rumormill-sim.opt-level=0"];
         let mut cargo = sharing_dependencies(project, source, &target)?;
         build_binary_and_example(&mut cargo, "shared_config");
+        // Dependencies are reused only if their profile is the same as in the project's own builds.
+        let profile = source.with_file_name("profile.toml");
+        fs::write(&profile, dev_profile(&fs::read_to_string(project.root().join("Cargo.toml"))?))?;
+        cargo.arg("--config").arg(profile);
         for setting in settings {
             cargo.args(["--config", &format!("profile.dev.{setting}")]);
         }
@@ -121,6 +119,12 @@ impl Release {
         manifest.extend(self.allowed_lints.iter().map(|lint| format!("{lint} = \"allow\"\n")));
         Ok(manifest)
     }
+}
+
+/// Returns the `[profile.dev]` tables of a manifest, which are also valid in a cargo configuration file.
+fn dev_profile(manifest: &str) -> String {
+    let tables = manifest.split("\n[").filter(|table| table.starts_with("profile.dev"));
+    tables.map(|table| format!("[{table}\n")).collect()
 }
 
 fn directory(project: &Project) -> PathBuf {
