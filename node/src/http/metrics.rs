@@ -190,7 +190,7 @@ impl Page {
             "Estimated memory use of tombstones, which are collected early when the store needs the space.";
         self.gauge("store_tombstone_memory_bytes", help, store.tombstone_memory() as u64)?;
         let help =
-            "Fraction used of the nearer store limit. At 1, writes that would grow the store are rejected.";
+            "Highest fraction used of any store limit. At 1, writes that would grow the store are rejected.";
         self.float("store_usage_ratio", help, capacity.usage(store).0)?;
         self.counter(
             "store_writes_rejected_total",

@@ -91,7 +91,7 @@ impl Capacity {
         Err(exceeded)
     }
 
-    /// Returns the fraction used of the nearer limit, and the name of that limit's setting.
+    /// Returns the highest fraction used of any limit, and the name of that limit's setting.
     pub(crate) fn usage(&self, store: &Store) -> (f64, &'static str) {
         let ratio = |used: usize, max: u64| if max == 0 { 1.0 } else { used as f64 / max as f64 };
         let bytes = ratio(store.bytes(), self.bytes_max);
