@@ -195,7 +195,7 @@ impl<S: State> Engine<S> {
         pending.retain(|member, _| member == id || !self.membership.is_doubted(member));
         let members = self.membership.list();
         let records = take_records(&mut pending, members, |member| self.member_update(member));
-        let compare = list.map(|list| list.to_message(members));
+        let compare = list.map(|list| list.into_message(members));
         let outbox = self.pending.get_mut(id)?;
         outbox.members_until = until.clone().filter(|_| !pending.is_empty());
         outbox.members = pending;

@@ -47,7 +47,7 @@ impl List {
     }
 
     /// Builds the wire message from the current member list.
-    pub(crate) fn to_message(self, members: &Members) -> Compare {
+    pub(crate) fn into_message(self, members: &Members) -> Compare {
         let (of, parts) = match self {
             Self::Parts if members.parts() > 1 => {
                 return Compare::Parts(members.part_hashes(members.parts()));
@@ -120,11 +120,11 @@ mod tests {
     #[test]
     fn comparison_finds_missing_records_with_few_hashes() {
         let (ours, theirs) = (list(0..1_000), list((0..1_001).filter(|n| *n != 500)));
-        let Compare::Parts(hashes) = List::Parts.to_message(&theirs) else {
+        let Compare::Parts(hashes) = List::Parts.into_message(&theirs) else {
             panic!("a long list starts with part hashes");
         };
         let differing = List::differing(&ours, &hashes).expect("the lists differ");
-        let Compare::Members { of, parts, hashes } = differing.to_message(&ours) else {
+        let Compare::Members { of, parts, hashes } = differing.into_message(&ours) else {
             panic!("the response has the member hashes of differing parts");
         };
         assert!(parts.len() <= 2 && hashes.len() < 30, "{} hashes", hashes.len());
