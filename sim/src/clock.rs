@@ -48,8 +48,8 @@ impl Pace {
 #[derive(Debug, Clone)]
 pub(crate) struct Clock {
     machine: Pace,
-    /// The clock as a driver maintains it: initialised from the machine's clock when the process starts, and
-    /// never moving backwards.
+    /// The time that the process sees. It is initialised from the machine's clock when the process starts,
+    /// and never moves backwards.
     process: Pace,
 }
 

@@ -45,7 +45,7 @@ pub struct Journal {
     next_at: Instant,
 }
 
-/// The data that a node recovers from its disk.
+/// The data that a node recovers from its disk when it restarts.
 #[derive(Debug, Clone)]
 #[doc(alias = "recovered")]
 pub struct Found {

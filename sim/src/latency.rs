@@ -49,8 +49,8 @@ const STEPS: u64 = 100_000;
 const BELOW_MEDIAN: [(u64, u64); 6] =
     [(0, 109), (1_000, 250), (5_000, 375), (10_000, 466), (25_000, 669), (50_000, 1_000)];
 
-/// The upper half of the same distribution. Each pair is a quantile out of `STEPS` and the excess over the
-/// median, in thousandths of the distance from the median to the 99th percentile.
+/// The upper half of the log-normal latency distribution. Each pair is a quantile out of `STEPS` and the
+/// excess over the median, in thousandths of the distance from the median to the 99th percentile.
 const ABOVE_MEDIAN: [(u64, u64); 7] = [
     (50_000, 0),
     (75_000, 165),

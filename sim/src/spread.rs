@@ -23,8 +23,8 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Cause, Duration, Instant, MessageKind, Mode, Strategy, Tuning, hash};
 use serde::{Deserialize, Serialize};
 
-/// Number of gossip intervals after which an incomplete run is aborted. About ten times as many as 10,000
-/// nodes need.
+/// Number of gossip intervals after which an incomplete run is aborted. It is about ten times the number that
+/// 10,000 nodes need.
 pub const INTERVALS_MAX: u64 = 300;
 
 /// Number of gossip intervals that the cluster gets to adapt to a new topology before the write.
@@ -102,7 +102,7 @@ pub struct SpreadResult {
     pub messages_at_all_informed: Option<u64>,
     /// Number of payload messages sent until the cluster was quiescent or the run was aborted.
     pub messages_until_quiet: u64,
-    /// Bytes that the write caused during the same period.
+    /// Bytes that the write caused until the cluster was quiescent or the run was aborted.
     pub bytes_until_quiet: u64,
     /// Maximum number of hops over which the write reached a node.
     pub hops_max: u32,
@@ -196,7 +196,7 @@ impl SpreadConfig {
             arity: self.arity,
             interval_us: self.interval_us,
             jitter_percent: if synchronous { 0 } else { defaults.jitter_percent },
-            // In the same proportion to the interval as by default, or longer.
+            // Scale the probe timeout with the gossip interval, but never below its default.
             probe_us: defaults.probe_us.max(self.interval_us),
             link_idle_us: defaults.link_idle_us.max(self.interval_us * 10),
             ..defaults

@@ -80,9 +80,10 @@ pub struct SteadyResult {
     pub seed: u64,
     /// Smallest fraction of nodes (0 to 1) that a broadcast reached before the next one started.
     pub reached_min: f64,
-    /// Relative message redundancy.
+    /// Relative message redundancy: the payload messages per receiving node, minus one. 0 means that no node
+    /// received a duplicate.
     pub redundancy: f64,
-    /// Last delivery hop.
+    /// The number of hops after which a broadcast reached its last node.
     pub last_hop: f64,
     /// Maximum number of hops over all broadcasts.
     pub hops_max: u32,
@@ -96,7 +97,8 @@ pub struct SteadyResult {
     pub grafts: f64,
     /// Prunes per broadcast.
     pub prunes: f64,
-    /// Bytes of these messages and of digests per broadcast, excluding transport overhead.
+    /// Bytes of payload messages, announcements, grafts, prunes and digests per broadcast, excluding
+    /// transport overhead.
     pub bytes: f64,
 }
 

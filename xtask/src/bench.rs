@@ -13,11 +13,12 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// Path of the page, relative to the project root.
+/// Path of the generated benchmark document, relative to the project root.
 const PAGE: &str = "docs/benchmarks.md";
 
-/// Per-message overhead of IP, TCP and WebSocket, in bytes. It ranges from 54 to 66, depending on TCP timestamps and
-/// WebSocket masking. The figures for other libraries include their headers too.
+/// Per-message overhead of IP, TCP and WebSocket, in bytes. It ranges from 54 to 66, depending on TCP
+/// timestamps and WebSocket masking. It is added to Rumormill's traffic so that the result can be compared
+/// with measurements of other gossip libraries, which include headers.
 const HEADER_BYTES: f64 = 60.0;
 
 /// Packages that contain Criterion benchmarks.
@@ -51,7 +52,8 @@ const SPREADS: [Row; 7] = [
     row(1_000, false, 1_000),
 ];
 
-/// Results for 100 nodes in one process on two cores, with each library's defaults except for the interval.
+/// Results of other gossip libraries, for 100 nodes in one process on two cores. Each library used its
+/// defaults, except for the gossip interval.
 const PEERS: &str = "\
 | chitchat 0.13, 1 s | 1478 / 2096 | 29,198 | 1,314 | 987 | 20 of 20 |
 | chitchat 0.13, 1 s, V1 digest | 1613 / 2093 | 4,168 | 1,843 | 990 | 20 of 20 |
@@ -62,7 +64,7 @@ const PEERS: &str = "\
 | memberlist 0.8 (Rust), 100 ms | 296 / 449 | 208 | 797 | 228 | 200 of 200 |
 ";
 
-/// Start of the page.
+/// The opening text of `docs/benchmarks.md`.
 const INTRODUCTION: &str = "\
 # Benchmarks
 
@@ -104,7 +106,7 @@ machine, with a harness that is not in this repository.
 | --- | --- | --- | --- | --- | --- |
 ";
 
-/// Start of the section on a busy node.
+/// The opening text of the section that measures a node under load.
 const BUSY: &str = "
 ## A busy node
 
@@ -137,7 +139,8 @@ individually.
 /// Heading of the last section, which is maintained by hand and is preserved when the page is rewritten.
 const RECORDED: &str = "\n## Recorded measurements\n";
 
-/// Runs all benchmarks and rewrites the page. With `quick`, runs a reduced set and prints the result instead.
+/// Runs all benchmarks and rewrites `docs/benchmarks.md`. With `quick`, runs a reduced set and prints the
+/// result instead.
 pub(crate) fn run(project: &Project, quick: bool) -> Result<()> {
     let path = project.root().join(PAGE);
     let previous = fs::read_to_string(&path).with_context(|| format!("failed to read {PAGE}"))?;

@@ -67,7 +67,8 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
         progress.print("  bundle: waiting for another command that is building it");
         lock.lock().context("failed to lock the bundle")?;
     }
-    // Hashed before the build, so that a file that changes during the build causes another one.
+    // Hash the inputs before the build, so that a file that changes during the build makes the
+    // result outdated.
     let inputs = inputs(project)?;
     if !is_fresh(project, &inputs, with) {
         progress.run("bundle", "running trunk build", |step| {
@@ -87,12 +88,13 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
 fn remap_source_paths(project: &Project, command: &mut Command) {
     let home = env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| Some(env::home_dir()?.join(".cargo")));
-    // There is one directory for each registry, named after its host.
+    // Cargo keeps one source directory for each registry, named after the registry's host.
     let registries = home.and_then(|home| fs::read_dir(home.join("registry/src")).ok());
     let registries = registries.into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
     let folders =
         registries.chain([project.root().to_owned()]).map(|folder| format!("{}/", folder.display()));
-    // The variable separates flags with spaces and has no way to escape one.
+    // `RUSTFLAGS` separates flags with spaces and has no escape syntax, so directories with spaces are
+    // not remapped.
     let flags =
         folders.filter(|folder| !folder.contains(' ')).map(|folder| format!("--remap-path-prefix={folder}="));
     let flags: Vec<String> = flags.collect();
@@ -113,8 +115,8 @@ pub(crate) fn is_there(project: &Project) -> bool {
     inputs(project).is_ok_and(|inputs| is_fresh(project, &inputs, ""))
 }
 
-/// Returns `true` if `dist/` was built from `inputs` with the optimiser `with`. An empty `with` matches any
-/// optimiser.
+/// Returns `true` if `dist/` was built from `inputs` with the wasm-opt version `with`. An empty `with`
+/// matches any version.
 fn is_fresh(project: &Project, inputs: &str, with: &str) -> bool {
     let Ok(noted) = fs::read_to_string(stamp(project)) else {
         return false;
@@ -134,8 +136,8 @@ fn inputs(project: &Project) -> Result<String> {
     Ok(format!("{inputs:016x} {compiler}"))
 }
 
-/// Returns the content of the stamp file. The first line changes with the sources, and the second if another
-/// program has modified `dist/`.
+/// Returns the content of the stamp file, which records how `dist/` was built. Its first line changes with
+/// the sources, and its second line changes if another program modifies `dist/`.
 fn stamped(project: &Project, inputs: &str, with: &str) -> Result<String> {
     let outputs = digest([project.dist()])?;
     Ok(format!("{inputs}\n{outputs:016x}\n{with}"))

@@ -15,7 +15,7 @@ fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>)
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         let module = match name.as_str() {
             "mod" => within.to_vec(),
-            // Crate roots, other crates and tests.
+            // Skip crate roots, other crates and tests.
             "lib" | "main" | "bin" | "tests" => continue,
             _ if name.ends_with("_tests") => continue,
             _ => [within, &[name]].concat(),

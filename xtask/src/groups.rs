@@ -1,8 +1,8 @@
 //! Runs the test groups. A failed group does not prevent the others from running.
 //!
-//! Two cores are the bottleneck, and most node tests only wait. The groups whose tests depend on timing
-//! therefore run in sequence at normal priority, while background threads use the idle CPU time to build the
-//! dashboard and to run everything else.
+//! Most node tests spend their time waiting for timers, which leaves the CPU idle. The groups whose tests
+//! depend on timing run in sequence at normal priority. Low-priority threads use the idle time to build the
+//! dashboard and to run the other checks.
 
 use crate::{
     args::Group,
@@ -20,10 +20,12 @@ use std::{
     thread,
 };
 
-/// Number of concurrent tests on the host. It exceeds the number of cores because most of them wait for timers.
+/// Number of concurrent tests on the host. It can exceed the number of cores, because most tests wait
+/// for timers.
 const NATIVE_THREADS: &str = "8";
 
-/// Number of concurrent browser tests. Two saturate two cores, and more would make tests time out.
+/// Number of concurrent browser tests. Two browsers saturate a two-core machine, and more would make tests
+/// time out.
 const BROWSER_THREADS: &str = "2";
 
 /// Runs the groups and prints the totals last. Fails if a test failed or a group could not run.
@@ -58,7 +60,8 @@ pub(crate) fn run_with(
             process::lower_priority(5);
             tools.get_or_init(|| checks.run("tools and dashboard", prepare));
         });
-        // Builds exclude each other with a lock, so the background must not start before the native tests do.
+        // Cargo runs one build at a time in a target directory. A background build must therefore wait until
+        // the native tests have started, or it would delay them.
         let (hold, released) = mpsc::channel::<()>();
         let tools = &tools;
         scope.spawn(move || {
@@ -132,7 +135,7 @@ fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
         process::open(test(project).arg("--no-run"))?;
     }
     let mut command = test(project);
-    // Cargo builds the binary for the node's integration tests.
+    // Selecting an integration test of the node makes cargo build the `rumormill` binary.
     command.args(["--no-run", "--test", "reference", "--test", "system", "--test", "e2e"]);
     let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
@@ -146,9 +149,10 @@ fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     Ok(Programs { system: program("system")?, browser: program("e2e")? })
 }
 
-/// Returns the command that runs all tests except those of the `e2e` package, which set `test = false`. It always
-/// selects the whole workspace: the selection determines the features of shared dependencies, and another one
-/// would recompile them.
+/// Returns the command that runs the tests of all packages, except the integration tests of `e2e`.
+///
+/// The command always selects the whole workspace. The selected packages determine the features of shared
+/// dependencies, so a different selection would recompile those dependencies.
 fn test(project: &Project) -> Command {
     let mut command = project.cargo();
     command.args(["test", "--locked", "--no-fail-fast", "--workspace"]);
@@ -163,8 +167,8 @@ fn hundred(project: &Project) -> Command {
 }
 
 /// Returns the commands for the WebAssembly tests. All tests of the engine run, because wasm32 has a 32-bit
-/// `usize` and less memory. For the simulator it is enough to check that it behaves as it does natively,
-/// where its other tests run.
+/// `usize` and less memory. Of the simulator's integration tests, only those that compare its traces with the
+/// native ones run.
 fn wasm(project: &Project, tools: &Tools) -> [Command; 2] {
     let script = project.root().join("xtask").join("wasi.py");
     [&["--lib", "--test", "core"][..], &["--test", "sim", "determinism"][..]].map(|tests| {

@@ -24,14 +24,16 @@ pub(crate) fn shorten(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The hashes that have been found for each name without its hash. A hash is replaced with its index.
+/// For each import name without its hash, the hashes that have been found. A hash is replaced with its index
+/// in that list.
 #[derive(Default)]
 struct Hashes(BTreeMap<Vec<u8>, Vec<Vec<u8>>>);
 
 impl Hashes {
     fn replace(&mut self, bytes: &mut [u8]) {
         for word in bytes.split_mut(|byte| !byte.is_ascii_alphanumeric() && *byte != b'_') {
-            // In the module, the length of a name precedes it and may look like a letter or a digit.
+            // In a WebAssembly module, each name is preceded by its length, and that byte may look like a
+            // letter or a digit.
             let Some(start) = word.windows(PREFIX.len()).position(|window| window == PREFIX) else {
                 continue;
             };

@@ -116,7 +116,8 @@ pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Resu
             }
         });
         for line in lines(out) {
-            // Recorded before it is printed, because cargo's error about it arrives on the other pipe.
+            // Record the line before printing it, so that it precedes cargo's error about the failed test,
+            // which arrives on stderr.
             locked(&excerpts).add(&line, false);
             writeln!(stdout(), "{line}").context("cannot print")?;
             each(&line);
@@ -239,7 +240,7 @@ fn pump(from: impl Read, into: &Sender<String>) {
     }
     let text = String::from_utf8_lossy(&line).trim().to_owned();
     if !text.is_empty() {
-        // The receiver is dropped only when the output is no longer needed.
+        // Ignore the error: the receiver is dropped only when the output is no longer needed.
         let _ = into.send(text);
     }
 }

@@ -52,8 +52,9 @@ impl Project {
     pub(crate) fn cargo(&self) -> Command {
         let mut command = Command::new(cargo());
         command.current_dir(&self.root);
-        // `cargo run` sets these variables for xtask, and the build script of `ring` runs again whenever they change. If they
-        // were inherited, alternating between `cargo` and `cargo xtask` would rebuild `ring` and all its dependents.
+        // `cargo run` sets these environment variables for xtask, and the build script of `ring` runs again
+        // whenever they change. If child processes inherited them, alternating between `cargo` and `cargo
+        // xtask` would rebuild `ring` and all its dependents.
         for (name, _) in env::vars_os() {
             if name
                 .to_str()

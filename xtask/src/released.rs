@@ -203,10 +203,11 @@ fn rust_api(project: &Project, progress: &Progress, source: &Path, copy: &Path) 
     for library in LIBRARIES {
         tool.args(["--package", &format!("rumormill-{library}")]);
     }
-    // With all features, the node would need a built dashboard.
+    // Use the default features. With all features, the node would need a built dashboard.
     tool.args(["--default-features", "--baseline-root"]).arg(source);
-    // By default the tool compiles all dependencies again for each library and version. In a shared directory, all versions
-    // of a library write their rustdoc JSON to the same file, so the files of earlier runs must not be reused.
+    // By default, cargo-semver-checks compiles all dependencies again for each library and version, so give
+    // it one shared target directory. All versions of a library then write their rustdoc JSON to the same
+    // file, so the files of earlier runs must be removed.
     let target = directory(project).join("semver");
     if target.join("doc").exists() {
         fs::remove_dir_all(target.join("doc"))?;

@@ -18,8 +18,8 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     let program = project.target().join("release").join("rumormill");
     let next = program.with_file_name("rumormill-next");
     build(&["--features", "preview"])?;
-    // Both builds write to the same path. The preview build is moved away so that it is never used by
-    // mistake.
+    // Both builds write their binary to the same path. Move the binary with the `preview` feature away, so
+    // that it is never mistaken for the normal one.
     fs::rename(&program, &next).with_context(|| format!("{}", next.display()))?;
     build(&[])?;
     let mut soak = project.cargo();

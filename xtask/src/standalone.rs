@@ -5,7 +5,8 @@ use crate::project::Project;
 use anyhow::{Context, Result, bail};
 use std::{fs, process::Command};
 
-/// Prefixes of machine-specific paths. Each is written in two parts so that this file passes the check.
+/// Prefixes of machine-specific paths, which no tracked file may contain. Each is written in two parts,
+/// because this file is searched too.
 const PRIVATE_FOLDERS: [&str; 5] = [
     concat!("/wo", "rk/"),
     concat!("/ho", "me/"),
@@ -14,7 +15,7 @@ const PRIVATE_FOLDERS: [&str; 5] = [
     concat!("C:\\Us", "ers"),
 ];
 
-/// The only source that the lock file may contain.
+/// The only package source that `Cargo.lock` may name.
 const REGISTRY: &str = "source = \"registry+https://github.com/rust-lang/crates.io-index\"";
 
 /// Checks every file that git tracks.

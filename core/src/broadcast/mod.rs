@@ -38,7 +38,7 @@ pub const NEWS_MAX: usize = 1_024;
 /// The broadcast state of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct Broadcast<S: State> {
-    /// Has no neighbours unless the strategy is Plumtree.
+    /// The Plumtree state. It is empty unless the strategy is Plumtree.
     plumtree: Plumtree<S>,
     pub(crate) recent: RecentWrites,
     pub(crate) throttle: Throttle,

@@ -95,7 +95,7 @@ impl Circle {
     }
 }
 
-/// Returns a member's hash key on each cycle.
+/// Returns the hashes that determine a member's position on each cycle.
 fn keys(id: &NodeId) -> [u64; CIRCLES] {
     let name = hash::part(id.as_str(), &[]);
     array::from_fn(|circle| hash::chain(name, circle as u64))

@@ -257,7 +257,8 @@ impl<S: State> Plumtree<S> {
         }
     }
 
-    /// Samples the tree's delay if the rumor delivers a write that was previously announced or grafted.
+    /// Measures how long the broadcast tree took to deliver a write, if a neighbour had announced that
+    /// write earlier.
     fn note_lateness(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
         let announced_at = if is_new {
             let came = self.announced.iter().find(|announced| recent.contains(&announced.writes));

@@ -84,7 +84,8 @@ impl RecentWrites {
         self.lost_at.is_some_and(|at| now.since(at) < span)
     }
 
-    /// Starts waiting for the rumor of a repaired write, unless another rumor is already awaited.
+    /// Starts waiting for the rumor of a write that anti-entropy delivered first. Only one such rumor is
+    /// awaited at a time.
     pub(crate) fn expect_rumor(&mut self, write: WriteId, now: Instant) {
         self.late.get_or_insert((write, now));
     }

@@ -14,11 +14,12 @@ use alloc::vec::Vec;
 /// rapidly forming cluster would dial every transient child, which is almost every member.
 const DIALS_A_ROUND: u64 = 2;
 
-/// Number of members per round of dial delay. A smaller cluster has no delay beyond that of `DIALS_A_ROUND`.
+/// Number of members for which the delay before dialling new neighbours grows by one round. A smaller cluster
+/// has no delay beyond that of `DIALS_A_ROUND`.
 ///
-/// When a thousand nodes join together, every change reaches every node and reshapes the tree. A new link
-/// costs as much as fifty messages, and most links made during that time would be obsolete almost
-/// immediately.
+/// When a thousand nodes join together, every change reaches every node and reshapes the tree. A
+/// new link costs as much as fifty messages, and most links made during that time would be
+/// obsolete almost immediately.
 const FOLLOWED_AT_ONCE: usize = 128;
 
 /// Number of times per dial delay (or per round, if that is longer) that a node may send its member list

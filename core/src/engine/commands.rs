@@ -70,7 +70,7 @@ impl Engine<Store> {
         deleted.unwrap_or_else(|never| match never {})
     }
 
-    /// Reports the current wall-clock time.
+    /// Passes the current wall-clock time to the engine.
     ///
     /// Subsequent writes are timestamped with it. Timers keep using the monotonic `now`, so setting the
     /// system clock does not affect them.

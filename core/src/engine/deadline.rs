@@ -36,8 +36,8 @@ pub enum Due {
     Sync,
 }
 
-/// Number of consecutive identical timeouts that indicates a bug. For comparison, a million values that
-/// expire together need 4,000 steps.
+/// Number of consecutive identical timeouts after which the watchdog reports a bug. It is well above any
+/// legitimate case: a million values that expire together need 4,000 timeouts.
 const REPEATS_MAX: u32 = 20_000;
 
 /// Detects that the same timer keeps firing without progress, which would make the driver spin forever.

@@ -171,8 +171,8 @@ impl<S: State> Engine<S> {
             let own = self.config.id.clone();
             record.accusers = alloc::vec![own.clone()];
             self.on_member(record, None);
-            // Notify the other accusers directly. Their timers expire first, and the confirmation shortens
-            // them.
+            // Notify the other members that suspect this member directly. Their suspicion timers expire
+            // first, and the confirmation shortens those timers.
             let named =
                 self.membership.list().member(id).map_or(Vec::new(), |member| member.accusers.clone());
             if named.contains(&own) {

@@ -64,8 +64,8 @@ impl<S: State> Engine<S> {
         self.broadcast.refresh(self.membership.list(), &self.config.tuning);
         self.broadcast.on_update(&news, from, now);
         if self.router().is_single_path() && self.broadcast.recent.is_lossy(now) {
-            // If there are too many writes to announce, anti-entropy covers them: such a busy node differs
-            // from every peer anyway.
+            // If there are too many writes to announce, they are left to anti-entropy. A node with that many
+            // new writes differs from every peer, so its next round starts a repair.
             self.broadcast.recent.announce(&news.writes, now);
         }
         self.send_update(&news, self.router().write_targets(until, from), now);
@@ -121,8 +121,8 @@ impl<S: State> Engine<S> {
     pub(super) fn on_announce(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let Some(peer) = self.broadcast.on_announce(from, writes, &self.config.tuning, now) else { return };
         if self.router().is_single_path() && self.is_up_to_date() {
-            // Announcements name few writes, so receiving them twice is cheaper than waiting for a response
-            // that may be lost.
+            // An announcement names few writes. Receiving those writes twice is cheaper than waiting for a
+            // repair batch that may be lost.
             self.outbox(&peer).digest.get_or_insert(Mode::Push);
         } else {
             self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed });

@@ -41,7 +41,7 @@ pub enum Event {
         bytes: u32,
         /// The number of writes in the message.
         writes: u32,
-        /// The reason for sending it.
+        /// The reason for sending the message.
         cause: Cause,
     },
     /// A message was received. Emitted only while tracing is enabled.
@@ -158,8 +158,8 @@ pub enum TraceEvent {
         /// Why the frame was dropped.
         fate: Fate,
     },
-    /// The node was partitioned from these nodes. In a record without a node, these nodes were partitioned
-    /// from all others.
+    /// The record's node was partitioned from the listed nodes. If the record has no node, the listed nodes
+    /// were partitioned from all others.
     Cut(Box<[NodeId]>),
     /// All partitions were healed.
     Healed,
@@ -170,8 +170,8 @@ pub enum TraceEvent {
         /// A human-readable description of the write.
         what: String,
     },
-    /// This many early events were discarded. A node discards message and round events first, so some of the
-    /// discarded events are later than this record.
+    /// The number of early events that were discarded from the trace. A node discards message and round
+    /// events first, so some of the discarded events are later than this record.
     Skipped(u64),
     /// A node restarted with the data that it had when it stopped.
     Recovered {
@@ -203,9 +203,9 @@ pub enum TraceEvent {
         /// The kind of message.
         kind: MessageKind,
     },
-    /// All frames from the node to this other node are dropped.
+    /// All frames from the record's node to the named node are dropped.
     CutOneWay(NodeId),
-    /// The partition between the node and this other node was healed.
+    /// The partition between the record's node and the named node was healed.
     Mended(NodeId),
 }
 

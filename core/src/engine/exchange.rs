@@ -27,7 +27,7 @@ const TOO_MUCH: InvalidDelta = InvalidDelta("the message exceeds the protocol's 
 impl<S: State> Engine<S> {
     /// Records that a peer has sent a frame.
     ///
-    /// If this is the first frame since the old links broke, this node may have been restored from a
+    /// If all earlier links broke before this frame, this node's machine may have been restored from a
     /// snapshot. Its recent writes are then reconciled by anti-entropy instead of being broadcast.
     pub(super) fn on_peer_activity(&mut self, link: LinkId, peer: &NodeId, now: Instant) {
         if self.links.is_browser_client(peer) {
@@ -49,8 +49,8 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) -> Result<(), Refusal> {
         let (number, kind) = (frame.number, frame.message.kind());
-        // Member records do not admit this node, because a peer also sends them before it rejects a name
-        // conflict.
+        // Member records do not show that the peer has admitted this node. A peer also sends them before it
+        // rejects a node whose name is in use.
         self.is_admitted |= kind != MessageKind::Members;
         self.stats.count_received(kind, bytes);
         if let Some(incarnation) = self.links.incarnation(from) {
@@ -107,7 +107,8 @@ impl<S: State> Engine<S> {
                     self.outbox(from).list = Some(List::Parts);
                 }
             }
-            // A browser client cannot forward other nodes' writes, so matching it proves nothing.
+            // A browser client cannot forward other nodes' writes, so an equal store hash does not show that
+            // this node is up to date.
             Message::InSync if self.links.is_browser_client(from) => {}
             Message::InSync => {
                 self.repairs.on_nothing(from);
@@ -157,7 +158,8 @@ impl<S: State> Engine<S> {
             Message::ProbeRequest { target } => self.on_probe_request(from, target, now),
             Message::ProbeReply { .. } if self.links.is_browser_client(from) => {}
             Message::ProbeReply { target, heard } => self.on_probe_reply(from, &target, heard),
-            // The sender may be leaving too, and would treat a response as accepting its handoff.
+            // The sender may be leaving too. It would take a status response to mean that this node has
+            // accepted its data.
             Message::Survey if self.lifecycle != Lifecycle::Running => {}
             Message::Survey => {
                 let report = self.report(now);
@@ -182,8 +184,8 @@ impl<S: State> Engine<S> {
         Ok(false)
     }
 
-    /// Requests the data that was discarded after a suspension. An earlier request would be useless, because
-    /// its response would be discarded too.
+    /// Requests the data that was discarded after the process was suspended. The request waits until
+    /// discarding has ended, because the response would otherwise be discarded too.
     pub(super) fn request_discarded(&mut self, now: Instant) {
         if now >= self.waking_until {
             for peer in core::mem::take(&mut self.discarded_from) {
@@ -244,8 +246,8 @@ impl<S: State> Engine<S> {
             self.on_matched(from, flag);
             self.repairs.on_nothing(from);
         }
-        // A leaving node does not pull, and a peer that already has this node's digest is about to respond to
-        // it.
+        // A leaving node does not request data. A second request is also unnecessary if the peer has this
+        // node's digest and is about to respond to it.
         let lacks = mode.pulls()
             && older
             && self.lifecycle == Lifecycle::Running
@@ -322,7 +324,7 @@ impl<S: State> Engine<S> {
         let (merged, batch) = self.state.merge_batch(delta, adopt, now).map_err(refuse)?;
         self.first_sync.on_batch(peer, (batch, merged.more), self.state.version().writes, now);
         if adopt.is_some() && !batch.is_first && merged.more.is_none() {
-            // The pass began with another peer, so this one has not supplied the earlier keys.
+            // The repair began with another peer, so the current peer has not supplied the earlier keys.
             self.repairs.defer(from, None);
         }
         self.report_clock_skew(&merged, from);

@@ -1,6 +1,6 @@
 //! The handshake, in which each end of a link sends its name and generation, and the name that it dialled.
 //!
-//! Name conflicts are resolved in `newcomers` and `membership::refutation`.
+//! Name conflicts are resolved in `name_conflict` and `membership::refutation`.
 
 use super::event::Event;
 use super::{Engine, Lifecycle};
@@ -125,7 +125,8 @@ impl<S: State> Engine<S> {
         if let Some(Target::Seed(address)) = target {
             self.seeds.on_found(&address, &peer);
         }
-        // The dialler starts anti-entropy. The other end does so too if it had marked the peer as gone.
+        // The dialling node starts anti-entropy. The accepting node does so too if it had marked the peer as
+        // down or left.
         let is_new = !was.is_some_and(Status::is_active);
         if dialed || (is_new && was.is_some()) {
             self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Join });

@@ -12,12 +12,12 @@ use alloc::vec::Vec;
 /// A summary of the messages that are pending for one peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backlog {
-    /// Whether they include data, as opposed to requests only.
+    /// Whether the pending messages include data, as opposed to requests only.
     pub payload: bool,
-    /// Whether the rate limiter has deferred them.
+    /// Whether the rate limiter has deferred the pending messages.
     pub denied: bool,
-    /// The earliest time at which a token is available. `None` if they are not waiting for the rate limiter,
-    /// or if no token will ever be available.
+    /// The earliest time at which a rate-limiter token is available. `None` if no message is waiting for the
+    /// rate limiter, or if no token will ever be available.
     pub token_at: Option<Instant>,
 }
 

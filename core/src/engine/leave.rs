@@ -43,12 +43,12 @@ pub const LEAVE_GRACE: Duration = Duration::from_millis(500);
 /// one repair batch.
 const HANDOFF_RETRY: Duration = Duration::from_millis(250);
 
-/// Number of concurrent handoff targets up to which further members are dialled. If half of the cluster is
-/// gone, all of them are gone in one case out of 256.
+/// Number of handoff targets that a leaving node tries concurrently. If half of the cluster is down, the
+/// probability that all of them are down is 1/256.
 const CONCURRENT_TARGETS: usize = 8;
 
-/// Maximum total number of handoff targets that are tried. More than normally leave in succession during an
-/// upgrade.
+/// Maximum total number of handoff targets that are tried. It exceeds the number of nodes that normally leave
+/// in succession during an upgrade.
 const TARGETS_MAX: usize = 64;
 
 /// The error returned when a node that is already leaving, or has stopped, is asked to leave.
@@ -74,13 +74,13 @@ pub(super) enum Lifecycle {
 pub(super) struct Handoff {
     /// When the handoff ends regardless of progress.
     limit: Instant,
-    /// When it ends unless there is further progress.
+    /// When the handoff ends unless there is further progress.
     until: Instant,
     /// When the requests are repeated.
     retry_at: Instant,
     /// The current targets: members that were asked and have neither finished nor failed.
     targets: Set<NodeId>,
-    /// All members that have been asked.
+    /// All members that have been sent a handoff request.
     tried: Set<NodeId>,
     /// The targets that have answered a status request. A message from any other target may be old, and its
     /// sender may have died since.

@@ -1,7 +1,7 @@
 //! Dials and closes links, and passes frames to and from them.
 //!
-//! The [link table](crate::transport::links) decides which link to use or close. The handshake is in
-//! `greeting`, and all later messages are handled in `exchange`.
+//! The [link table](crate::transport::links) decides which link to use or close. The `handshake` module
+//! handles the first message, and `exchange` handles all later ones.
 
 use super::{Engine, Lifecycle, Output};
 use crate::engine::event::Event;
@@ -22,8 +22,8 @@ use bytes::Bytes;
 #[doc(alias = "link overflow factor")]
 pub const PASSING_LINKS: u32 = 8;
 
-/// Number of peers probed after a link breaks, to detect whether this node was restored from a snapshot.
-/// There are several in case some have failed too.
+/// Number of peers that are probed after a link breaks, to detect whether this node's machine was restored
+/// from a snapshot. Several are probed in case some have failed too.
 const PROBES_AFTER_BREAK: usize = 3;
 
 /// Backoff, in rounds, after a peer rejects a link for a persistent reason. Most such reasons need an
@@ -109,8 +109,8 @@ impl<S: State> Engine<S> {
             }
             self.links.accept(id, now);
         }
-        // A leaving node waits for the dialler's `Hello`, because the dialler may be its successor with the
-        // same name.
+        // A leaving node waits for the dialler's `Hello`, because the dialler may be a new process that
+        // replaces it under the same name.
         if self.links.on_up(id, codec, now)
             && (matches!(id, LinkId::Dialed(_)) || self.lifecycle == Lifecycle::Running)
         {

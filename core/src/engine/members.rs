@@ -82,8 +82,8 @@ impl<S: State> Engine<S> {
             }
         }
         self.emit_service_events(before, &after);
-        // A change of the accusers alone is not forwarded. Only the accusers need it, and they are notified
-        // directly.
+        // A record that only adds a confirmation of a suspicion is not forwarded. Only the suspecting members
+        // need it, and they are notified directly.
         before.is_none_or(|before| before.standing() != after.standing() || before.metadata != after.metadata)
     }
 
@@ -250,8 +250,8 @@ impl<S: State> Engine<S> {
             return Refusal::new(CloseCode::GoingAway, "this node is leaving; its name will be free soon");
         }
         let Member { incarnation, generation, address, .. } = greeting;
-        // An admitted member keeps its name against a joining node. Version 0.1.0 does not report whether it
-        // is joining, so the earlier generation wins.
+        // An admitted member keeps its name against a joining node. A node of version 0.1.0 does not report
+        // whether it is joining, so against such a node the earlier generation wins.
         let gives_up = match (self.is_admitted, features & JOINS != 0) {
             (true, true) => false,
             (false, false) if features != 0 => true,

@@ -26,12 +26,13 @@ use crate::time::{Duration, Instant};
 use crate::wire::{self, Cause, Extensions, MergeReport, Message, ORIGIN_MAX, Origin};
 use alloc::vec::Vec;
 
-/// Number of writers that a store contributes to the origin. With more than one, two replicas still overlap
-/// if one of them has not yet seen the oldest writer.
+/// Number of writer IDs that a store contributes to the *origin*, which identifies a cluster's data.
+/// With more than one, the origins of two replicas still overlap if one replica has not yet seen the
+/// oldest writer.
 const OLDEST_WRITERS: usize = 8;
 
-/// Maximum time after the start for which an unanswered seed or an unfinished first sync means that the node
-/// is still joining. Without a bound, one retired seed would disable the detection.
+/// Maximum time after the start for which a node with an unresponsive seed or an unfinished first sync counts
+/// as joining. Without this limit, one retired seed would disable merge detection permanently.
 const JOINING_MAX: Duration = Duration::from_secs(120);
 
 /// Number of merges that are remembered, so that each is reported and forwarded once.
@@ -44,9 +45,11 @@ pub(super) struct Merges {
     was_started_with_seeds: bool,
     /// Addresses of the members that the previous generation of this node knew.
     pub(super) contacts: Vec<Address>,
-    /// Hashes of writer names, from this node's store and from peers. The latest additions come last.
+    /// The origin of this node's data: hashes of the oldest writers' names, from this node's store and from
+    /// peers. The latest additions come last.
     origin: Vec<u32>,
-    /// Whether `origin` includes the origin of a peer that did not know this node.
+    /// Whether `origin` includes hashes from a peer to which this node was unknown, as when this node joined
+    /// an existing cluster.
     has_adopted: bool,
     reported: Vec<u32>,
 }
@@ -63,14 +66,15 @@ fn remember(list: &mut Vec<u32>, item: u32, max: usize) -> bool {
 }
 
 impl<S: State> Engine<S> {
-    /// Records the origin of the initial state, such as a store that was loaded from disk.
+    /// Records which cluster the initial data came from, for example if the store was loaded from disk.
     pub(super) fn start_merge_detection(&mut self) {
         self.merges.started_at = self.now;
         self.merges.was_started_with_seeds = !self.config.join.is_empty();
         self.add_own_writers();
     }
 
-    /// Updates the origin from the state, unless this node is still joining.
+    /// Updates the origin (the hashes of the oldest writers) from the store, unless this node is
+    /// still joining.
     pub(super) fn update_origin(&mut self) {
         let members = self.membership.list();
         let is_member = |address: &Address| members.iter().any(|it| it.address.as_ref() == Some(address));
@@ -134,7 +138,8 @@ impl<S: State> Engine<S> {
 
     fn on_origin(&mut self, theirs: &Origin, from: &NodeId) {
         let ours = &self.merges.origin;
-        // A peer that knows this node belongs to its cluster, so it can only conflict with an adopted origin.
+        // A peer that knows this node belongs to the same cluster. Its origin can therefore conflict only
+        // with hashes that this node adopted from another peer.
         if (!theirs.knows_receiver || self.merges.has_adopted)
             && !theirs.writers.iter().any(|writer| ours.contains(writer))
             && let (Some(a), Some(b)) = (ours.iter().min(), theirs.writers.iter().min())

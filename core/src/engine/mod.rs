@@ -184,15 +184,15 @@ pub enum Output {
     Event(Event),
 }
 
-/// A round that is this late means that the process or its machine was suspended. Two rounds at the default
-/// interval.
+/// Minimum delay of a gossip round from which the engine concludes that the process or its machine was
+/// suspended. It is two rounds at the default interval.
 ///
-/// Shorter pauses cannot be distinguished from a busy machine. They can delay the expiry of a value by as
-/// much.
+/// A shorter pause cannot be distinguished from a busy machine, and can delay the expiry of a value by its
+/// own length.
 const SLEPT_MIN: Duration = Duration::from_secs(2);
 
-/// How long after a suspension received frames may still be old ones. They are already in the kernel's
-/// buffers, so they are read quickly.
+/// Time after a process suspension during which received frames may be old. Such frames are already in the
+/// kernel's buffers, so the driver reads them quickly.
 const WAKING: Duration = Duration::from_millis(200);
 
 /// The protocol state of one node.
@@ -247,9 +247,10 @@ pub struct Engine<S: State> {
     timed_out_at: Instant,
     /// Until when received frames may have been queued during a suspension.
     waking_until: Instant,
-    /// Peers whose data was discarded in that period and must be requested again.
+    /// Peers whose data was discarded as possibly outdated after a suspension, and must be requested again.
     discarded_from: Set<NodeId>,
-    /// The contacts of the previous generation, until this node knows another member.
+    /// The peer addresses that the node saved before its restart. They are used until it knows
+    /// another member.
     saved_contacts: Vec<Address>,
     last_number: u64,
     lifecycle: Lifecycle,
@@ -392,9 +393,10 @@ impl<S: State> Engine<S> {
     /// member. The address may be this node's own.
     pub fn join(&mut self, address: Address, now: Instant) {
         self.tick(now);
-        // A node that is alone counts as joining in a name conflict, regardless of when it started.
+        // A node without peers becomes a joining node again. If its name is in use in the new cluster, it
+        // gives up the name, even if it started first.
         self.is_admitted &= self.membership.list().active_count() > 1;
-        // The new seed makes this node count as joining, so record its existing data first.
+        // The origin of a joining node's data is not updated, so record the origin before the seed is added.
         self.update_origin();
         self.seeds.add(address.clone());
         if self.lifecycle == Lifecycle::Running {
@@ -583,8 +585,8 @@ impl<S: State> Engine<S> {
     }
 
     fn on_timeout(&mut self, now: Instant) {
-        // A timer that is immediately due again, as when many values expire together, must not count as late
-        // twice.
+        // The same timer can be due several times in a row, as when many values expire together. Its delay
+        // must be counted only once.
         let timed_out_at = core::mem::replace(&mut self.timed_out_at, now);
         let late = self.next_due().map_or(Duration::ZERO, |(at, _)| now.since(at.max(timed_out_at)));
         if self.lifecycle != Lifecycle::Stopped && self.state.deadline().is_some_and(|at| now >= at) {

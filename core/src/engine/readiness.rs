@@ -79,7 +79,7 @@ impl<S: State> Engine<S> {
         self.first_sync.has_compared() && !self.state.has_deficit()
     }
 
-    /// Returns `true` if the store is missing at most one batch, as far as this node knows.
+    /// Returns `true` if the store is missing at most one repair batch, as far as this node knows.
     pub(super) fn is_up_to_date(&self) -> bool {
         self.has_caught_up() && self.repair().is_none()
     }

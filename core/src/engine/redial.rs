@@ -36,7 +36,7 @@ impl<S: State> Engine<S> {
         let mut peers = self.linked_partners();
         peers.retain(|peer| !self.links.is_browser_client(peer));
         if let Some(peer) = peers.get(self.rng.below(peers.len() as u64) as usize) {
-            // Incarnation 0 cannot supersede a record that the peer has.
+            // The query uses incarnation 0, so that it cannot supersede the peer's record of the member.
             self.send_purged(peer, Member { incarnation: Incarnation(0), ..member }, Cause::Return);
         }
     }

@@ -94,7 +94,7 @@ impl<S: State> Engine<S> {
     pub(super) fn sync_random_partners(&mut self, count: u32) -> Vec<NodeId> {
         let strategy = self.config.tuning.strategy;
         let (mut linked, keeps_links) = (self.linked_partners(), strategy.is_eager());
-        // During a partition, links appear to be open for a while.
+        // During a partition, links appear to be open until they time out.
         linked.retain(|id| !self.membership.detector.gave_up(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);
         // The first sync must be resumed even under a strategy without anti-entropy.
@@ -130,7 +130,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Gives up on the lost member of the previous round, and selects the next one to try.
+    /// Stops dialling the down member that the previous round selected, and selects another one.
     pub(super) fn probe_one_lost(&mut self) {
         if let Some(last) = self.lost_tried.take()
             && !self.membership.list().is_active(&last)

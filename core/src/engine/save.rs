@@ -11,8 +11,8 @@ use crate::store::{Saved, Store};
 use crate::time::Instant;
 use alloc::vec::Vec;
 
-/// Up to this many other members, all of them are contacts. That is enough to find a live node even if most
-/// are gone, and few enough to dial concurrently.
+/// Maximum number of other members for which a node saves the addresses of all of them. That is enough to
+/// find a live node even if most are down, and few enough to dial concurrently.
 const CONTACTS_ALL: usize = 32;
 
 impl<S: State> Engine<S> {

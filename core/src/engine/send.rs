@@ -79,8 +79,8 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.preferred(id) else {
             let is_linked = self.links.is_linked(id);
             if !is_linked && outbox.has_only_member_updates() {
-                // Do not dial only to forward records. They may be outdated once the link is up, and list
-                // comparison covers them.
+                // Do not dial only to forward member records. They may be outdated once the link is up, and
+                // the comparison of member lists delivers them anyway.
                 outbox.members.clear();
                 return self.broadcast.throttle.on_records_unsent();
             }
@@ -191,7 +191,8 @@ impl<S: State> Engine<S> {
         let (mut pending, list) = (core::mem::take(&mut outbox.members), outbox.list.take());
         let until = outbox.members_until.take();
         let cause = pending.values().next().copied().unwrap_or(Cause::Answer);
-        // A doubtful `Down` record is sent only to the member itself, so that it can refute it.
+        // A `Down` record that this node created while partitioned may be wrong. It is sent only to the
+        // member itself, which can refute it.
         pending.retain(|member, _| member == id || !self.membership.is_doubted(member));
         let members = self.membership.list();
         let records = take_records(&mut pending, members, |member| self.member_update(member));

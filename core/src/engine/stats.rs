@@ -10,7 +10,7 @@ use crate::wire::{CloseCode, MessageKind};
 pub struct Tally {
     /// The number of messages.
     pub messages: u64,
-    /// Their total size in bytes, excluding transport overhead.
+    /// The total size of the messages in bytes, excluding transport overhead.
     pub bytes: u64,
 }
 

@@ -13,11 +13,12 @@ use alloc::vec::Vec;
 /// How long an absent member is dialled. Long enough for an upgrade that includes rebooting a large machine.
 const DIAL_PERIOD: Duration = Duration::from_secs(600);
 
-/// Interval between dials. Several of them fit into the time that a starting node waits for peers before it
-/// becomes ready.
+/// Interval between dials of an absent member. A restarted node is dialled several times while it waits for
+/// its first peer.
 pub(crate) const DIAL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Number of members that dial each absent member. One remains even if two of them are restarted next.
+/// Number of members that dial each absent member. One of them keeps dialling even if the other two are
+/// restarted next.
 const DIALLERS: u32 = 3;
 
 /// When each absent member was first missed, and when this node next dials them.

@@ -117,7 +117,8 @@ impl Membership {
         Some(Arc::new(wrong))
     }
 
-    /// Returns `true` if the member's `Down` record is doubtful and must not be forwarded.
+    /// Returns `true` if this node marked the member as down while it was partitioned. Such a record must not
+    /// be forwarded.
     pub(crate) fn is_doubted(&self, id: &NodeId) -> bool {
         self.deaths.doubted.contains(id)
     }

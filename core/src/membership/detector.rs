@@ -31,12 +31,12 @@ const TIMEOUT_FACTOR_MAX: u64 = 64;
 /// Ratio of the probe timeout to the measured response time.
 const SPARE: u64 = 3;
 
-/// Maximum number of concurrent indirect probes that a node performs, and of requesters for each. Far more
-/// than normally arrive within one probe timeout.
+/// Maximum number of concurrent indirect probes that a node performs, and maximum number of requesters for
+/// each. Both limits are far above what normally arrives within one probe timeout.
 const RELAYS_MAX: usize = 64;
 
-/// How long after a period of isolation a node may learn that it was replaced, or may have wrong records of
-/// other members. A few rounds, which is enough to reach an up-to-date peer.
+/// Time after a period of isolation during which a node may have outdated member records, or may learn that
+/// another node has taken its name. It is a few rounds, which is enough to reach an up-to-date peer.
 pub(super) const RETURNING: Duration = Duration::from_secs(10);
 
 /// An action that the engine must perform.
@@ -91,7 +91,7 @@ pub(crate) struct Detector {
     pending_probes: Map<NodeId, Probe>,
     /// Moving average of recent response times.
     round_trip: Duration,
-    /// Recent lateness of this node's timer. Responses are processed just as late.
+    /// The recent delay of this node's timers. The node processes responses with the same delay.
     lag: Duration,
     /// Probe timeouts of the members that have a longer one than the default.
     probe_timeouts: Map<NodeId, Duration>,
@@ -143,7 +143,8 @@ impl Detector {
             self.health = self.health.saturating_sub(u8::from(probe.helpers.is_none()));
             let took = probe.waited(now);
             self.round_trip = (self.round_trip * 7 + took) / 8;
-            // The timeout shrinks slowly, because one fast response proves little.
+            // The probe timeout shrinks slowly, because one fast response does not show that the member
+            // has recovered.
             let before = self.probe_timeouts.remove(id).unwrap_or_default().as_micros();
             let probe_timeouts = (took * SPARE).max(Duration::from_micros(before / 8 * 7));
             if probe_timeouts > tuning.probe_us {
@@ -266,8 +267,8 @@ impl Detector {
             self.worsen(1, tuning);
         } else {
             for (id, Probe { helpers, nacks, .. }) in failed {
-                // Each relay that sent no negative acknowledgement worsens the local health. So does having
-                // no relay.
+                // A relay that sent no negative acknowledgement suggests a fault at this node, so it worsens
+                // the local health score. Having no relay does so too.
                 let silent = helpers.filter(|helpers| *helpers > 0).map_or(1, |helpers| helpers - nacks);
                 self.worsen(silent, tuning);
                 self.pending_probes.get_mut(&id).expect("the probe is pending").failed = true;
@@ -315,7 +316,7 @@ impl Detector {
             return;
         }
         for probe in self.pending_probes.values_mut() {
-            // A probe that began during the delay is shifted only by the part that it overlapped.
+            // If a probe began during the delay, extend its timeout only by the remainder of the delay.
             let late = late.min(now.since(probe.since));
             (probe.since, probe.again_at) = (probe.since + late, probe.again_at + late);
             probe.held_at = probe.held_at.map(|at| at + late);

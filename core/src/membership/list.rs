@@ -14,7 +14,7 @@ use hashbrown::hash_table::{Entry, HashTable};
 /// Maximum number of members. Records of additional nodes are rejected. A full list takes about a megabyte.
 pub const MEMBERS_MAX: usize = 16_384;
 
-/// Maximum number of parts into which a list is divided for comparison.
+/// Maximum number of parts (hash buckets) into which a member list is divided for comparison.
 pub const PARTS_MAX: usize = 1_024;
 
 /// Average number of members in a part, until the list reaches [`PARTS_MAX`] parts.
@@ -29,7 +29,7 @@ pub(crate) fn is_division(parts: usize) -> bool {
     parts.is_power_of_two() && parts <= PARTS_MAX
 }
 
-/// Returns the member's part in the finest division.
+/// Returns the index of the member's hash bucket when the list is divided into `PARTS_MAX` parts.
 fn part_of(id: &NodeId) -> u16 {
     (hash_of(id) % PARTS_MAX as u64) as u16
 }
@@ -58,7 +58,7 @@ pub struct Members(Arc<List>);
 #[derive(Debug, Clone, Default)]
 struct List {
     records: Vec<Arc<Member>>,
-    /// Each record's part in the finest division, so that selecting parts does not have to read the records.
+    /// The hash bucket of each record, cached so that selecting buckets does not have to read the records.
     parts: Vec<u16>,
     /// Each record's hash. It is cached because lists are compared much more often than they change.
     hashes: Vec<u64>,
@@ -72,7 +72,8 @@ struct List {
     /// Hash of all records except those that are down or have left. Nodes purge those at different times,
     /// which must not make their lists differ.
     hash: StateHash,
-    /// The same hash for each part of the finest division. Empty until the first record is added.
+    /// The hash of each of the `PARTS_MAX` buckets, computed like `hash`. Empty until the first record
+    /// is added.
     part_hashes: Vec<u32>,
 }
 
@@ -164,7 +165,7 @@ impl Members {
     /// Divides the list into `parts` parts and returns the hash of each, ignoring members that are down or
     /// have left.
     pub(crate) fn part_hashes(&self, parts: usize) -> Vec<u32> {
-        // Each part is a union of parts of the finest division.
+        // Each of these parts combines several of the `PARTS_MAX` buckets.
         let mut hashes = alloc::vec![0; parts];
         for (part, hash) in self.0.part_hashes.iter().enumerate() {
             hashes[part % parts] ^= hash;

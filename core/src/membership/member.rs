@@ -174,7 +174,8 @@ impl Member {
         (self.incarnation, self.status, self.generation, &self.address, &self.relay)
     }
 
-    /// Returns how far the record's greatest number is ahead of `now`, in milliseconds.
+    /// Returns how far the record's generation, incarnation or metadata version is ahead of
+    /// `now`, in milliseconds.
     pub(crate) fn ahead(&self, now: Instant) -> u64 {
         let Metadata { version, generation, .. } = &self.metadata;
         let latest = [self.incarnation.0, self.generation.0, *version, generation.0].into_iter().max();
@@ -194,7 +195,8 @@ impl Member {
     /// Returns the hash that is used to compare member lists.
     pub(super) fn hash(&self) -> u64 {
         let text = |text: Option<&str>| text.map_or(0, |text| hash::part(text, &[]));
-        // Accusers are left out. Only the other accusers need to know them, and they are notified directly.
+        // The hash omits the suspecting members. Only they need to know of each other, and they are
+        // notified directly.
         hash::part(
             self.id.as_str(),
             &[

@@ -117,7 +117,7 @@ pub struct Service {
     /// The service's health.
     #[serde(default)]
     pub health: Health,
-    /// The reason for its health. May be empty.
+    /// The reason for the service's health. May be empty.
     #[serde(default)]
     pub reason: String,
     /// The host name or IP address of the service, or `None` to use the node's host.

@@ -8,16 +8,16 @@ use crate::rng::Rng;
 use crate::sort::sort;
 use alloc::vec::Vec;
 
-/// If the strategy keeps links open, one partner in this many is drawn from all members, and the rest from
-/// connected peers.
+/// One gossip partner in this many is drawn from all members, and the rest from connected peers. This applies
+/// only to strategies that keep links open.
 ///
 /// A handshake costs more than a hundred summaries, and anti-entropy over open links finds differences just
 /// as reliably. With this value an idle node dials once in ten rounds, which matches how long it keeps an
 /// unused link (`link_idle_us`).
 const DRAWN_FROM_ALL: u64 = 10;
 
-/// Weight of a suspect in the probability of drawing a partner from all members. That probability is this
-/// weight times the suspected fraction of the cluster, and at most one half.
+/// Raises the probability of drawing a gossip partner from all members while some are suspected. The
+/// probability is this factor times the suspected fraction of the cluster, and at most one half.
 const SUSPECTS_COUNT: u64 = 4;
 
 /// Average number of members that dial each down member in a round, so that a member that has come back is
@@ -51,8 +51,8 @@ impl Membership {
             let drawn = rng.sample(linked.len() as u32, count);
             return drawn.into_iter().map(|at| linked[at as usize].clone()).collect();
         }
-        // If many members are suspected, more may have failed, possibly including all nodes that were
-        // connected to them.
+        // If many members are suspected, others may have failed unnoticed, because all peers that were
+        // connected to them failed too.
         let suspects = self.detector.suspicions.suspects().count() as u64;
         let active = u64::from(members.active_count());
         let mut partners = Vec::new();

@@ -13,7 +13,8 @@ use alloc::vec::Vec;
 /// Maximum number of entries. A partition heals as long as one node remembers one member of the other side.
 const REDIALS_MAX: usize = 64;
 
-/// Maximum delay between two attempts in a small cluster. Seeds have the same maximum.
+/// Maximum delay between two attempts to dial a purged member in a small cluster. The backoff for seeds has
+/// the same maximum.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// The redial list, in the order in which the members were purged.

@@ -42,8 +42,8 @@ impl Membership {
         if record.standing() <= own.standing() {
             return Claim::Known;
         }
-        // Only one node can listen at an address. Client nodes have no address, so they may always be
-        // distinct.
+        // Only one node can listen at an address, so a record with this node's address describes this node.
+        // Client nodes have no address, so their records may always describe another node.
         let is_elsewhere = record.address.is_none() || record.address != own.address;
         let is_other = record.generation != own.generation && is_elsewhere;
         let is_gone = matches!(record.status, Status::Down | Status::Left);

@@ -30,7 +30,8 @@ const FIRST_CONTACT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Default time without progress after which a syncing node becomes ready but incomplete.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Maximum number of sources that may extend the target, so that a large cluster cannot prolong the sync.
+/// Maximum number of peers whose writes are added to the target of the first sync. Without a limit, each
+/// further peer in a large cluster could prolong the sync.
 const SOURCES_MAX: usize = 8;
 
 /// Whether a node has received the data that its cluster had when the node started.
@@ -91,7 +92,7 @@ pub(crate) struct Peer<'a> {
     pub(crate) is_leaving: bool,
 }
 
-/// The inputs of the decision that other parts of the engine own.
+/// The inputs of the sync state that come from other parts of the engine.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Facts {
     pub(crate) is_joining: bool,
@@ -101,7 +102,7 @@ pub(crate) struct Facts {
     pub(crate) writes: u64,
 }
 
-/// The best kind of peer that the node has compared its store with.
+/// The most trustworthy kind of peer with which the node has compared its store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Compared {
     None,
@@ -115,7 +116,7 @@ pub(crate) struct FirstSync {
     started: Instant,
     deadline: Option<Instant>,
     pub(crate) timeout: Duration,
-    /// Number of local writes since the start. They are no evidence that the cluster's data has arrived.
+    /// Number of local writes since the start. These writes do not show that the cluster's data has arrived.
     pub(crate) own_writes: u64,
     compared: Compared,
     /// Set if a synced peer is known to exist, directly or through a peer that is waiting for one.
@@ -196,7 +197,8 @@ impl FirstSync {
 
     /// Records that the store, which has seen `writes` writes, contains everything that the peer has.
     pub(crate) fn on_match(&mut self, peer: Peer<'_>, writes: u64) {
-        // Only a first batch carries the peer's deficit, so a match with a partial peer proves nothing.
+        // An equal store does not prove completeness if the peer is itself missing data. The peer reports
+        // what it is missing only in the first batch of a transfer.
         if peer.flag != SyncFlag::PARTIAL {
             self.on_compared(peer, writes);
         }
@@ -210,7 +212,8 @@ impl FirstSync {
         self.is_confirmed |= writes > 0;
     }
 
-    /// Returns `true` if a first batch from this peer extends the target.
+    /// Returns `true` if the first sync must also obtain the writes that this peer has when its
+    /// transfer begins.
     pub(crate) fn adopts(&self, peer: Peer<'_>) -> bool {
         let is_first_synced = peer.flag == SyncFlag::SYNCED && !self.has_synced_source;
         let is_new = !self.sources.contains(peer.id) && self.sources.len() < SOURCES_MAX;

@@ -185,7 +185,8 @@ impl<S: State> Outbox<S> {
         self.delta.as_ref().is_some_and(|owed| owed.push)
     }
 
-    /// Returns `true` if a pending message may not use the rate limiter's reserve.
+    /// Returns `true` if a pending message may not use the tokens that the rate limiter reserves
+    /// for anti-entropy.
     ///
     /// This includes repair batches. They share a queue with updates, so that neither can starve the other.
     pub(crate) fn has_eager(&self) -> bool {

@@ -22,7 +22,7 @@ pub(crate) struct Repairs {
     under_way: Option<Repair>,
     /// Deferred peers, each with the hash of its state if that is known.
     defer: BTreeMap<NodeId, Option<StateHash>>,
-    /// When the latest batch of an unfinished pass arrived.
+    /// When the latest batch of an unfinished repair arrived.
     last_batch_at: Option<Instant>,
     /// Twice the time between the last two batches. A request is not repeated within this time: each repetition
     /// queues another copy of the batch, which would congest a slow link further and further.
@@ -34,7 +34,7 @@ struct Repair {
     peer: NodeId,
     /// `None` until the first batch has arrived.
     progress: Option<Progress>,
-    /// When another peer may take over.
+    /// When another peer may take over the repair.
     until: Instant,
     /// When the request may be sent to the same peer again.
     requested_until: Instant,
@@ -72,7 +72,7 @@ impl Repairs {
         self.under_way.as_ref().is_some_and(|repair| repair.peer == *peer && now < repair.requested_until)
     }
 
-    /// Returns `true` if the next batch of an unfinished pass is on its way from this peer.
+    /// Returns `true` if this peer is expected to send the next batch of an unfinished repair.
     pub(crate) fn awaits_batch(&self, peer: &NodeId, now: Instant) -> bool {
         self.last_batch_at.is_some() && self.is_requested(peer, now)
     }

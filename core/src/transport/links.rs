@@ -21,8 +21,8 @@ pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// updates are coalesced on a slow link.
 pub const LINK_FRAMES_MAX: usize = 64;
 
-/// Maximum total size of these frames, which the last frame may exceed. This is two repair batches, or about
-/// 100 ms at 10 Mbit/s.
+/// Maximum total size of the unwritten gossip frames on a link, which the last frame may exceed. This is two
+/// repair batches, or about 100 ms at 10 Mbit/s.
 const LINK_BYTES_MAX: u32 = 128 * 1024;
 
 /// Maximum number of unwritten frames of any kind, including probe responses, handshakes and status requests.
@@ -71,7 +71,8 @@ pub(crate) struct Link {
     has_sent_hello: bool,
     /// The feature bits from the peer's `Hello`.
     features: u64,
-    /// Whether the peer was unknown at the handshake and has not sent its origin yet.
+    /// Whether the peer was unknown at the handshake, and has not yet sent the origin of its data for
+    /// merge detection.
     is_first_contact: bool,
     /// The link's position in the order in which links were established.
     number: u64,

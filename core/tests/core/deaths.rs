@@ -90,7 +90,7 @@ fn refused_connections_mark_a_member_down_unless_it_restarts_quickly() {
     assert!(!was_down(&net, "c"));
 }
 
-/// This includes the case in which the dead node was on the only broadcast path between two others.
+/// All nodes detect a killed member, even if it was on the only broadcast path between two others.
 #[test]
 fn killed_member_is_marked_down_and_broadcasts_bypass_it() {
     for names in [&["a", "b", "c"][..], &["a", "b", "c", "d"], &["a", "b", "c", "d", "e"]] {

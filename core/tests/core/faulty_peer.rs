@@ -239,7 +239,8 @@ fn impossible_member_record_is_rejected() {
     assert!(is_unreadable(claim("b", &json!({"status": "suspect", "accusers": accusers}))));
 }
 
-/// The limit is needed because inserting a record shifts all later records in the member list.
+/// A message may contain only a limited number of member records, because inserting each one shifts all later
+/// records in the member list.
 #[test]
 fn message_with_too_many_member_records_is_rejected() {
     let mut net = Net::joined(&["a"], Tuning::default());
@@ -330,8 +331,8 @@ pub(crate) fn news(writers: &[String], rumor: serde_json::Value) -> serde_json::
     json!({"rumor": {"delta": {"writers": table, "rumors": [rumor], "page": null}}})
 }
 
-/// The limit is needed because the writes of a rumor are applied one by one, and each gap in their sequence
-/// numbers slows down all later insertions.
+/// A rumor may contain only a limited number of writes. They are applied one by one, and each gap in their
+/// sequence numbers slows down all later insertions.
 #[test]
 fn message_with_too_many_writes_is_rejected() {
     let rumors = |writes| news(&["x".into()], rumor(0, (2..writes).rev().map(|n| (0, 2 * n))));
@@ -414,8 +415,8 @@ fn joining_node_syncs_despite_many_forged_writers() {
     assert_quiet(&mut net);
 }
 
-/// Otherwise a joining node could mistake a probe response for a sync confirmation, and become ready with an
-/// empty store.
+/// A probe response must not confirm that the stores are equal. A joining node would otherwise become ready
+/// with an empty store.
 #[test]
 fn probe_response_does_not_claim_to_be_in_sync() {
     let mut net = Net::joined(&["a"], Tuning::default());

@@ -210,7 +210,7 @@ fn member_keeps_its_name_against_a_joining_node_regardless_of_clocks() {
     }
 }
 
-/// This also applies to a node that ran alone until an operator made it join.
+/// A node that ran alone until an operator made it join loses a name conflict, like any other joining node.
 #[test]
 fn lone_node_that_joins_loses_a_name_conflict() {
     for generation in [5, 15] {
@@ -246,7 +246,7 @@ fn restart_at_a_new_address_is_not_a_name_conflict() {
     assert!(!net.events.iter().any(|(_, event)| matches!(event, Event::NameTaken { kept: false, .. })));
 }
 
-/// hashicorp/consul #4879.
+/// A node that replaces a failed member keeps that member's name (hashicorp/consul #4879).
 #[test]
 fn replacement_keeps_the_name_when_the_old_node_resumes() {
     for count in [2, 5] {
@@ -264,7 +264,8 @@ fn replacement_keeps_the_name_when_the_old_node_resumes() {
     }
 }
 
-/// prometheus/alertmanager #2250, grafana/mimir #6187.
+/// A node of another cluster takes over a member's address (prometheus/alertmanager #2250,
+/// grafana/mimir #6187).
 #[test]
 fn address_reused_by_another_cluster_does_not_merge_them() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());

@@ -191,7 +191,7 @@ impl<S: State> Net<S> {
         self.socket_by(name, |link| Input::LinkUp { link, codec })
     }
 
-    /// Opens such a link as a browser client.
+    /// Opens a link to an engine as a browser client. The test controls the other end.
     pub(crate) fn browser_socket(&mut self, name: &str, page: &str) -> End {
         let codec = self.codec;
         self.socket_by(name, |link| Input::GuestUp { link, codec, name: id(page) })

@@ -72,7 +72,7 @@ fn reused_sequence_number_on_one_key_converges() {
     }
 }
 
-/// The counter runs before and after the restore share a prefix, which must be counted only once.
+/// Increments from before the snapshot exist in both histories of the node, and must be counted only once.
 #[test]
 fn increments_before_snapshot_count_once() {
     for at_once in [true, false] {

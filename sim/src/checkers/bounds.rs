@@ -39,8 +39,8 @@ impl Bounds {
         if network.latency.longest() * 4 > tuning.probe_us {
             return None;
         }
-        // Push gossip completes in about log2 n + ln n rounds (Pittel 1987). Allow as many again for the pull
-        // direction, and for each step to wait for its round.
+        // Push gossip completes in about log2 n + ln n rounds (Pittel 1987). Allow the same number for the
+        // pull direction, and allow for each step having to wait for the next round.
         let log = u64::from(nodes.max(2).ilog2()) + 1;
         let round = tuning.interval_us * (100 + u64::from(tuning.jitter_percent));
         let round = Duration::from_micros(round.as_micros() / 100) + network.latency.longest() * 4;

@@ -36,8 +36,8 @@ pub(crate) struct Moment {
     pub(crate) slack: Duration,
 }
 
-/// Compares the entries under a key with the reference model. Reports a mismatch only if they match neither
-/// the strict nor the relaxed rules.
+/// Compares the entries under a key with the reference model. Reports a mismatch only if they are wrong both
+/// with and without the allowance for purged tombstones and expired values.
 pub(crate) fn compare(
     ledger: &Ledger,
     (key, ops): (&Key, &[u32]),
@@ -58,7 +58,7 @@ pub(crate) fn compare(
 struct KeyWrites<'a> {
     all: Vec<(u32, &'a Op)>,
     held: Vec<(u32, &'a Op)>,
-    /// Whether to apply the relaxed rules for purged tombstones and expired values.
+    /// Whether to allow for the writer having purged tombstones and expired values.
     forgetful: bool,
 }
 

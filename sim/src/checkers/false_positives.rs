@@ -82,7 +82,7 @@ impl Checker for FalsePositives {
             TraceEvent::Node(Event::Member { id, .. }) => {
                 self.heard.remove(&(node.clone(), id.clone()));
             }
-            // A flapping link is cut without an action.
+            // A flapping link is cut by its schedule, so no scenario action reports the cut.
             TraceEvent::Cut(others) => {
                 others.iter().for_each(|other| self.note_cut(node, other, record.at));
             }

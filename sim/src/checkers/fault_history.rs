@@ -24,7 +24,7 @@ pub(crate) struct FaultHistory {
     longest: Duration,
     /// Whether any fault has made clocks or frame delays unpredictable.
     is_timing_unpredictable: bool,
-    /// Largest clock offset so far. To the affected node, that much additional time has passed.
+    /// Largest clock offset so far. A node whose clock jumps forward behaves as if that much time had passed.
     skew: Duration,
     /// Whether the only disturbances so far were crashes, leaves and restarts.
     faultless: bool,
@@ -33,7 +33,8 @@ pub(crate) struct FaultHistory {
     paused: BTreeSet<u32>,
     slow: BTreeMap<u32, Duration>,
     delayed: BTreeMap<(u32, u32), Latency>,
-    /// Whether the running nodes were ever all connected through their member lists.
+    /// Whether the running nodes ever formed a connected graph, in which two nodes are adjacent if each lists
+    /// the other as a member.
     have_met: Cell<bool>,
 }
 

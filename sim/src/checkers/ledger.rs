@@ -49,18 +49,18 @@ pub(crate) struct Op {
     pub(crate) effect: Effect,
     /// The causal context: ledger indices of the writes to the same key that the writer had seen.
     pub(crate) seen: Bits,
-    /// The tombstones and expired values in `seen` that the writer may already have purged. This write does
-    /// not supersede them explicitly, and neither does a later write whose writer knew of them only through
-    /// this one.
+    /// The tombstones and expired values in `seen` that the writer may already have purged. This write
+    /// does not supersede them explicitly. Neither does a later write whose writer knew of them only
+    /// through this write.
     pub(crate) forgot: Bits,
 }
 
 /// The writes that one node has seen.
 #[derive(Debug, Clone, Default)]
 struct Holder {
-    /// The writes that its store currently reports as seen.
+    /// The writes that the node's store currently reports as seen.
     holds: Bits,
-    /// The writes that it must still have: all that it has seen since it last lost its data.
+    /// The writes that the node must still have: all that it has seen since it last lost its data.
     keeps: Bits,
     missing: Vec<u32>,
     version: Version,
@@ -222,8 +222,9 @@ impl Ledger {
         for &other in ops.iter().filter(|&&other| holds.contains(other as usize)) {
             op.seen.insert(other as usize);
             let other = &self.ops[other as usize];
-            // A cell tracks the highest sequence number seen per writer, so the causal context is transitive.
-            // Counters differ: a delete covers only the totals that were present.
+            // A store entry tracks the highest sequence number seen per writer, so a write also covers
+            // everything that its predecessors covered. Counters differ: a delete covers only the totals that
+            // were present.
             if op.place.kind() != Kind::Counter && other.place == op.place {
                 op.seen.extend(&other.seen);
                 op.forgot.extend(&other.forgot);

@@ -98,7 +98,8 @@ struct Run {
 impl Run {
     fn new(scenario: &Scenario, storage: Storage) -> Result<Self, ScenarioError> {
         scenario.check()?;
-        // Clock errors at time zero stay in the scenario, so that the simulator applies them itself.
+        // Clock actions at time zero stay in the scenario, so that the simulator applies them before the
+        // nodes start.
         let at_start = |timed: &Timed| {
             timed.at_us.is_zero() && matches!(timed.act, Act::Clock { .. } | Act::Drift { .. })
         };

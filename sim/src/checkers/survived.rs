@@ -139,7 +139,7 @@ impl Checker for Survived {
     fn on_stopped(&mut self, node: u32, view: &View<'_>) -> Result<(), String> {
         let id = view.sim.node(node).id;
         self.up.remove(id);
-        // A node that stops because of a name conflict has no entry here.
+        // A node that stops because of a name conflict never started to leave, so it is not in `leaving`.
         let Some(told) = self.leaving.remove(&node) else { return Ok(()) };
         let mut others = Bits::default();
         for other in view.sim.iter().filter(|other| other.up && other.index != node) {

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct Synced {
-    /// The writes that each node had seen before the records that are being processed.
+    /// The writes that each node had seen before the current batch of trace records.
     seen: BTreeMap<NodeId, Bits>,
     /// The writes that a sender had seen before it sent its first batch, by receiver and sender.
     offered: BTreeMap<(NodeId, NodeId), Bits>,
@@ -29,7 +29,7 @@ pub(super) struct Synced {
     replicated: Bits,
     /// The node that is being restarted, and its generation before the restart.
     restarting: Option<(u32, Generation)>,
-    /// Set once a node has stopped in any other way.
+    /// Set once a node has stopped other than as a step of a rolling restart.
     is_disorderly: bool,
 }
 

@@ -60,7 +60,7 @@ pub(crate) struct Link {
     pub(crate) dialed_at: Instant,
     /// Whether the dialling end has received the acceptance.
     pub(crate) up: bool,
-    /// Arrival time of the last frame to each end. Later frames do not arrive before it.
+    /// Arrival time of the last frame to each end. Later frames do not overtake that frame.
     last_arrival: [Instant; 2],
     /// The time until which the bandwidth towards each end is in use.
     busy_until: [Instant; 2],

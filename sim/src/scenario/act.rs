@@ -182,7 +182,7 @@ pub enum Act {
     CutOneWay {
         /// The sending node.
         from: u32,
-        /// The node that no longer receives its frames.
+        /// The node that no longer receives the sender's frames.
         to: u32,
     },
     /// Ends the partition, all cuts and all flapping.

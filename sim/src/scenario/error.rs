@@ -73,7 +73,7 @@ pub enum ScenarioError {
     Act {
         /// Position of the action in the list, counted from 0.
         index: usize,
-        /// The reason why it is invalid.
+        /// The reason why the action is invalid.
         why: Box<ScenarioError>,
     },
 }

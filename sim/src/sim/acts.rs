@@ -395,8 +395,8 @@ impl Sim {
         })
     }
 
-    /// Returns `true` if all running nodes are connected through pairs that list each other and have not
-    /// marked each other as down.
+    /// Returns `true` if the running nodes form a connected graph. Two nodes are adjacent if each lists the
+    /// other and has not marked it as down.
     pub(crate) fn have_met(&self) -> bool {
         let counts_on = |one: &NodeView<'_>, other: &NodeView<'_>| {
             let status = one.engine.and_then(|engine| engine.members().status(other.id));

@@ -1,7 +1,8 @@
 //! The simulator. [`Sim`] advances a run, applies actions to it and exposes its state.
 //!
-//! Internally, `acts` executes actions, `drive` handles events, `inbox` queues input for slow nodes, `turns`
-//! schedules flapping and churn, `contents` decodes frames, and `memory` retains history for inspection.
+//! Internally, `acts` executes actions, `drive` handles events, `inbox` queues input for slow nodes,
+//! `flapping` schedules flapping links and churn, `contents` decodes frames, and `memory` retains
+//! history for inspection.
 
 mod acts;
 mod contents;
@@ -104,7 +105,7 @@ pub struct InFlight {
     pub bytes: u32,
     /// Simulated time of sending.
     pub sent_at: Instant,
-    /// Simulated time of arrival, also if the frame is lost.
+    /// Simulated time of arrival. For a lost frame, this is when it would have arrived.
     pub arrives_at: Instant,
     /// The drop reason, if the frame is lost. A lost frame stays listed until `arrives_at`.
     pub lost: Option<Fate>,

@@ -27,8 +27,8 @@ enum Fault {
     Tune,
 }
 
-/// Faults with their weights. The first four only stop and restart nodes, and are the ones used in plain
-/// scenarios.
+/// The kinds of fault, with their relative probabilities. The first four only stop and restart nodes, and
+/// scenarios with `plain` set use only those.
 const FAULTS: [(u64, Fault); 16] = [
     (26, Fault::Crash),
     (2, Fault::Restarts),
@@ -108,8 +108,8 @@ fn within(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
                 plan.act(at + pause, Act::Restart { node, data: picker.chance(80), moved: false });
             }
         }
-        // A rolling restart of nodes without disks. Each node leaves as soon as the previous one can be
-        // ready.
+        // A rolling restart of nodes without disks. Each node leaves at the earliest time at which the
+        // previous one can be ready.
         Fault::Rolling => {
             let (handoff, ready) = (Duration::from_millis(1_000), Duration::from_millis(2_500));
             let left = plan.troubled_until.as_micros().saturating_sub(at.as_micros());

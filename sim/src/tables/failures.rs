@@ -4,7 +4,8 @@ use super::{Row, Table};
 use crate::failures::{self, FailuresConfig};
 use rumormill_core::Duration;
 
-/// The papers use 10,000 nodes. That is too expensive here, because every survivor learns of every failure.
+/// Cluster size. The HyParView and Plumtree papers use 10,000 nodes, which is too expensive to simulate here,
+/// because every survivor learns of every failure.
 const NODES: u32 = 300;
 
 pub(super) fn table() -> Table {

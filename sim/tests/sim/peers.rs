@@ -22,7 +22,7 @@ fn all_know(sim: &Sim, count: u32) -> bool {
     engines(sim).all(|engine| engine.members().active_count() == count)
 }
 
-/// foca #15.
+/// A node that has marked all members as down rejoins its cluster (foca #15).
 #[test]
 fn isolated_node_rejoins_after_marking_all_members_down() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
@@ -40,7 +40,7 @@ fn isolated_node_rejoins_after_marking_all_members_down() {
     }
 }
 
-/// foca #15, second part.
+/// All member lists become complete although join messages are lost (foca #15).
 #[test]
 fn member_lists_are_complete_despite_lost_join_messages() {
     for seed in 1..=5 {
@@ -51,7 +51,7 @@ fn member_lists_are_complete_despite_lost_join_messages() {
     }
 }
 
-/// hashicorp/memberlist #311.
+/// Incarnation numbers stop growing after a mass restart (hashicorp/memberlist #311).
 #[test]
 fn incarnations_stabilise_after_a_mass_restart() {
     const NODES: u32 = 100;
@@ -78,7 +78,7 @@ fn incarnations_stabilise_after_a_mass_restart() {
     }
 }
 
-/// hashicorp/memberlist #253.
+/// Members that have left are eventually removed from all lists (hashicorp/memberlist #253).
 #[test]
 fn left_members_are_removed_and_can_rejoin() {
     let tuning = Tuning { forget_us: Duration::from_secs(30), ..Tuning::default() };
@@ -95,7 +95,7 @@ fn left_members_are_removed_and_can_rejoin() {
     within(&mut sim, 5_000, "back", |sim| all_know(sim, 40) && members_agree(sim));
 }
 
-/// hashicorp/memberlist #157 and #171.
+/// A node restarts under the same name at a new address (hashicorp/memberlist #157 and #171).
 #[test]
 fn same_name_at_a_new_address_is_the_same_member() {
     for pause in [0, 20_000] {
@@ -163,7 +163,7 @@ fn digest_stays_small_with_over_500_writers() {
     assert!(mean < 16_384, "{mean} bytes for {NODES} writers");
 }
 
-/// chitchat #161 and #23.
+/// Earlier generations of a node do not affect its current one (chitchat #161 and #23).
 #[test]
 fn old_incarnations_do_not_increase_idle_traffic() {
     let tuning = Tuning { forget_us: Duration::from_secs(20), ..Tuning::default() };
@@ -190,7 +190,7 @@ fn old_incarnations_do_not_increase_idle_traffic() {
     assert!(after < before * 2, "idle traffic: {before} bytes before 60 restarts, {after} after");
 }
 
-/// iroh-gossip #131, #99 and #96.
+/// An oversized value is rejected when it is written (iroh-gossip #131, #99 and #96).
 #[test]
 fn oversized_value_is_rejected_and_large_value_is_delivered() {
     let mut sim = start(named("oversize", 5));
@@ -207,7 +207,7 @@ fn oversized_value_is_rejected_and_large_value_is_delivered() {
     const { assert!(VALUE_BYTES_MAX * 2 < FRAME_BYTES_MAX, "each allowed value fits into a frame") };
 }
 
-/// iroh-gossip #47.
+/// Nodes write faster than their links can carry the updates (iroh-gossip #47).
 #[test]
 fn write_flood_on_slow_links_leaves_all_nodes_responsive() {
     let network = Network { bandwidth_bytes_per_s: 50_000, ..Network::default() };
@@ -226,7 +226,7 @@ fn write_flood_on_slow_links_leaves_all_nodes_responsive() {
     within(&mut sim, 15_000, "alive", all_alive);
 }
 
-/// iroh-gossip #155.
+/// Replication resumes after a node reconnects (iroh-gossip #155).
 #[test]
 fn replication_resumes_after_a_reconnect() {
     for down in [500, 5_000, 60_000] {
@@ -241,7 +241,7 @@ fn replication_resumes_after_a_reconnect() {
     }
 }
 
-/// consul #5567, serf #269.
+/// Some members fail and recover repeatedly (hashicorp/consul #5567, hashicorp/serf #269).
 #[test]
 fn flapping_members_cause_no_message_storm() {
     let quiet = {
@@ -270,7 +270,7 @@ fn flapping_members_cause_no_message_storm() {
     );
 }
 
-/// alertmanager #1412.
+/// A joining node receives a large store (prometheus/alertmanager #1412).
 #[test]
 fn joining_node_receives_a_large_state_completely() {
     let mut sim = start(named("large-state", 4));
@@ -285,7 +285,7 @@ fn joining_node_receives_a_large_state_completely() {
     assert_eq!(engine(&sim, 3).state().len(), 100);
 }
 
-/// scalecube #263.
+/// A broadcast terminates instead of circulating forever (scalecube #263).
 #[test]
 fn dissemination_terminates_on_high_latency_links() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
@@ -321,7 +321,7 @@ fn suspicions_stop_for_a_node_reachable_through_one_peer() {
     }
 }
 
-/// hashicorp/consul #5928.
+/// Writes reach and leave a node that can send to only one member (hashicorp/consul #5928).
 #[test]
 fn writes_flow_both_ways_for_a_node_that_can_send_to_only_one_peer() {
     for seed in 1..=12 {

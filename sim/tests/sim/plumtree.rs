@@ -31,7 +31,7 @@ fn steady_state_delivers_each_write_about_once_per_node() {
         let config = SteadyConfig { seed, nodes: 60, broadcasts: 10, ..SteadyConfig::default() };
         let one = steady::run(&config).expect("valid");
         assert_eq!(one.reached_min, 1.0, "{one:?}");
-        // Any redundancy comes from repair that overlaps a rumor.
+        // The only duplicates come from anti-entropy repair of a write whose rumor is still in flight.
         assert!(one.redundancy < 0.03, "{one:?}");
         assert!(one.hops_max <= 7, "{one:?}");
         let random =

@@ -130,7 +130,8 @@ fn churn_with_persistent_data_loses_no_writes() {
     }
 }
 
-/// A TTL keeps running while a process is paused, also for a write that is waiting in its socket buffer.
+/// A TTL keeps running while a process is paused, even for a write that is waiting in the process's
+/// socket buffer.
 #[test]
 fn value_that_expired_during_a_pause_is_not_readable_after_resume() {
     let mut sim = start(Scenario { nodes: 3, ..Scenario::default() });

@@ -25,7 +25,8 @@ const REGRESSIONS: [&str; 36] = [
     // A node wrote to a key whose tombstone it had purged. Another node, which still had the tombstone,
     // assumed that the new write also covered the delete.
     include_str!("regressions/kept-after-a-delete-was-forgotten.json"),
-    // The same, at a node that had not seen all writes covered by the garbage collection.
+    // A node wrote to a key whose tombstone it had purged, without having seen all writes that the garbage
+    // collection covered.
     include_str!("regressions/floor-beyond-what-was-seen.json"),
     // All nodes on both sides of a partition restarted, and knew each other only through their seed lists.
     include_str!("regressions/both-sides-restarted.json"),
@@ -55,8 +56,8 @@ const REGRESSIONS: [&str; 36] = [
     // The seed of two joining nodes was slow and left before it read their handshakes, so they cannot
     // discover each other.
     include_str!("regressions/left-before-it-met-anyone.json"),
-    // The same, but the seed read the handshakes after the nodes had marked it as down and closed their
-    // links.
+    // The seed of two joining nodes read their handshakes only after they had marked it as down and closed
+    // their links.
     include_str!("regressions/read-greetings-after-it-was-given-up.json"),
     // A node whose clock jumped did not detect that its own timers were late, and waited a day for the next
     // response.
@@ -67,7 +68,8 @@ const REGRESSIONS: [&str; 36] = [
     // A node knew of a purged tombstone only through a write that omitted it. The checker assumed that the
     // node's own write superseded the deleted value.
     include_str!("regressions/known-through-one-who-forgot.json"),
-    // The same for the increments of a counter, at a node that had been restored from a backup.
+    // A node that was restored from a backup knew of a counter's purged tombstone only through a write that
+    // omitted it.
     include_str!("regressions/deleted-by-one-who-forgot.json"),
     // A node mistook an incoming sync request for the response to its own, and reported that it was ready
     // with an empty store.
@@ -94,7 +96,7 @@ fn regression_scenarios_violate_no_property() {
     }
 }
 
-/// Small enough for an unoptimised build to finish well within a minute.
+/// Number of generated scenarios. An unoptimised build checks this many well within a minute.
 const SEEDS: u64 = 300;
 
 #[test]
@@ -127,7 +129,7 @@ fn healing_partition_marks_no_reachable_member_down() {
 
 #[test]
 fn every_property_holds_with_thousands_of_keys() {
-    // The lowest seeds that each take well under a second in an optimised build.
+    // These are the lowest seeds whose scenarios each take well under a second in an optimised build.
     for seed in [3, 6, 7, 16, 18, 19] {
         let checked =
             check_until_settled(&swarm::large_scenario(seed)).expect("generated scenarios are valid");

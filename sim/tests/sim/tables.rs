@@ -96,8 +96,8 @@ fn ten_simultaneous_joiners_learn_all_members_from_the_seed() {
     assert!(formed.took.is_some_and(|took| took < Duration::from_millis(100)), "{formed:?}");
 }
 
-/// When 1,000 nodes shared two CPUs, unnecessary links and member lists left them no time to respond to each
-/// other.
+/// Forming a cluster must be cheap. When 1,000 nodes share two CPUs, unnecessary links and member lists leave
+/// them no time to respond to probes.
 #[test]
 fn three_hundred_simultaneous_joiners_need_few_dials_and_little_traffic() {
     let formed = formation::run(300, 1, |_, _| {});

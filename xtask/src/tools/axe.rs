@@ -1,8 +1,8 @@
 //! Installs the accessibility checker axe-core from npm. The browser tests inject it into the page; it is not
 //! part of the bundle.
 //!
-//! It has its own directory because npm, without a manifest, removes the other packages in the directory that
-//! it installs to.
+//! It is installed in a directory of its own. Without a `package.json`, npm removes all other packages from
+//! the directory that it installs to.
 
 use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result};

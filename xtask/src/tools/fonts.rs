@@ -9,7 +9,8 @@ const CONFIGURATION: &str = include_str!("../../../e2e/fonts.conf");
 
 /// Returns the Debian packages to install if a font is missing.
 pub(super) fn missing() -> &'static [&'static str] {
-    // Since Debian 13 the monospace fonts are in a separate package, on which this one depends.
+    // Since Debian 13, the monospace fonts are in a separate package, which this package installs
+    // as a dependency.
     if missing_files().is_empty() { &[] } else { &["fonts-dejavu-core"] }
 }
 

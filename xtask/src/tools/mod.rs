@@ -118,7 +118,7 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
         wanted.extend(fonts::missing());
     }
     if needs.contains(&Need::System) {
-        // `/usr/sbin` is not on every `PATH`. The tests search it as well.
+        // Daemons are in `/usr/sbin`, which is not on every `PATH`. The tests search that directory as well.
         let has_daemon = |name| process::find(name, Some(OsStr::new("/usr/sbin"))).is_some();
         let programs = [("nginx", "nginx"), ("openssl", "openssl"), ("ip", "iproute2")];
         wanted.extend(

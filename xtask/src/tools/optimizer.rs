@@ -6,7 +6,8 @@ use anyhow::Result;
 use serde_json::Value;
 use std::{ffi::OsStr, fs, process::Command};
 
-/// Older versions, such as Debian's 108, cannot read the output of current Rust compilers.
+/// The required version of Binaryen. Older versions, such as Debian's 108, cannot read the output of current
+/// Rust compilers.
 const VERSION: &str = "132.0.0";
 
 /// Returns the version of wasm-opt if the required one is installed.

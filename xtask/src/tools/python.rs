@@ -14,8 +14,9 @@ pub(super) struct Package {
     how: &'static str,
 }
 
-/// Runs the tests that are compiled to WebAssembly. The version is pinned because each monthly release may
-/// change the API. Node 20 is not used because it sometimes crashes after the tests have passed.
+/// The runtime for the tests that are compiled to WebAssembly. Its version is pinned because each
+/// monthly release may change the API. Node.js 20 could run them too, but sometimes crashes after the
+/// tests have passed.
 pub(super) const WASMTIME: Package = Package {
     name: "wasmtime",
     version: "50.0.1",
