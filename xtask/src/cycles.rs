@@ -53,7 +53,7 @@ fn paths(tree: &str) -> Vec<String> {
 fn used(module: &Module, code: &str, all: &BTreeMap<Module, String>) -> BTreeSet<Module> {
     let is_statement = |at: usize| {
         let before = code[..at].rsplit('\n').next().unwrap_or_default().trim();
-        before.is_empty() || before.starts_with("pub")
+        matches!(before, "" | "pub") || (before.starts_with("pub(") && before.ends_with(')'))
     };
     let uses = code.match_indices("use ").filter(|(at, _)| is_statement(*at));
     let uses = uses.map(|(at, word)| paths(code[at + word.len()..].split(';').next().unwrap_or_default()));
