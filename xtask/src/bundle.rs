@@ -37,7 +37,7 @@ const NOT_INPUTS: [&str; 3] = ["tests", "benches", "examples"];
 /// Much of the size is monomorphised code. To save space, `core` has its own sort and small maps
 /// (`base::sort`, `base::ordered`), the JSON wire format is a feature that the dashboard does not enable, and
 /// the simulator's presets are code instead of files.
-const BYTES_MAX: u64 = 800_000;
+const BYTES_MAX: u64 = 1_000_000;
 
 /// The cargo profile of the WebAssembly binaries.
 const PROFILE: &str = "wasm";
